@@ -8,10 +8,13 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from tests.support import processes
 from tests.support.fixtures import ROOT
 
 
+@pytest.mark.slow
 def test_python_examples_run_in_order(tmp_path: Path) -> None:
     page = (ROOT / "docs/reference/python-api.md").read_text(encoding="utf-8")
     examples = re.findall(r"^```python\n(.*?)^```$", page, flags=re.MULTILINE | re.DOTALL)

@@ -44,6 +44,7 @@ def workspace(cli: CommandLine) -> Iterator[Workspace]:
         yield workspace
 
 
+@pytest.mark.slow
 def test_each_sync_is_a_new_run_and_prints_nothing(
     workspace: Workspace, tmp_path: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:
@@ -70,6 +71,7 @@ def test_invalid_arguments_change_nothing(workspace: Workspace, tmp_path: Path, 
     assert workspace.list_environment_ids() == []
 
 
+@pytest.mark.slow
 def test_single_synced_environment_is_the_default(workspace: Workspace, tmp_path: Path) -> None:
     with pytest.raises(SettingsError, match="no environment has been synced"):
         workspace.environment()
@@ -116,6 +118,7 @@ def test_default_source_is_the_last_one_that_read_the_nodes_files(
         workspace.environment(6).plan()
 
 
+@pytest.mark.slow
 def test_mistyped_environment_does_not_affect_defaults(cli: CommandLine, tmp_path: Path) -> None:
     cloud = create_cloud(tmp_path, 5)
     assert cli("sync", "--env", 5, "--from", cloud).code == ExitCode.OK

@@ -182,6 +182,7 @@ def test_file_that_is_not_an_archive_is_rejected(
     assert expected_message in result.err
 
 
+@pytest.mark.slow
 @settings(max_examples=80, suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(offset=st.integers(0, 10**6), byte=st.integers(0, 255), truncate=st.booleans())
 @example(offset=220, byte=12, truncate=False)  # near the checksum in gzip's trailer
@@ -205,6 +206,7 @@ def test_corrupted_archive_is_rejected_or_unpacks_correctly(
     assert {path.name: path.read_bytes() for path in (directory / "out").iterdir()} == {"mask.key": MASK_KEY}
 
 
+@pytest.mark.slow
 @given(
     version=st.text(st.characters(codec="ascii", categories=("L", "N")), max_size=9),
     parts=st.dictionaries(
@@ -217,12 +219,14 @@ def test_manifest_round_trips(version: str, parts: dict[str, BackupFile], extern
     assert archive.decode_manifest(archive.encode_manifest(manifest)) == manifest
 
 
+@pytest.mark.slow
 @given(st.binary(max_size=200) | st.lists(st.none() | st.integers(), max_size=3).map(json.dumps))
 def test_arbitrary_content_is_not_a_manifest(content: bytes | str) -> None:
     with pytest.raises(StateError):
         archive.decode_manifest(content if isinstance(content, bytes) else content.encode())
 
 
+@pytest.mark.slow
 def test_snapshot_is_consistent_across_databases(tmp_path: Path) -> None:
     """The writer always updates the first database before the second, so the second copy is never ahead."""
     paths = [tmp_path / "one.sqlite", tmp_path / "two.sqlite"]

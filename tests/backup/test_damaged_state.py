@@ -104,6 +104,7 @@ def test_command_has_its_usual_result_or_names_the_fix(install: Install, name: s
     assert {*installation.state.glob("*.sqlite")} == file_names
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "name", [pytest.param(name, marks=() if QUICK_DAMAGES.match(name) else pytest.mark.long) for name in DAMAGES]
 )
@@ -192,6 +193,7 @@ def test_restore_keeps_the_journals_of_a_damaged_database(installation: Installa
     assert not list(installation.state.glob("*.sqlite-*"))
 
 
+@pytest.mark.slow
 def test_backup_in_clear_text_replaces_a_state_whose_key_is_lost(install: Install, tmp_path: Path) -> None:
     (install().root / "good.tgz").replace(tmp_path / "clear.tgz")
     installation = apply_damage(install, "keys wrong")
@@ -212,6 +214,7 @@ def test_backup_that_contains_a_damaged_database_restores_nothing(install: Insta
     assert snapshot_contents(installation.state) == before
 
 
+@pytest.mark.slow
 def test_damaged_database_is_not_replaced_under_a_running_server(installation: Installation) -> None:
     path = installation.state / CONFIGDB_DATABASE_NAME
     damages.flip_bodies(path)
@@ -230,6 +233,7 @@ def test_damaged_database_is_not_replaced_under_a_running_server(installation: I
     installation.run_ok("doctor")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("file", DATABASES)
 def test_state_can_be_rebuilt_without_a_backup(installation: Installation, file: str) -> None:
     """The steps in ``docs/how-to/backup.md``. The override stays on the node, and can still be removed."""

@@ -34,6 +34,7 @@ def list_leftovers(installation: Installation) -> list[Path]:
     return list(installation.root.rglob(".configdb-sync-*"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("failpoint", [*sorted(failpoints.RESTORE_NAMES), "database-emptied:2", "database-restored:2"])
 def test_killed_restore_can_be_repeated_and_keeps_the_damaged_files(installation: Installation, failpoint: str) -> None:
     for name in DATABASES:
@@ -48,6 +49,7 @@ def test_killed_restore_can_be_repeated_and_keeps_the_damaged_files(installation
     assert "nova.debug" in installation.run_ok("override list --env 5")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("failpoint", ["secrets-restored", "database-restored"])
 def test_sync_refuses_a_half_restored_new_master(installation: Installation, failpoint: str) -> None:
     """Records without their ConfigDB would take the overrides off the nodes."""
@@ -60,6 +62,7 @@ def test_sync_refuses_a_half_restored_new_master(installation: Installation, fai
     assert snapshot_contents(installation.root / "nodes") == nodes
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("failpoint", sorted({"backup-unpacked", *failpoints.EXPORT_NAMES}))
 @pytest.mark.parametrize("next_command", [None, CONVERT])
 def test_leftovers_are_named_by_doctor_and_removed(
@@ -75,6 +78,7 @@ def test_leftovers_are_named_by_doctor_and_removed(
     assert list_leftovers(installation) == []
 
 
+@pytest.mark.slow
 def test_convert_names_the_databases_that_a_restore_kept(installation: Installation) -> None:
     damages.truncate(installation.state / "configdb.sqlite")
     installation.run_ok(RESTORE)

@@ -40,6 +40,7 @@ def override_nova_debug(cli: CommandLine) -> None:
     run_ok(cli, "config", "override", *SKIP_TYPO_CHECKS, *NODE_2_KEY, "nova.debug", *value_options)
 
 
+@pytest.mark.slow
 def test_move_to_new_master_keeps_overrides_and_writes_nothing(
     cli: CommandLine, new_master: CommandLine, tmp_path: Path
 ) -> None:
@@ -78,6 +79,7 @@ def test_move_to_new_master_keeps_overrides_and_writes_nothing(
     assert {path: content for path, content in snapshot_contents(nodes_dir).items() if "node-4" not in path} == original
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("failpoint", ["run-started", "after-upload", "after-record", "after-write", "node-done"])
 def test_run_killed_before_backup_can_be_finished_after_restore(
     cli: CommandLine, new_master: CommandLine, tmp_path: Path, failpoint: str
@@ -100,6 +102,7 @@ def test_run_killed_before_backup_can_be_finished_after_restore(
     assert new_master.pop_writes() == []
 
 
+@pytest.mark.slow
 def test_backups_taken_during_a_run_can_be_restored(
     cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -121,6 +124,7 @@ def test_backups_taken_during_a_run_can_be_restored(
         assert snapshot_contents(nodes_dir) == before
 
 
+@pytest.mark.slow
 def test_override_set_after_backup_does_not_become_the_nodes_value(
     cli: CommandLine, new_master: CommandLine, tmp_path: Path
 ) -> None:
@@ -148,6 +152,7 @@ def test_override_set_after_backup_does_not_become_the_nodes_value(
     assert yaml.safe_load(file.read_text()) == original
 
 
+@pytest.mark.slow
 def test_a_rule_set_after_the_backup_does_not_become_the_nodes_value(
     cli: CommandLine, new_master: CommandLine, tmp_path: Path
 ) -> None:
@@ -169,6 +174,7 @@ def test_a_rule_set_after_the_backup_does_not_become_the_nodes_value(
     assert yaml.safe_load((nodes_dir / "node-2/etc/hiera/globals.yaml").read_text())["use_syslog"] is False
 
 
+@pytest.mark.slow
 def test_node_edits_are_uploaded_again_after_the_first_sync_on_a_restored_master(
     cli: CommandLine, new_master: CommandLine, tmp_path: Path
 ) -> None:
@@ -183,6 +189,7 @@ def test_node_edits_are_uploaded_again_after_the_first_sync_on_a_restored_master
     assert "1 document uploaded" in run_ok(new_master, *sync_arguments, "--stage", "main")
 
 
+@pytest.mark.slow
 def test_restore_over_existing_state_requires_replace(cli: CommandLine, tmp_path: Path) -> None:
     nodes_dir = create_node_trees(tmp_path / "trees", "1", "2")
     run_ok(cli, "sync", "--env", 5, "--from", nodes_dir)
@@ -202,6 +209,7 @@ def test_restore_over_existing_state_requires_replace(cli: CommandLine, tmp_path
     assert cli("admin", "backup", tmp_path / "a.tgz").code == ExitCode.USAGE
 
 
+@pytest.mark.slow
 def test_running_server_survives_backup_and_restore(cli: CommandLine, tmp_path: Path) -> None:
     with run_configdb_server("--state", str(cli.state)) as (url, _):
         headers = {"X-Auth-Token": (cli.state / "configdb.token").read_text()}
@@ -244,6 +252,7 @@ def test_external_database_is_reported_without_password(cli: CommandLine, tmp_pa
     assert "pg_restore" in run_ok(cli, "admin", "restore", "--replace", tmp_path / "a.tgz", "--configdb-database", url)
 
 
+@pytest.mark.slow
 def test_sync_with_an_empty_configdb_removes_overrides_only_on_request(cli: CommandLine, tmp_path: Path) -> None:
     """R8: an emptied or mistyped database looks like a new one."""
     nodes_dir = create_node_trees(tmp_path / "trees", "2")

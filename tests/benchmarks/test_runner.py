@@ -42,6 +42,7 @@ def run_bench(project: Path, *arguments: str) -> subprocess.CompletedProcess[str
     return subprocess.run(command, cwd=project, capture_output=True, text=True, check=False, timeout=60)
 
 
+@pytest.mark.slow
 def test_quick_run_has_no_limits_and_ends_with_the_summary(project: Path) -> None:
     process = run_bench(project)
     assert process.returncode == 0, process.stderr
@@ -50,6 +51,7 @@ def test_quick_run_has_no_limits_and_ends_with_the_summary(project: Path) -> Non
     assert [line.split() for line in summary.splitlines()[1:]] == [[*Summary.FIRST_SYNC.value.split(), "2", "x"]]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("option", "exit_code"), [("--full", 0), ("--check", 1)])
 def test_missed_limit_is_marked_and_fails_only_with_check(project: Path, option: str, exit_code: int) -> None:
     process = run_bench(project, "example", option)
@@ -57,6 +59,7 @@ def test_missed_limit_is_marked_and_fails_only_with_check(project: Path, option:
     assert process.stdout.endswith("MISSED\n")
 
 
+@pytest.mark.slow
 def test_failing_benchmark_exits_with_1_and_does_not_stop_the_others(project: Path) -> None:
     (project / "benchmarks/bench_broken.py").write_text("raise SystemExit(3)")
     process = run_bench(project)

@@ -186,6 +186,7 @@ def list_format_options(command: click.Command, arguments: str) -> list[str]:
     return [f"-f {name}" for name in formats if name != "markdown" or has_markdown] or [""]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "is_exhaustive", [False, pytest.param(True, marks=pytest.mark.long)], ids=["sample", "exhaustive"]
 )
@@ -211,6 +212,7 @@ def test_masked_output_names_the_option_that_shows_the_secrets(site: Site, name:
     assert "--show-secrets" not in result.err
 
 
+@pytest.mark.slow
 def test_ordinary_values_are_shown_without_a_note(site: Site) -> None:
     for key, text in {"db.user": "nova", "my_plugin.color": "blue", "pairs.0.value": "on"}.items():
         assert site.run(f"lookup {key} --node 1") == Result(0, f"{text}\n", "")
@@ -237,6 +239,7 @@ def test_masked_output_cannot_be_written_back(site: Site, command: str, key: str
     assert "--show-secrets" in result.err
 
 
+@pytest.mark.slow
 def test_results_have_the_real_value_but_do_not_print_it(site: Site) -> None:
     env = site.cloud.env
     lookup = env.lookup("interpolated.hiera", node=1, explain=True)
@@ -251,6 +254,7 @@ def test_results_have_the_real_value_but_do_not_print_it(site: Site) -> None:
         assert_no_canary(f"{result}{result!r}", type(result))
 
 
+@pytest.mark.slow
 def test_pages_and_their_api_show_no_secret(site: Site) -> None:
     """Follow the links, so that a new page is covered too."""
     lookups = (f"/status/environments/5/lookup?node=1&key={key}" for key in ("interpolated", "my_plugin", "copies"))
@@ -283,6 +287,7 @@ def test_pages_and_their_api_show_no_secret(site: Site) -> None:
         assert page in urls_with_masks
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("response", [Response("oops", 500), Response("[]", content_type="application/json")])
 def test_sync_uses_the_stored_field_types_if_nailgun_has_none(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, response: Response
@@ -304,6 +309,7 @@ def test_sync_uses_the_stored_field_types_if_nailgun_has_none(
     assert_no_canary(result.out + result.err, "sync")
 
 
+@pytest.mark.slow
 def test_nothing_is_shown_if_the_rules_are_unreadable(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Any value might come from a sensitive rule. ``--show-secrets`` still works, for the repair."""
     cloud = Cloud(tmp_path / "trees", create_command_line(tmp_path / "state", monkeypatch), dict(DEFAULT_SETTINGS))
@@ -318,6 +324,7 @@ def test_nothing_is_shown_if_the_rules_are_unreadable(tmp_path: Path, monkeypatc
     cloud.close()
 
 
+@pytest.mark.slow
 def test_copies_of_a_changed_password_stay_masked(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The password is in one file. Its copies in another change in the same sync or in the next."""
     cloud = Cloud(tmp_path / "trees", create_command_line(tmp_path / "state", monkeypatch), dict(DEFAULT_SETTINGS))
@@ -340,6 +347,7 @@ def test_copies_of_a_changed_password_stay_masked(tmp_path: Path, monkeypatch: p
         assert_no_canary(output, key)
 
 
+@pytest.mark.slow
 def test_short_sensitive_value_masks_no_other_key(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     cloud = Cloud(tmp_path / "trees", create_command_line(tmp_path / "state", monkeypatch), dict(DEFAULT_SETTINGS))
     cloud.add_node(1, motd="hello", user="admin")

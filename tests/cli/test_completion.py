@@ -54,6 +54,7 @@ def test_bash_candidate_omits_the_typed_text_up_to_an_equals_sign(
     assert bash.format_completion(click.shell_completion.CompletionItem("nodes=10")) == f"plain,{candidate}"
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(shutil.which("bash") is None, reason="needs bash")
 def test_bash_completes_with_the_script(tmp_path: Path) -> None:
     """Load the script as documented, then call the function that it defines."""

@@ -12,6 +12,7 @@ from configdb_sync.errors import NotFoundError, SettingsError
 from tests.cli.support import ENV, ConfigDBCommands
 
 
+@pytest.mark.slow
 def test_get_prints_effective_data(run_command: ConfigDBCommands) -> None:
     assert json.loads(run_command("config get", "--show-secrets").stdout) == {
         "debug": False,
@@ -58,6 +59,7 @@ def test_unstorable_values_are_rejected(run_command: ConfigDBCommands, text: str
     assert json.loads(run_command("config get", "--overrides").stdout) == {}
 
 
+@pytest.mark.slow
 def test_override_and_remove_a_key(run_command: ConfigDBCommands) -> None:
     result = run_command("config override", "--key", "debug", "--value", "true", "--type", "bool")
     assert result.stdout.startswith("globals at /nodes/46/, environment 7: overridden: debug.\n")
@@ -73,6 +75,7 @@ def test_override_and_remove_a_key(run_command: ConfigDBCommands) -> None:
         run_command("config rm-override", "--key", "debug")
 
 
+@pytest.mark.slow
 def test_nested_override_copies_its_whole_top_level_key_and_warns(run_command: ConfigDBCommands) -> None:
     result = run_command("config override", "--key", "block.x", "--value", "9", "--type", "int")
     assert "overridden: block." in result.stdout
@@ -85,6 +88,7 @@ def test_nested_override_copies_its_whole_top_level_key_and_warns(run_command: C
     assert json.loads(run_command("config get", "--overrides").stdout) == {}
 
 
+@pytest.mark.slow
 def test_removing_all_overrides_requires_the_all_keys_option(run_command: ConfigDBCommands) -> None:
     run_command("config override", "--type", "yaml", "--value-file", "-", stdin="debug: 1\nnew: {a: b}\n")
     assert json.loads(run_command("config get", "--overrides").stdout) == {"debug": 1, "new": {"a": "b"}}
@@ -97,6 +101,7 @@ def test_removing_all_overrides_requires_the_all_keys_option(run_command: Config
         run_command("config rm-override", "--yes")
 
 
+@pytest.mark.slow
 def test_set_at_a_node_suggests_override(run_command: ConfigDBCommands) -> None:
     result = run_command("config set", "--key", "block.x", "--value", "5", "--type", "int")
     assert "set: block.x" in result.stdout
@@ -120,6 +125,7 @@ def test_override_at_the_environment_level_warns_that_node_values_take_precedenc
     assert run_command("config get", "--key", "region").stdout == "x\n"
 
 
+@pytest.mark.slow
 def test_del_removes_one_key_or_all_values(run_command: ConfigDBCommands) -> None:
     assert "deleted: block.y" in run_command("config del", "--key", "block.y").stdout
     assert json.loads(run_command("config get", "--values", "--key", "block").stdout) == {"x": 1}
@@ -144,6 +150,7 @@ def test_secrets_are_rejected_on_the_command_line(run_command: ConfigDBCommands,
     assert json.loads(run_command("config get", "--overrides").stdout) == {}
 
 
+@pytest.mark.slow
 def test_secret_from_a_file_or_stdin_is_not_printed(run_command: ConfigDBCommands, tmp_path: Path) -> None:
     result = run_command(
         "config override", "--key", "admin.password", "--type", "str", "--value-file", "-", stdin="CANARY pw\n"
@@ -185,6 +192,7 @@ def test_get_without_a_data_source_suggests_find(run_command: ConfigDBCommands) 
         run_command.without_document("config get", "--env", str(ENV), "-k", "debug")
 
 
+@pytest.mark.slow
 def test_raw_overrides_are_found_and_listed_without_any_sync(run_command: ConfigDBCommands) -> None:
     run_command("config override", "-k", "admin.password", "-t", "str", "--value-file", "-", stdin="CANARY")
     run_command("config override", "-k", "region", "-t", "str", "-v", "x", node=None)

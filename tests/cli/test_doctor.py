@@ -110,6 +110,7 @@ def test_unused_keystone_is_skipped(cli: CommandLine, monkeypatch: pytest.Monkey
     assert checks["Keystone"] == Check("failed", "the Keystone login is missing username and password")
 
 
+@pytest.mark.slow
 def test_environment_is_looked_up_in_configdb_and_nailgun(cli: CommandLine, tmp_path: Path) -> None:
     nailgun = create_small_nailgun()
     nailgun.get_node("2")["online"] = False

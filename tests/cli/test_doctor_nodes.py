@@ -52,6 +52,7 @@ def test_selected_node_that_does_not_reply_fails_the_check(cli: CommandLine, mon
     assert "60 s" in nodes_check["message"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("selection", ["--role=compute", "--node=node-3,node-9.example.com"])
 def test_nodes_are_selected_by_name_or_role(
     cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, selection: str

@@ -83,6 +83,7 @@ def document(request: pytest.FixtureRequest, cli: CommandLine, tmp_path: Path) -
         yield DocumentCommands(cli, ("--configdb-database", database_url), client, create_document(client))
 
 
+@pytest.mark.slow
 def test_versions_record_author_time_run_and_reason(document: DocumentCommands) -> None:
     assert "has no overrides" in document.run("history list").out
     document.write_three_versions()
@@ -97,6 +98,7 @@ def test_versions_record_author_time_run_and_reason(document: DocumentCommands) 
     assert len(document.list_versions("--values")) == 1
 
 
+@pytest.mark.slow
 def test_diff_compares_versions_and_masks_secrets(document: DocumentCommands) -> None:
     document.write_three_versions()
     output = document.run("diff", "--exit-code", code=ExitCode.DRIFT).out
@@ -118,6 +120,7 @@ def test_server_without_versions_is_named_in_the_error(document: DocumentCommand
     assert "keeps no versions" in error
 
 
+@pytest.mark.slow
 def test_unknown_version_error_lists_available_versions(document: DocumentCommands) -> None:
     document.write_three_versions()
     for command in ("history show 99", "diff --old 99"):
@@ -126,6 +129,7 @@ def test_unknown_version_error_lists_available_versions(document: DocumentComman
         assert "3, 2, 1" in error
 
 
+@pytest.mark.slow
 def test_loaded_dump_is_a_version(document: DocumentCommands, cli: CommandLine, tmp_path: Path) -> None:
     result = cli("admin", "dump", *document.server_options, "--env", ENV, tmp_path / "dump")
     assert result.code == ExitCode.OK, result.err
@@ -154,6 +158,7 @@ def get_last_run_id(cli: CommandLine) -> str:
     return str(cli("history", "show", "last", "--format", "json").json["id"])
 
 
+@pytest.mark.slow
 def test_upload_creates_a_version_with_the_run_id(cli: CommandLine, nodes_dir: Path) -> None:
     first_run_id = get_last_run_id(cli)
     assert list_version_fields(cli, "run", "2", "astute", "--values") == [first_run_id]
@@ -167,6 +172,7 @@ def test_upload_creates_a_version_with_the_run_id(cli: CommandLine, nodes_dir: P
     assert "CANARY" not in output
 
 
+@pytest.mark.slow
 def test_documents_written_by_rules_have_versions(cli: CommandLine, nodes_dir: Path) -> None:
     assert cli("override", "set", "use_syslog=false", "--all").code == ExitCode.OK
     assert list_version_fields(cli, "comment", "1", "globals") == [RENDER_COMMENT]
@@ -177,6 +183,7 @@ def test_documents_written_by_rules_have_versions(cli: CommandLine, nodes_dir: P
     assert list_version_fields(cli, "comment", "3", "globals") == [RENDER_COMMENT] * 2
 
 
+@pytest.mark.slow
 def test_forgotten_node_keeps_its_versions(cli: CommandLine, nodes_dir: Path) -> None:
     (nodes_dir / "node-2").rename(nodes_dir.parent / "removed")
     assert cli("node", "forget", "--from", nodes_dir, "--remove").code == ExitCode.OK
@@ -185,6 +192,7 @@ def test_forgotten_node_keeps_its_versions(cli: CommandLine, nodes_dir: Path) ->
     assert "- use_syslog: true" in result.out
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("nodes_dir")
 def test_history_of_the_bookkeeping_data_source_is_rejected(cli: CommandLine) -> None:
     result = cli("history", "list", "-r", "bookkeeping")

@@ -48,6 +48,7 @@ def read_documents(run_command: ConfigDBCommands, environment_id: str = "7") -> 
     ]
 
 
+@pytest.mark.slow
 def test_loaded_dump_has_the_same_documents_and_a_second_load_changes_nothing(
     run_command: ConfigDBCommands, destination: ConfigDBCommands, dump_directory: Path
 ) -> None:
@@ -62,6 +63,7 @@ def test_loaded_dump_has_the_same_documents_and_a_second_load_changes_nothing(
     )
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("dump_directory")
 def test_dump_and_load_count_the_same_documents(
     run_command: ConfigDBCommands, destination: ConfigDBCommands, tmp_path: Path
@@ -72,6 +74,7 @@ def test_dump_and_load_count_the_same_documents(
     assert ": 4 documents written" in destination.without_document("admin load", directory).stdout
 
 
+@pytest.mark.slow
 def test_rules_remain_rules_after_dump_and_load(
     cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -92,6 +95,7 @@ def test_dump_is_readable_only_by_its_owner(dump_directory: Path) -> None:
     assert all(path.name.isascii() for path in dump_directory.iterdir())
 
 
+@pytest.mark.slow
 def test_differing_documents_require_replace(
     run_command: ConfigDBCommands, destination: ConfigDBCommands, dump_directory: Path
 ) -> None:
@@ -106,6 +110,7 @@ def test_differing_documents_require_replace(
     assert read_documents(destination) == read_documents(run_command)
 
 
+@pytest.mark.slow
 def test_load_into_another_environment(run_command: ConfigDBCommands, dump_directory: Path) -> None:
     run_command.without_document("admin load", "--env", "8", str(dump_directory))
     assert read_documents(run_command, "8") == read_documents(run_command, "7")
@@ -153,6 +158,7 @@ def test_documents_at_nested_levels_survive_dump_and_load(
         assert client.get_effective(9, (("cluster", "c1"),), definition_id) == {"a": 1}
 
 
+@pytest.mark.slow
 def test_invalid_requests_are_rejected(
     run_command: ConfigDBCommands, destination: ConfigDBCommands, dump_directory: Path, tmp_path: Path
 ) -> None:

@@ -85,6 +85,7 @@ def run_override_lifecycle(cli: CommandLine, nodes_dir: Path) -> None:
     run_ok(cli, "history", "list", "--env", 5)
 
 
+@pytest.mark.slow
 def test_override_lifecycle_stores_nothing_in_clear_text(encrypted_cli: CommandLine, nodes_dir: Path) -> None:
     run_override_lifecycle(encrypted_cli, nodes_dir)
     assert find_unencrypted_columns(encrypted_cli.state) == []
@@ -97,6 +98,7 @@ def test_override_lifecycle_stores_nothing_in_clear_text(encrypted_cli: CommandL
     assert "(encrypted)" in run_ok(encrypted_cli, "doctor")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mimics_tuning_box", [False, True], ids=["embedded", "without-versions"])
 @pytest.mark.parametrize("convert", [False, True], ids=["encrypted-from-the-start", "converted"])
 def test_rules_and_their_history_are_encrypted(
@@ -133,6 +135,7 @@ def test_rules_and_their_history_are_encrypted(
     assert [path for path in cli.state.rglob("*") if path.is_file() and CANARY.encode() in path.read_bytes()] == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "kill_point", ["database-marked:1", "rows-converted:1", "rows-converted:4", "database-converted:1"]
 )
@@ -155,6 +158,7 @@ def test_interrupted_conversion_can_be_resumed(
     assert "in clear" not in run_ok(cli, "admin", "encryption", "list-keys")
 
 
+@pytest.mark.slow
 def test_running_server_keeps_working_during_key_rotation(
     encrypted_cli: CommandLine, key_file: Path, nodes_dir: Path
 ) -> None:
@@ -183,6 +187,7 @@ def test_running_server_keeps_working_during_key_rotation(
     assert find_unencrypted_columns(encrypted_cli.state) == []
 
 
+@pytest.mark.slow
 def test_commands_name_the_missing_key(
     encrypted_cli: CommandLine, key_file: Path, nodes_dir: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -206,6 +211,7 @@ def test_commands_name_the_missing_key(
     assert key_id in encrypted_cli("history", "list", "--env", 5).err
 
 
+@pytest.mark.slow
 def test_backup_stays_encrypted_and_contains_no_key(
     encrypted_cli: CommandLine, key_file: Path, nodes_dir: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -223,6 +229,7 @@ def test_backup_stays_encrypted_and_contains_no_key(
     )
 
 
+@pytest.mark.slow
 def test_restore_encrypts_a_clear_text_backup(
     cli: CommandLine, key_file: Path, nodes_dir: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -237,6 +244,7 @@ def test_restore_encrypts_a_clear_text_backup(
     run_ok(cli, "sync", "--env", 5, "--from", nodes_dir)
 
 
+@pytest.mark.slow
 def test_a_dump_is_encrypted_on_request(
     encrypted_cli: CommandLine, key_file: Path, nodes_dir: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -274,6 +282,7 @@ def test_create_key_prints_the_id_and_next_steps(cli: CommandLine, tmp_path: Pat
     assert "exists" in second_result.err
 
 
+@pytest.mark.slow
 def test_key_is_not_dropped_while_a_database_is_locked(
     encrypted_cli: CommandLine, key_file: Path, nodes_dir: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -291,6 +300,7 @@ def test_key_is_not_dropped_while_a_database_is_locked(
     run_ok(encrypted_cli, "admin", "encryption", "drop-key", old_key.id)
 
 
+@pytest.mark.slow
 def test_key_is_dropped_only_if_both_databases_show_that_it_is_unused(
     encrypted_cli: CommandLine, key_file: Path, nodes_dir: Path, tmp_path: Path
 ) -> None:
@@ -320,6 +330,7 @@ def test_key_is_dropped_only_if_both_databases_show_that_it_is_unused(
     run_ok(cli, *drop_command)
 
 
+@pytest.mark.slow
 def test_dropped_key_is_kept_for_another_state(
     encrypted_cli: CommandLine, key_file: Path, nodes_dir: Path, tmp_path: Path
 ) -> None:

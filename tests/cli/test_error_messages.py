@@ -463,6 +463,7 @@ def test_likely_typo_is_rejected(
     assert synced_cli.pop_writes() == []
 
 
+@pytest.mark.slow
 def test_likely_typo_is_accepted_with_its_flag(cli: CommandLine, directory: Path) -> None:
     assert cli("sync", "--env", 1, "--from", directory / "cloud").code == ExitCode.OK
     for options, bypass_flag, *_ in LIKELY_TYPOS:

@@ -48,16 +48,19 @@ def select_modules_in_packages(modules: Iterable[str], packages: Iterable[str]) 
     return {module for module in modules if f"{module}.".startswith(prefixes)}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("arguments", ["--version", "--help", "nonsense", "admin --help", "serve --help"])
 def test_top_level_commands_do_not_import_the_api(arguments: str) -> None:
     assert not select_modules_in_packages(list_imported_modules(*arguments.split()), API_MODULES + OPTIONAL_LIBRARIES)
 
 
+@pytest.mark.slow
 def test_completing_command_names_does_not_import_the_api() -> None:
     call = "assert 'sync' in [item.value for item in cli.shell_complete(cli.context_class(cli), 's')]"
     assert not select_modules_in_packages(list_imported_modules(call=call), API_MODULES + OPTIONAL_LIBRARIES)
 
 
+@pytest.mark.slow
 def test_single_value_commands_do_not_import_optional_libraries(cli: CommandLine, tmp_path: Path) -> None:
     assert cli("sync", "--env", 5, "--from", create_node_trees(tmp_path / "trees", "1")).code == ExitCode.OK
     for arguments in SINGLE_VALUE_COMMANDS:
@@ -67,6 +70,7 @@ def test_single_value_commands_do_not_import_optional_libraries(cli: CommandLine
         assert not select_modules_in_packages(modules, unneeded_packages), arguments
 
 
+@pytest.mark.slow
 def test_lookup_does_not_import_other_operations(cli: CommandLine, tmp_path: Path) -> None:
     assert cli("sync", "--env", 5, "--from", create_node_trees(tmp_path / "trees", "1")).code == ExitCode.OK
     modules = list_imported_modules("lookup", "--node", "1", "use_syslog", "--state", str(cli.state))

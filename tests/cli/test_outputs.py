@@ -101,6 +101,7 @@ def run_ok(synced_cli: CommandLine, command: str, *options: str) -> Result:
     return result
 
 
+@pytest.mark.slow
 def test_schema_is_printed_on_request() -> None:
     schema = json.loads(subprocess.check_output([sys.executable, "-m", "configdb_sync.cli.schema"]))
     Draft202012Validator.check_schema(schema)
@@ -126,6 +127,7 @@ def test_table_fits_80_columns_with_one_line_per_row(synced_cli: CommandLine, co
     assert [line for line in lines if len(line) > 80] == []
 
 
+@pytest.mark.slow
 def test_shortened_values_are_complete_in_other_formats(synced_cli: CommandLine) -> None:
     assert LONG_TEXT not in run_ok(synced_cli, "override list").out
     for options in (("-f", "json"), ("-f", "csv"), ("-c", "reason")):

@@ -41,6 +41,7 @@ def list_overrides(cloud: Cloud, *options: str) -> Any:
     return cloud.cli("override", "list", "-f", "json", *options).json["overrides"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("scope", "workers_per_node"),
     [
@@ -58,6 +59,7 @@ def test_set_and_unset_with_sync(cloud: Cloud, scope: str, workers_per_node: lis
     assert cloud.read_key("workers") == [2, 2]
 
 
+@pytest.mark.slow
 def test_set_converts_types_removes_keys_and_adds_new_ones(cloud: Cloud) -> None:
     run_override(cloud, "set release=1.10 'hosts=[a, b]' --remove nova.port --new-key --node 1")
     run_override(cloud, "set workers=auto --change-type --data-source globals --node 1 --sync")
@@ -104,6 +106,7 @@ def test_usage_errors_change_nothing(cloud: Cloud, command: str, hint: str) -> N
     assert not cloud.command_line.pop_writes()
 
 
+@pytest.mark.slow
 def test_dry_run_shows_the_effect_and_changes_nothing(cloud: Cloud) -> None:
     run_override(cloud, "set debug=true --node 1")
     cloud.command_line.pop_writes()
@@ -112,6 +115,7 @@ def test_dry_run_shows_the_effect_and_changes_nothing(cloud: Cloud) -> None:
     assert not cloud.command_line.pop_writes()
 
 
+@pytest.mark.slow
 def test_value_from_a_file_is_literal_and_always_masked(cloud: Cloud) -> None:
     output = run_override(cloud, "set --from-file release=- --node 1 --sync", stdin="[CANARY\n")
     assert cloud.read(1)["release"] == "[CANARY"
@@ -127,6 +131,7 @@ def test_value_from_a_file_is_literal_and_always_masked(cloud: Cloud) -> None:
     assert "CANARY" not in output
 
 
+@pytest.mark.slow
 def test_temporary_rule_takes_precedence_over_the_permanent_one_until_it_expires(cloud: Cloud) -> None:
     run_override(cloud, "set workers=3 --all")
     assert "replaces workers = 3" in run_override(cloud, "set workers=4 --all")
@@ -142,6 +147,7 @@ def test_temporary_rule_takes_precedence_over_the_permanent_one_until_it_expires
     assert "expired" in run_override(cloud, "list")
 
 
+@pytest.mark.slow
 def test_replacing_a_rule_that_a_file_manages_is_reported(cloud: Cloud, tmp_path: Path) -> None:
     run_override(cloud, "set workers=3 --all")
     file = tmp_path / "tuning.yaml"
@@ -150,6 +156,7 @@ def test_replacing_a_rule_that_a_file_manages_is_reported(cloud: Cloud, tmp_path
     assert "taken over from the file" in run_override(cloud, "set workers=4 --all")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("command", "state"),
     [
@@ -169,6 +176,7 @@ def test_ineffective_rule_shows_its_state_but_no_changes_or_sync_hint(cloud: Clo
     assert SYNC_HINT not in output
 
 
+@pytest.mark.slow
 def test_failure_to_write_the_nodes_documents_is_a_partial_failure(
     cloud: Cloud, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -176,6 +184,7 @@ def test_failure_to_write_the_nodes_documents_is_a_partial_failure(
     assert "unavailable" in run_override(cloud, "set workers=4 --all", code=ExitCode.PARTIAL)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("terminal")
 def test_list_shows_rules_and_raw_overrides(cloud: Cloud) -> None:
     cloud.put_overrides(2, "astute", {"nova": {"db_password": "CANARY"}})

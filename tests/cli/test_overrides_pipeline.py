@@ -123,6 +123,7 @@ def runner(tmp_path: Path) -> Iterator[Runner]:
         yield runner
 
 
+@pytest.mark.slow
 def test_pipeline_previews_applies_prunes_and_detects_drift(runner: Runner) -> None:
     text = (ROOT / "examples/overrides.yaml").read_text("utf-8")
     runner.commit(text)

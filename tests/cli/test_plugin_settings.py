@@ -65,6 +65,7 @@ def test_plugin_settings_are_shown_with_their_origin(
     assert settings["unsafe_share"].origin.endswith("configdb-sync-0.1/environment_config.yaml")
 
 
+@pytest.mark.slow
 def test_newer_ui_settings_apply_in_a_shell_but_not_during_a_deployment(
     cli: CommandLine, master_root: Path, tmp_path: Path
 ) -> None:

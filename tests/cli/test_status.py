@@ -29,6 +29,7 @@ def synced_cli(tmp_path_factory: pytest.TempPathFactory) -> CommandLine:
     return cli
 
 
+@pytest.mark.slow
 def test_page_shows_the_levels_of_the_last_sync(cli: CommandLine, tmp_path: Path) -> None:
     shutil.copytree(CLOUD, tmp_path / "cloud", symlinks=True)
     levels = "cluster=c%{deployment_id},nodes=n-%{uid}"
@@ -38,6 +39,7 @@ def test_page_shows_the_levels_of_the_last_sync(cli: CommandLine, tmp_path: Path
     assert "cluster=c1,nodes=n-2" in page.read_text().replace("/", ",").replace("&#x3D;", "=")
 
 
+@pytest.mark.slow
 def test_table_and_page_say_that_there_is_no_status_before_the_first_run(cli: CommandLine, tmp_path: Path) -> None:
     page = tmp_path / "status.html"
     result = cli("status", "--html", page)
@@ -46,6 +48,7 @@ def test_table_and_page_say_that_there_is_no_status_before_the_first_run(cli: Co
     assert "No environment has a status" in page.read_text()
 
 
+@pytest.mark.slow
 def test_table_and_json_show_the_last_run(synced_cli: CommandLine) -> None:
     result = synced_cli("status")
     headings, row = result.out.splitlines()
@@ -56,6 +59,7 @@ def test_table_and_json_show_the_last_run(synced_cli: CommandLine) -> None:
     assert environment["tenants"][0]["tenant"] == "admin"
 
 
+@pytest.mark.slow
 def test_unknown_environment_is_an_error(synced_cli: CommandLine, tmp_path: Path) -> None:
     result = synced_cli("status", "--env", 9, "--html", tmp_path / "status.html")
     assert result.code == ExitCode.USAGE
@@ -63,6 +67,7 @@ def test_unknown_environment_is_an_error(synced_cli: CommandLine, tmp_path: Path
     assert not (tmp_path / "status.html").exists()
 
 
+@pytest.mark.slow
 def test_page_has_mode_0600_shows_all_documents_and_masks_secrets(synced_cli: CommandLine, tmp_path: Path) -> None:
     page = tmp_path / "status.html"
     page.write_text("old")
@@ -79,6 +84,7 @@ def test_page_has_mode_0600_shows_all_documents_and_masks_secrets(synced_cli: Co
     assert [path.name for path in tmp_path.iterdir() if path.name.startswith(".status")] == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["no/such/directory.html", "."])
 def test_unwritable_page_is_an_error(synced_cli: CommandLine, tmp_path: Path, name: str) -> None:
     result = synced_cli("status", "--html", tmp_path / name)
@@ -86,6 +92,7 @@ def test_unwritable_page_is_an_error(synced_cli: CommandLine, tmp_path: Path, na
     assert "--html" in result.err
 
 
+@pytest.mark.slow
 def test_large_environment_is_truncated_with_a_note(
     synced_cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -108,6 +115,7 @@ def test_page_works_without_configdb(tmp_path: Path, cli: CommandLine, monkeypat
     assert "the file changed" in text
 
 
+@pytest.mark.slow
 def test_page_works_with_tuning_box(cli: CommandLine, tmp_path: Path) -> None:
     """With tuning-box, overrides are read from the documents, and there are no versions."""
     cli.mimics_tuning_box = True
@@ -124,6 +132,7 @@ def test_page_works_with_tuning_box(cli: CommandLine, tmp_path: Path) -> None:
     assert "Override history" not in text
 
 
+@pytest.mark.slow
 def test_history_is_limited_by_count_or_age(cli: CommandLine) -> None:
     create_environment_records(cli.state, 7, 1, run_count=30)
     assert len(cli("history", "list", "--format", "json").json["entries"]) == 20

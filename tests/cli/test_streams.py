@@ -13,6 +13,8 @@ from tests.support import processes
 from tests.support.command_line import SKIP_TYPO_CHECKS, CommandLine
 from tests.support.trees import create_node_trees
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def nodes_dir(tmp_path: Path) -> Path:

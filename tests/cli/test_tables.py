@@ -181,6 +181,7 @@ texts = st.text(st.characters(exclude_categories=["Cs"])) | st.sampled_from(
 values = st.none() | st.booleans() | st.integers() | st.floats(allow_nan=False, allow_infinity=False) | texts
 
 
+@pytest.mark.slow
 @given(st.lists(st.tuples(values, texts), max_size=5))
 def test_csv_round_trips(rows: list[tuple[Any, str]]) -> None:
     headings, *parsed_rows = csv.reader(io.StringIO(format_csv(["a", "b"], rows), newline=""))

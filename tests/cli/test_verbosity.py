@@ -26,6 +26,7 @@ def source_options(cli: CommandLine, tmp_path: Path) -> tuple[object, ...]:
     return ("--env", 5, "--from", create_node_trees(tmp_path / "trees", *map(str, range(1, 12))))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("flag", ["-q", "--quiet"])
 def test_quiet_hides_progress_and_notes_but_not_results_or_errors(
     cli: CommandLine, source_options: tuple[object, ...], tmp_path: Path, flag: str
@@ -46,6 +47,7 @@ def test_quiet_hides_progress_and_notes_but_not_results_or_errors(
     assert "there is no node" in cli(flag, "find", "none", "--env", 5, "--node", "x").err
 
 
+@pytest.mark.slow
 def test_quiet_may_come_before_or_after_any_command_name(cli: CommandLine, source_options: tuple[object, ...]) -> None:
     assert cli("sync", "-q", *source_options).code == ExitCode.OK
     for words in (("-q", "tenant", "list"), ("tenant", "-q", "list"), ("tenant", "list", "-q")):
@@ -55,6 +57,7 @@ def test_quiet_may_come_before_or_after_any_command_name(cli: CommandLine, sourc
     assert logging.getLogger().level != logging.ERROR
 
 
+@pytest.mark.slow
 def test_debug_shows_requests_and_times_and_no_secret(
     cli: CommandLine, source_options: tuple[object, ...], caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -72,6 +75,7 @@ def test_debug_shows_requests_and_times_and_no_secret(
     assert logging.getLogger("configdb_sync").level == logging.NOTSET
 
 
+@pytest.mark.slow
 def test_debug_log_lines_have_a_time_and_run_id(tmp_path: Path) -> None:
     result = processes.run(tmp_path, "find", "none", "--env", 5, "--debug")
     assert result.returncode == ExitCode.USAGE
@@ -81,6 +85,7 @@ def test_debug_log_lines_have_a_time_and_run_id(tmp_path: Path) -> None:
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("variables", "has_color"),
     [

@@ -5,6 +5,8 @@ from __future__ import annotations
 import subprocess
 import sys
 
+import pytest
+
 from configdb_sync.cli.execution import CLEANUP_TIMEOUT_SECONDS, Watchdog
 
 SCRIPT = """
@@ -37,19 +39,23 @@ def run_script(
     return process.returncode, process.stdout
 
 
+@pytest.mark.slow
 def test_hung_process_reports_cleans_up_and_exits() -> None:
     assert run_script(cleanup="print('cleanup', flush=True)") == (TIMEOUT_EXIT_CODE, "report\ncleanup\n")
 
 
+@pytest.mark.slow
 def test_hanging_cleanup_does_not_prevent_the_exit() -> None:
     assert run_script(cleanup=HANG) == (TIMEOUT_EXIT_CODE, "report\n")
 
 
+@pytest.mark.slow
 def test_failing_report_does_not_prevent_the_exit() -> None:
     exit_code, _ = run_script(on_timeout="raise ValueError")
     assert exit_code == 1
 
 
+@pytest.mark.slow
 def test_process_exits_even_if_the_block_finishes_during_the_timeout_report() -> None:
     """Otherwise a second report would be printed, with the exit code of a successful run."""
     assert run_script(body="reporting.wait()") == (TIMEOUT_EXIT_CODE, "report\n")

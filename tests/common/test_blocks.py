@@ -28,6 +28,7 @@ def parse_series(texts: list[str]) -> list[str]:
     return [str(parse(text)) for text in texts]
 
 
+@pytest.mark.slow
 @given(st.lists(st.dictionaries(st.sampled_from("abc"), VALUES, max_size=3), max_size=5), st.sampled_from([None, 1]))
 def test_shared_documents_agree_with_plain_ones(documents: list[dict[str, Any]], indent: int | None) -> None:
     texts = [json.dumps(document, indent=indent) for document in documents]

@@ -146,6 +146,7 @@ BANNED_EXPRESSIONS = {
 """Patterns of attribute expressions, and the modules that have a reason to use them."""
 
 
+@pytest.mark.slow
 def test_no_module_counts_lines_or_parses_yaml_in_its_own_way() -> None:
     users: dict[str, set[str]] = {pattern: set() for pattern in BANNED_EXPRESSIONS}
     for module in PACKAGE_DIRECTORY.rglob("*.py"):

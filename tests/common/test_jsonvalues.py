@@ -36,16 +36,19 @@ VALUES = st.recursive(
 )
 
 
+@pytest.mark.slow
 @given(VALUES)
 def test_dumps_and_loads_round_trip(value: Any) -> None:
     assert is_json_equal(loads(dumps(value)), value)
 
 
+@pytest.mark.slow
 @given(VALUES, VALUES)
 def test_digests_are_equal_exactly_when_values_are_equal(first: Any, second: Any) -> None:
     assert (hash_value(first) == hash_value(second)) == is_json_equal(first, second)
 
 
+@pytest.mark.slow
 @given(st.dictionaries(st.text(max_size=3), VALUES, max_size=4), st.randoms())
 def test_document_digest_ignores_key_order(document: dict[str, Any], random: Any) -> None:
     items = list(document.items())
@@ -101,6 +104,7 @@ def try_loads(text: str) -> Any:
         return ValueError
 
 
+@pytest.mark.slow
 @given(st.dictionaries(st.text(max_size=3), VALUES, max_size=4), st.sampled_from([None, 1]), st.booleans(), st.data())
 def test_iter_members_agrees_with_loads(
     document: dict[str, Any], indent: int | None, only_ascii: bool, data: Any

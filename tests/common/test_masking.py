@@ -43,6 +43,7 @@ def test_ordinary_names_are_not_secret() -> None:
     assert [name for name in ORDINARY_NAMES if is_secret_name(name)] == []
 
 
+@pytest.mark.slow
 @given(st.sampled_from(SECRET_NAMES), st.text(min_size=6), st.lists(st.sampled_from(["a", "b", "0"]), max_size=3))
 def test_everything_below_a_secret_name_is_masked(name: str, canary: str, parent_keys: list[str]) -> None:
     canary = f"CANARY{canary}"

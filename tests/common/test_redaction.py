@@ -111,6 +111,7 @@ def test_parser_never_quotes_a_secret(name: str, tmp_path: Path) -> None:
     assert [(text, message) for text, message in messages if CANARY.lower() in message.lower()] == []
 
 
+@pytest.mark.slow
 def test_unparsable_password_is_in_no_output_or_database(
     cli: CommandLine, tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -207,6 +208,7 @@ __main__.run()
 """
 
 
+@pytest.mark.slow
 def test_tracebacks_show_only_our_own_messages() -> None:
     process = subprocess.run(
         [sys.executable, "-c", FAILING_PROGRAM, CANARY], capture_output=True, text=True, check=False

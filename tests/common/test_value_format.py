@@ -22,6 +22,7 @@ lists = st.lists(
 )
 
 
+@pytest.mark.slow
 @given(lists)
 def test_list_is_shown_as_start_of_its_masked_json(items: list[Any]) -> None:
     text = json.dumps(MASKER.mask(PATH, items))
@@ -56,6 +57,7 @@ def test_appended_item_is_visible() -> None:
     assert format_difference(PATH, HOSTS, [*HOSTS, "new"], MASKER) == ('…"node-99"]', '…"node-99", "new"]')
 
 
+@pytest.mark.slow
 @given(lists, lists, lists)
 def test_different_lists_have_different_texts(prefix: list[Any], before: list[Any], after: list[Any]) -> None:
     before_text, after_text = format_difference(PATH, prefix + before, prefix + after, MASKER)

@@ -30,6 +30,7 @@ def merge(values: dict[str, Any], overrides: dict[str, Any]) -> dict[str, Any]:
     return level_merge.merge_levels([(values, overrides)])
 
 
+@pytest.mark.slow
 @given(PATHS.filter(all))  # Puppet's syntax cannot express an empty segment.
 def test_formatted_key_is_parsed_back(path: tuple[str, ...]) -> None:
     assert parse_key(format_key(path)) == path
@@ -59,6 +60,7 @@ def test_invalid_keys_are_rejected(text: str) -> None:
         parse_key(text)
 
 
+@pytest.mark.slow
 @given(DOCUMENTS, DOCUMENTS, PATHS, VALUES)
 def test_override_changes_only_its_key(
     values: dict[str, Any], overrides: dict[str, Any], path: tuple[str, ...], value: Any
@@ -81,6 +83,7 @@ def test_override_changes_only_its_key(
     assert is_json_equal(list(original_inputs), [values, overrides])
 
 
+@pytest.mark.slow
 @given(DOCUMENTS, PATHS, VALUES)
 def test_removing_an_override_undoes_setting_it(values: dict[str, Any], path: tuple[str, ...], value: Any) -> None:
     try:
@@ -92,6 +95,7 @@ def test_removing_an_override_undoes_setting_it(values: dict[str, Any], path: tu
     assert edits.remove_override(overrides, values, path) == {}
 
 
+@pytest.mark.slow
 @given(DOCUMENTS, DOCUMENTS, PATHS)
 def test_removing_an_override_restores_the_base_value(
     values: dict[str, Any], overrides: dict[str, Any], path: tuple[str, ...]
@@ -160,6 +164,7 @@ def test_missing_key_error_lists_the_available_keys() -> None:
         edits.set_value({}, {"a": "text"}, ("a", "b"), 1)
 
 
+@pytest.mark.slow
 @given(DOCUMENTS, PATHS)
 def test_remove_key_removes_exactly_one_key(document: dict[str, Any], path: tuple[str, ...]) -> None:
     if not edits.has_key(document, path):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -21,6 +22,7 @@ def merge_naively(levels: list[tuple[dict[str, Any], dict[str, Any]]]) -> dict[s
     return {key: [document[key] for document in documents if key in document][-1] for key in keys}
 
 
+@pytest.mark.slow
 @given(LEVELS)
 def test_last_document_with_a_key_wins(levels: list[tuple[dict[str, Any], dict[str, Any]]]) -> None:
     merged_document = level_merge.merge_levels(levels)
@@ -28,6 +30,7 @@ def test_last_document_with_a_key_wins(levels: list[tuple[dict[str, Any], dict[s
     assert list(merged_document) == list(merge_naively(levels))
 
 
+@pytest.mark.slow
 @given(LEVELS)
 def test_origin_is_the_deepest_level_with_the_key(levels: list[tuple[dict[str, Any], dict[str, Any]]]) -> None:
     origins = level_merge.merge_with_origins(

@@ -43,6 +43,7 @@ def test_other_servers_get_no_keystone_token(cli: CommandLine) -> None:
     assert {token for path, token in nailgun.requests if "/config/" in path} == {None}
 
 
+@pytest.mark.slow
 def test_configdb_inside_nailgun_is_verified_with_the_nailgun_ca(cli: CommandLine, tmp_path: Path) -> None:
     nailgun = create_small_nailgun()
     mount_configdb(nailgun)

@@ -61,6 +61,7 @@ def test_any_body_is_decoded_or_rejected(body: bytes, content_type: str) -> None
     assert get_error_message(lambda: json_bodies.decode(response)).isprintable()
 
 
+@pytest.mark.slow
 @given(API_LIKE_BODIES)
 def test_any_structure_is_converted_or_rejected(body: Any) -> None:
     assert get_error_message(lambda: model.parse_document(body)).isprintable()
@@ -136,6 +137,7 @@ def test_error_message_is_extracted(body: str, text: str) -> None:
     assert json_bodies.extract_error_message(support.json_response(500, body)) == text
 
 
+@pytest.mark.slow
 @given(st.text(min_size=6, max_size=30), st.text(max_size=20), st.text(max_size=20))
 def test_echoed_secrets_are_masked(secret: str, prefix: str, suffix: str) -> None:
     """A server's error message must not reveal the request body (Y20)."""

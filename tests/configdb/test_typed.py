@@ -75,6 +75,7 @@ def test_invalid_input_is_rejected_and_not_shown(type_name: str, text: str) -> N
     assert "CANARY" not in str(exc_info.value)
 
 
+@pytest.mark.slow
 @given(JSON)
 def test_json_round_trips_and_yaml_is_valid_utf8(value: Any) -> None:
     assert is_json_equal(json.loads(typed.render_value(value, "json")), value)

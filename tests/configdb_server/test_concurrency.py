@@ -21,6 +21,7 @@ def run_concurrently(send_request: Callable[[int], int], thread_count: int = WRI
     return Counter(run_in_threads(send_request, thread_count))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("url", [f"{NODE}/values", f"{ROOT}/overrides"])
 def test_concurrent_first_writes_each_add_a_version(server: Api, url: str) -> None:
     assert run_concurrently(lambda number: server.put(url, {"a": number}).status_code) == {204: WRITER_COUNT}
@@ -52,6 +53,7 @@ def test_concurrent_key_updates_are_all_kept(server: Api) -> None:
     assert server.request_ok("GET", NODE + "/values") == {f"k{number}": number for number in range(WRITER_COUNT)}
 
 
+@pytest.mark.slow
 def test_concurrent_writes_to_different_documents_succeed(server: Api) -> None:
     for number in range(WRITER_COUNT):
         server.request_ok("POST", "/resource_definitions", {"name": f"s{number}", "component_id": 1})
@@ -69,6 +71,7 @@ def test_concurrent_writes_to_different_documents_succeed(server: Api) -> None:
         assert server.request_ok("GET", url.format("new", f"s{number}")) == {"a": number}
 
 
+@pytest.mark.slow
 def test_concurrent_creation_succeeds_only_once(server: Api) -> None:
     empty_environment: dict[str, Any] = {"components": [], "hierarchy_levels": []}
     expected_statuses = {201: 1, 409: WRITER_COUNT - 1}
@@ -82,6 +85,7 @@ def test_concurrent_creation_succeeds_only_once(server: Api) -> None:
     assert run_concurrently(lambda _: server.post("/environments", empty_environment).status_code, 8) == {201: 8}
 
 
+@pytest.mark.slow
 def test_cleanup_never_deletes_a_block_that_another_writer_reuses(make_server: Callable[..., Api]) -> None:
     api = make_server(limits=ServerLimits(max_versions=1))
     api.create_sample_environment()
@@ -99,6 +103,7 @@ def test_cleanup_never_deletes_a_block_that_another_writer_reuses(make_server: C
         assert len(api.request_ok("GET", url + "/history")) == 1
 
 
+@pytest.mark.slow
 def test_writes_during_environment_deletion_succeed_or_return_404(server: Api) -> None:
     def delete_or_write(number: int) -> int:
         if number == 0:

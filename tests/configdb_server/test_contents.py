@@ -30,6 +30,7 @@ def contains_nul(value: Any) -> bool:
     return any(map(contains_nul, value)) if isinstance(value, list) else isinstance(value, str) and "\0" in value
 
 
+@pytest.mark.slow
 @given(DOCUMENTS, st.sampled_from([None, 1]), st.booleans())
 def test_content_round_trips(document: dict[str, Any], indent: int | None, only_ascii: bool) -> None:
     text = json.dumps(document, indent=indent, ensure_ascii=only_ascii)
@@ -54,6 +55,7 @@ def test_content_round_trips(document: dict[str, Any], indent: int | None, only_
         assert is_json_equal(stored_content.to_json(), document)
 
 
+@pytest.mark.slow
 @given(st.lists(st.dictionaries(st.sampled_from("ab"), st.sampled_from([1, 12, 1.0, 1.25, "1", [1], [1, 2], True]))))
 def test_cache_does_not_affect_the_result(documents: list[dict[str, Any]]) -> None:
     reader = contents.ContentReader()

@@ -85,6 +85,7 @@ JSON_VALUES = st.recursive(
 )
 
 
+@pytest.mark.slow
 @given(
     JSON_VALUES,
     st.sampled_from([set_keys, delete_keys, get_keys]),

@@ -167,6 +167,7 @@ def test_roles_are_enforced_and_revoked_tokens_rejected_with_real_keystone(
         assert get_status("GET", admin_headers) == 200
 
 
+@pytest.mark.slow
 def test_keystone_outage_returns_503(tmp_path: Path) -> None:
     environ = get_environ_without_credentials() | peer.Keystone("http://127.0.0.1:1/v3", tmp_path).environ
     with run_configdb_server("--auth", "keystone", "--state", str(tmp_path / "state"), environ=environ) as (url, _):

@@ -39,6 +39,7 @@ def test_document_with_too_many_values_is_rejected_before_parsing(server: Api, m
     parse.assert_not_called()
 
 
+@pytest.mark.slow
 def test_punctuation_in_strings_is_not_counted_as_values(server: Api) -> None:
     for text in (",[{" * MAX_VALUES, ',\\"' * MAX_VALUES, "\\\\,," * MAX_VALUES):
         assert put_text(server, f'{{"a":"{text}"}}').status_code == 204

@@ -15,6 +15,7 @@ from tests.peers.postgresql import Cluster
 START_SCRIPT = "import sys; from configdb_sync.configdb_server import create_app; create_app(sys.argv[1]).close()"
 
 
+@pytest.mark.slow
 def test_concurrent_processes_can_migrate_an_empty_database(
     backend: str, tmp_path: Path, request: pytest.FixtureRequest
 ) -> None:

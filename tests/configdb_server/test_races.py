@@ -399,6 +399,7 @@ def count_orphaned_documents(url: str) -> int:
         database.close()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("change_class", STRUCTURAL_CHANGES)
 def test_no_acknowledged_write_is_lost(
     change_class: type[StructuralChange], servers: list[Api], database_url: str
@@ -423,12 +424,14 @@ def test_all_writes_use_the_locks_module() -> None:
     assert writing_modules == {"locks.py", "block_store.py"}
 
 
+@pytest.mark.slow
 def test_concurrently_allocated_environment_ids_are_unique(servers: list[Api]) -> None:
     body: dict[str, Any] = {"components": ["fuel"], "hierarchy_levels": ["nodes"]}
     ids = run_in_threads(lambda number: servers[number % 2].request_ok("POST", "/environments", body)["id"], 20)
     assert sorted(ids) == list(range(1001, 1021))
 
 
+@pytest.mark.slow
 def test_creating_an_environment_while_its_component_is_deleted_returns_201_or_404(servers: list[Api]) -> None:
     body: dict[str, Any] = {"components": ["brief"], "hierarchy_levels": ["nodes"]}
     for _ in range(2 * FEW_ROUNDS):

@@ -89,6 +89,7 @@ def test_valid_ids_are_non_negative_and_fit_in_63_bits() -> None:
     assert [is_valid_id(number) for number in (0, 2**63 - 1, 2**63, -1)] == [True, True, False, False]
 
 
+@pytest.mark.slow
 @given(st.lists(st.sampled_from(["a", "resources", "values", "etags", "keys", "set", "history", "revert", ""])))
 def test_arbitrary_paths_raise_only_http_error(segments: list[str]) -> None:
     with contextlib.suppress(HTTPError):

@@ -25,6 +25,7 @@ from tests.support.service import create_sample_environment, run_configdb_server
 from tests.web.servers import create_certificate
 
 
+@pytest.mark.slow
 def test_server_creates_a_token_serves_and_stops_cleanly(tmp_path: Path) -> None:
     state_dir = tmp_path / "state"
     environ = {name: value for name, value in os.environ.items() if name != "HOME"}
@@ -55,6 +56,7 @@ def test_server_creates_a_token_serves_and_stops_cleanly(tmp_path: Path) -> None
     assert {path.stat().st_mode & 0o777 for path in state_dir.iterdir()} == {0o600}
 
 
+@pytest.mark.slow
 def test_server_accepts_long_urls_and_rejects_truncated_bodies(tmp_path: Path) -> None:
     with run_configdb_server("--state", str(tmp_path / "state"), "--auth", "none", "--workers", "1") as (url, _):
         create_sample_environment(url)
@@ -75,6 +77,7 @@ def test_server_accepts_long_urls_and_rejects_truncated_bodies(tmp_path: Path) -
         assert requests.get(f"{url}{NODE}/values", timeout=20).json() == {}
 
 
+@pytest.mark.slow
 def test_server_serves_https_and_rejects_a_missing_key_file(tmp_path: Path) -> None:
     certificate, key = create_certificate(tmp_path)
     arguments = ["--state", str(tmp_path / "state"), "--tls-cert", str(certificate), "--tls-key", str(key)]
@@ -157,6 +160,7 @@ application.close()
 """
 
 
+@pytest.mark.slow
 def test_server_and_embedded_processes_share_one_database_file(tmp_path: Path) -> None:
     state_dir = tmp_path / "state"
     with run_configdb_server("--state", str(state_dir), "--auth", "none") as (url, _):

@@ -11,6 +11,8 @@ from configdb_sync.cli import deploy
 from configdb_sync.common.exit_codes import ExitCode
 from tests.deploy.conftest import NEW_PASSWORD, OLD_PASSWORD, PASSWORD_KEY, FuelCloud
 
+pytestmark = pytest.mark.slow
+
 
 def test_plan_is_shown_and_needs_confirmation(fuel: FuelCloud, monkeypatch: pytest.MonkeyPatch) -> None:
     fuel.env.overrides.set_many({"debug": True, "external_ntp": "b"}, role="compute")

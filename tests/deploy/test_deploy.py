@@ -51,6 +51,7 @@ def read_passwords(fuel: FuelCloud) -> set[str]:
     return {value["database"]["passwd"] for reader in readers for value in fuel.seen[reader].values()}
 
 
+@pytest.mark.slow
 @on_all_releases(default="9.0.1")
 def test_setting_and_removing_a_key_redeploys_only_its_node_and_nova_has_the_value(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("debug", True, node=2)
@@ -68,6 +69,7 @@ def test_setting_and_removing_a_key_redeploys_only_its_node_and_nova_has_the_val
     assert (fuel.read_nova(2)["DEFAULT/debug"], fuel.list_remaining()) == (False, [])
 
 
+@pytest.mark.slow
 @on_all_releases(default="newton")
 def test_password_reaches_the_controller_first_and_then_the_computes(fuel: FuelCloud) -> None:
     fuel.env.overrides.set(PASSWORD_KEY, NEW_PASSWORD, all_nodes=True)
@@ -76,6 +78,7 @@ def test_password_reaches_the_controller_first_and_then_the_computes(fuel: FuelC
     assert f"{PASSWORD_KEY} differs between the nodes until the last batch" in warning
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("node_count", [5])
 def test_stages_of_a_batch_sync_only_its_nodes(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("workers", 9, role="compute")
@@ -85,6 +88,7 @@ def test_stages_of_a_batch_sync_only_its_nodes(fuel: FuelCloud) -> None:
     assert synced_ids == [*["2"] * 3, *["3,4,5"] * 3, "2", "2", "3,4,5", "3,4,5"]
 
 
+@pytest.mark.slow
 def test_key_without_a_reader_is_deployed_and_needs_no_manifests(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("external_ntp", "b", node=2)
     assert [key.readers for key in fuel.env.plan_rollout().keys["2"]] == [()]
@@ -93,6 +97,7 @@ def test_key_without_a_reader_is_deployed_and_needs_no_manifests(fuel: FuelCloud
     assert fuel.pop_executed() == {"2": COMPUTE_TASKS}
 
 
+@pytest.mark.slow
 def test_expired_override_is_deployed(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("workers", 9, node=2, duration="8h")
     fuel.deploy()
@@ -101,6 +106,7 @@ def test_expired_override_is_deployed(fuel: FuelCloud) -> None:
     assert fuel.read_nova(2)["DEFAULT/workers"] == 2
 
 
+@pytest.mark.slow
 def test_selected_node_is_deployed_and_the_others_files_stay_untouched(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("debug", True, role="compute")
     fuel.env.overrides.set("neutron_config.database.passwd", NEW_PASSWORD, node=2)  # `globals` wipes this one.
@@ -110,6 +116,7 @@ def test_selected_node_is_deployed_and_the_others_files_stay_untouched(fuel: Fue
     assert (report.plan.postponed_ids, fuel.list_remaining()) == (("3",), ["3"])
 
 
+@pytest.mark.slow
 def test_splitting_a_shared_secret_is_warned_about(fuel: FuelCloud) -> None:
     fuel.env.overrides.set(PASSWORD_KEY, NEW_PASSWORD, role="controller")
     (scope_warning,) = fuel.env.plan_rollout().warnings
@@ -129,6 +136,7 @@ def test_removal_that_ends_a_split_is_not_warned_about(fuel: FuelCloud) -> None:
     assert not fuel.deploy().plan.warnings
 
 
+@pytest.mark.slow
 def test_new_secret_is_shared_only_by_the_nodes_that_get_it(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("quantum_settings.new_password", NEW_PASSWORD, role="compute", new_key=True)
     assert ["until the last batch" in warning for warning in fuel.env.plan_rollout().warnings] == [True]
@@ -157,6 +165,7 @@ def test_rollout_needs_nailgun_and_the_nodes(fuel: FuelCloud, missing: str) -> N
     assert fuel.cloud.read(2)["debug"] is False
 
 
+@pytest.mark.slow
 def test_rollout_is_refused_if_the_plugin_is_not_enabled(fuel: FuelCloud) -> None:
     fuel.engine.tasks = [task for task in fuel.engine.tasks if task["id"] not in STAGE_TASKS.values()]
     fuel.env.overrides.set("debug", True, node=2)
@@ -166,6 +175,7 @@ def test_rollout_is_refused_if_the_plugin_is_not_enabled(fuel: FuelCloud) -> Non
     assert (fuel.cloud.read(2)["debug"], fuel.engine.starts) == (False, [])
 
 
+@pytest.mark.slow
 def test_node_renamed_in_fuel_is_not_swallowed(fuel: FuelCloud) -> None:
     metadata = {"nodes": {"node-3": {"user_node_name": "old"}}}
     fuel.nailgun.deployment += [{"uid": node_id, "network_metadata": metadata} for node_id in "123"]
@@ -179,6 +189,7 @@ def test_node_renamed_in_fuel_is_not_swallowed(fuel: FuelCloud) -> None:
     assert fuel.engine.starts == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("release", ["9.0.1"])
 def test_large_cloud_can_be_deployed_on_9_0(fuel: FuelCloud) -> None:
     fuel.engine.deploy_changes()
@@ -188,6 +199,7 @@ def test_large_cloud_can_be_deployed_on_9_0(fuel: FuelCloud) -> None:
     assert fuel.deploy().deployed_ids == ("2",)
 
 
+@pytest.mark.slow
 def test_nothing_is_changed_while_fuel_has_work_of_its_own(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("workers", 9, node=2)
     fuel.engine.save_setting("top-role-compute")
@@ -201,6 +213,7 @@ def test_nothing_is_changed_while_fuel_has_work_of_its_own(fuel: FuelCloud) -> N
     assert (fuel.cloud.read(2)["workers"], fuel.engine.starts) == (2, [])
 
 
+@pytest.mark.slow
 def test_change_saved_in_fuel_between_two_batches_is_not_swallowed(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("debug", True, role="compute")
     report = fuel.env.deploy(listener=AfterSync(2, lambda: fuel.engine.save_setting("logging")))
@@ -208,6 +221,7 @@ def test_change_saved_in_fuel_between_two_batches_is_not_swallowed(fuel: FuelClo
     assert (report.deployed_ids, report.unstarted_ids, ("1", "logging") in fuel.engine.due) == (("2",), ["3"], True)
 
 
+@pytest.mark.slow
 def test_no_more_runs_than_was_confirmed(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("debug", True, role="compute")
     assert fuel.env.deploy(confirm=lambda _: False).exit_code is ExitCode.PARTIAL
@@ -226,6 +240,7 @@ def test_no_more_runs_than_was_confirmed(fuel: FuelCloud) -> None:
     assert ([type(error) for error in report.errors], fuel.list_batches()) == ([PlanChangedError], ["2"])
 
 
+@pytest.mark.slow
 def test_key_that_is_set_while_its_batch_runs_is_not_called_deployed(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("debug", True, node=2)
     fuel.engine.actions["upload_configuration"] = lambda _: fuel.env.overrides.set("external_ntp", "b", node=2)
@@ -252,6 +267,7 @@ def test_no_task_runs_after_a_failed_sync(fuel: FuelCloud) -> None:
     assert ([type(error) for error in report.errors], fuel.engine.starts) == ([RolloutFailedError], [])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "node_state", [{"online": False}, pytest.param({"status": "provisioned"}, marks=pytest.mark.long)], ids=str
 )
@@ -265,6 +281,7 @@ def test_unavailable_node_is_left_out_and_reported(fuel: FuelCloud, node_state: 
     assert fuel.list_batches() == ["2"]
 
 
+@pytest.mark.slow
 def test_node_that_goes_offline_before_its_batch_stops_the_rollout(fuel: FuelCloud) -> None:
     class Listener(RolloutListener):
         def on_batch_start(self, batch: Batch, number: int, count: int) -> None:
@@ -275,6 +292,7 @@ def test_node_that_goes_offline_before_its_batch_stops_the_rollout(fuel: FuelClo
     assert ("node 3 could not be synced" in report.errors[0].message, fuel.list_batches()) == (True, ["2"])
 
 
+@pytest.mark.slow
 def test_ready_transaction_that_dropped_a_node_is_a_failure(fuel: FuelCloud, monkeypatch: pytest.MonkeyPatch) -> None:
     fuel.env.overrides.set("workers", 9, node=2)
     start_tasks = fuel.engine.start_tasks
@@ -292,6 +310,7 @@ def test_ready_transaction_that_dropped_a_node_is_a_failure(fuel: FuelCloud, mon
     assert (report.exit_code, fuel.list_remaining()) == (ExitCode.PARTIAL, ["2"])
 
 
+@pytest.mark.slow
 @on_all_releases(default="9.2")
 def test_failure_names_node_and_task_stops_the_rollout_and_can_be_retried(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("workers", 9, role="compute")
@@ -306,6 +325,7 @@ def test_failure_names_node_and_task_stops_the_rollout_and_can_be_retried(fuel: 
     assert (fuel.list_remaining(), fuel.nailgun.get_node("2")["status"]) == ([], "ready")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("release", "failing_task"),
     [("9.0.1", ("master", STAGE_TASKS["main"])), pytest.param("9.2", ("2", "globals"), marks=pytest.mark.long)],
@@ -321,6 +341,7 @@ def test_failure_after_fuel_has_rewritten_the_files_restores_the_overrides(
     assert fuel.list_remaining() == ["2"]
 
 
+@pytest.mark.slow
 def test_transaction_that_stays_pending_ends_with_a_hint_and_is_followed_later(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("workers", 9, node=2)
     with fuel.engine.hold(), pytest.MonkeyPatch.context() as patch:
@@ -339,6 +360,7 @@ def test_nailguns_own_error_is_shown_without_secrets(fuel: FuelCloud) -> None:
     assert "Cannot serialize <masked" in error.message
 
 
+@pytest.mark.slow
 def test_reason_for_a_refused_request_is_shown_without_secrets(
     fuel: FuelCloud, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -349,6 +371,7 @@ def test_reason_for_a_refused_request_is_shown_without_secrets(
     assert ("Invalid value <masked" in report.errors[0].message, report.unstarted_ids) == (True, ["2"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("release", ["9.0.1"])
 def test_noop_is_refused_on_9_0_before_anything_changes(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("workers", 9, node=2)
@@ -357,6 +380,7 @@ def test_noop_is_refused_on_9_0_before_anything_changes(fuel: FuelCloud) -> None
     assert (fuel.cloud.read(2)["workers"], fuel.engine.starts) == (2, [])
 
 
+@pytest.mark.slow
 def test_noop_syncs_and_shows_changes_but_deploys_nothing(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("debug", True, node=2)
     message = "current_value false, should be true (noop)"
@@ -373,6 +397,7 @@ def test_noop_syncs_and_shows_changes_but_deploys_nothing(fuel: FuelCloud) -> No
     assert (report.transactions[0].status, report.exit_code) == ("ready", ExitCode.PARTIAL)
 
 
+@pytest.mark.slow
 def test_override_that_was_synced_and_removed_is_deployed_because_any_task_may_have_read_it(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("workers", 9, node=2)
     fuel.env.overrides.unset("workers", node=2)
@@ -385,6 +410,7 @@ def test_override_that_was_synced_and_removed_is_deployed_because_any_task_may_h
     assert fuel.read_nova(2)["DEFAULT/workers"] == 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("task", ["logging", "globals"], ids=["before its readers", "before the stage main"])
 def test_override_that_a_task_wipes_is_restored_and_not_called_deployed(fuel: FuelCloud, task: str) -> None:
     fuel.env.overrides.set("workers", 9, role="compute")
@@ -394,6 +420,7 @@ def test_override_that_a_task_wipes_is_restored_and_not_called_deployed(fuel: Fu
     assert (report.exit_code, list(report.undeployed), fuel.cloud.read(2)["workers"]) == (ExitCode.PARTIAL, ["2"], 9)
 
 
+@pytest.mark.slow
 def test_node_that_cannot_be_synced_after_its_tasks_is_not_called_deployed(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("external_ntp", "b", node=1)
     fuel.engine.actions["update_hosts"] = lambda _: fuel.nailgun.get_node("1").update(online=False)
@@ -404,6 +431,7 @@ def test_node_that_cannot_be_synced_after_its_tasks_is_not_called_deployed(fuel:
     assert fuel.list_remaining() == ["1"]
 
 
+@pytest.mark.slow
 def test_rollout_counts_although_nailgun_was_down_during_the_sync(fuel: FuelCloud) -> None:
     def confirm(_: RolloutPlan) -> bool:
         fuel.nailgun.handlers["/transactions"] = lambda _: Response("down", 503)
@@ -413,6 +441,7 @@ def test_rollout_counts_although_nailgun_was_down_during_the_sync(fuel: FuelClou
     fuel.deploy(confirm=confirm, listener=AfterSync(1, fuel.nailgun.handlers.clear))
 
 
+@pytest.mark.slow
 def test_override_that_a_restore_takes_back_is_deployed(fuel: FuelCloud, tmp_path: Path) -> None:
     assert fuel.cloud.cli("admin", "backup", tmp_path / "backup.tgz").code == ExitCode.OK
     fuel.env.overrides.set("workers", 9, node=2)
@@ -424,6 +453,7 @@ def test_override_that_a_restore_takes_back_is_deployed(fuel: FuelCloud, tmp_pat
     assert fuel.read_nova(2)["DEFAULT/workers"] == 2
 
 
+@pytest.mark.slow
 def test_node_that_was_never_synced_is_reported_until_it_gets_its_roles_override(fuel: FuelCloud) -> None:
     new_node = fuel.nailgun.get_node("3") | {"id": 4, "fqdn": "node-4.example.com", "online": False}
     fuel.nailgun.nodes.append(new_node)
@@ -438,6 +468,7 @@ def test_node_that_was_never_synced_is_reported_until_it_gets_its_roles_override
     assert fuel.read_nova(4)["DEFAULT/workers"] == 9
 
 
+@pytest.mark.slow
 def test_override_that_went_with_a_purged_tenant_is_taken_back(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("workers", 9, node=2)
     fuel.deploy()
@@ -448,6 +479,7 @@ def test_override_that_went_with_a_purged_tenant_is_taken_back(fuel: FuelCloud) 
     assert fuel.read_nova(2)["DEFAULT/workers"] == 2
 
 
+@pytest.mark.slow
 def test_rule_without_effect_is_named_in_the_plan(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("workers", 9, node=2)
     fuel.cloud.put_overrides(2, "astute", {"workers": 5})
@@ -456,6 +488,7 @@ def test_rule_without_effect_is_named_in_the_plan(fuel: FuelCloud) -> None:
     assert fuel.env.plan_rollout(node=3).warnings == ()
 
 
+@pytest.mark.slow
 def test_change_of_a_rule_that_another_one_covers_affects_no_node(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("workers", 9, node=2)
     fuel.deploy()

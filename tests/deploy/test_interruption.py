@@ -10,6 +10,8 @@ from configdb_sync.errors import RunOutcomeUnknownError
 from tests.deploy.conftest import NEW_OPTION, NEW_PASSWORD, NOVA, FuelCloud, format_option_key
 from tests.support import processes
 
+pytestmark = pytest.mark.slow
+
 _DEFAULT_CASES = {("9.2", "transaction-started:1"), ("9.2", "transaction-requested:1")}
 
 

@@ -8,6 +8,8 @@ from configdb_sync.api import SettingsError, TaskStatus, UnknownTaskError
 from tests.deploy.conftest import TASKS, FuelCloud, on_all_releases
 from tests.support.transactions import STAGE_TASKS
 
+pytestmark = pytest.mark.slow
+
 ALWAYS = {"upload_configuration", "globals", "create_resources"}
 NOVA_TASKS = {"top-role-compute", "enable_nova_compute_service"}
 

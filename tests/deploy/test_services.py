@@ -7,6 +7,8 @@ import pytest
 from configdb_sync.api import ExitCode, RolloutFailedError, ServiceStoppedError, sources
 from tests.deploy.conftest import MANAGED_OPTION, NEW_OPTION, NOVA, FuelCloud, format_option_key
 
+pytestmark = pytest.mark.slow
+
 both_ways = pytest.mark.parametrize("quick", [False, True], ids=["complete", "quick"])
 
 

@@ -52,6 +52,7 @@ def read_post_line(fuel: FuelCloud) -> str:
     return list(format_stage_log(fuel.stage_reports[-1], StageResult(ExitCode.OK)))[-1]
 
 
+@pytest.mark.slow
 def test_override_and_its_expiry_pass_through_all_states(fuel: FuelCloud) -> None:
     assert count_keys(fuel) is None
     fuel.env.overrides.set("debug", value=True, role="compute", duration="8h")
@@ -79,6 +80,7 @@ def test_override_and_its_expiry_pass_through_all_states(fuel: FuelCloud) -> Non
     assert (list_progress(fuel), count_keys(fuel)) == (["expired"], None)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("release", ["9.0.1", pytest.param("9.2", marks=pytest.mark.long)])
 def test_only_a_complete_deployment_by_fuel_counts(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("debug", value=True, node="2")
@@ -92,6 +94,7 @@ def test_only_a_complete_deployment_by_fuel_counts(fuel: FuelCloud) -> None:
     assert list_progress(fuel) == [DEPLOYED]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("key", ["debug", "neutron_config.database.passwd"])
 def test_new_node_is_deployed_after_its_first_deployment(fuel: FuelCloud, key: str) -> None:
     fuel.env.overrides.set(key, "a-value", role="compute", change_type=True)
@@ -105,12 +108,14 @@ def test_new_node_is_deployed_after_its_first_deployment(fuel: FuelCloud, key: s
     assert (list_progress(fuel), fuel.list_remaining()) == (["deployed on 3 of 3"], [])
 
 
+@pytest.mark.slow
 def test_post_stage_of_a_batch_does_not_advise_to_deploy_its_nodes(fuel: FuelCloud) -> None:
     set_and_sync(fuel)
     fuel.deploy(quick=True)
     assert read_post_line(fuel) == "ok: all in sync; overridden keys: 0 pending, 1 synced, 0 deployed"
 
 
+@pytest.mark.slow
 def test_failed_deployment_does_not_count(fuel: FuelCloud) -> None:
     set_and_sync(fuel)
     fuel.engine.failing.add(("3", "update_hosts"))
@@ -118,6 +123,7 @@ def test_failed_deployment_does_not_count(fuel: FuelCloud) -> None:
     assert list_progress(fuel) == [WAITING]
 
 
+@pytest.mark.slow
 def test_key_is_no_longer_deployed_once_tasks_have_run_without_it(fuel: FuelCloud) -> None:
     set_and_sync(fuel)
     fuel.deploy()
@@ -138,6 +144,7 @@ def test_raw_override_and_undo_are_tracked(fuel: FuelCloud) -> None:
     assert list_progress(fuel) == [DEPLOYED, WAITING]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("missing", [pytest.param("nailgun", marks=pytest.mark.long), "response"])
 def test_deployed_is_unknown_without_nailgun(fuel: FuelCloud, missing: str) -> None:
     set_and_sync(fuel)
@@ -155,6 +162,7 @@ def test_deployed_is_unknown_without_nailgun(fuel: FuelCloud, missing: str) -> N
     assert list_progress(fuel) == [WAITING, WAITING]
 
 
+@pytest.mark.slow
 def test_watch_notifies_after_an_hour_and_never_deploys(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("workers", 9, role="compute")
     watch(fuel)
@@ -173,6 +181,7 @@ def test_watch_notifies_after_an_hour_and_never_deploys(fuel: FuelCloud) -> None
     assert fuel.cloud.cli("watch", "--last").code == ExitCode.OK
 
 
+@pytest.mark.slow
 def test_unchanged_nodes_cost_no_requests(fuel: FuelCloud) -> None:
     set_and_sync(fuel)
     fuel.deploy()
@@ -187,6 +196,7 @@ def test_unchanged_nodes_cost_no_requests(fuel: FuelCloud) -> None:
     assert not [request for request in fuel.cloud.command_line.requests if "/nodes/" in request.path]
 
 
+@pytest.mark.slow
 def test_override_that_was_synced_before_tracking_is_not_deployed(fuel: FuelCloud) -> None:
     set_and_sync(fuel)
     fuel.cloud.sync()  # stores the fingerprint
@@ -197,6 +207,7 @@ def test_override_that_was_synced_before_tracking_is_not_deployed(fuel: FuelClou
     assert list_progress(fuel) == [WAITING]
 
 
+@pytest.mark.slow
 def test_reinstalled_and_removed_nodes(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("workers", 9, role="compute")
     fuel.deploy()
@@ -206,6 +217,7 @@ def test_reinstalled_and_removed_nodes(fuel: FuelCloud) -> None:
     assert count_keys(fuel) == {"pending": 0, "synced": 1, "deployed": 0}
 
 
+@pytest.mark.slow
 def test_deployment_from_before_a_restored_backup_does_not_count_if_fuel_has_run_since(
     fuel: FuelCloud, tmp_path: Path
 ) -> None:
@@ -221,6 +233,7 @@ def test_deployment_from_before_a_restored_backup_does_not_count_if_fuel_has_run
     assert list_progress(fuel) == [WAITING]
 
 
+@pytest.mark.slow
 def test_tracking_never_fails_a_sync(fuel: FuelCloud, monkeypatch: pytest.MonkeyPatch) -> None:
     with monkeypatch.context() as patch:
         patch.setattr(DeploymentTracker, "record_sync", None)
@@ -230,6 +243,7 @@ def test_tracking_never_fails_a_sync(fuel: FuelCloud, monkeypatch: pytest.Monkey
     assert list_progress(fuel) == [WAITING]
 
 
+@pytest.mark.slow
 def test_override_that_arrives_after_globals_waits_for_the_next_deployment(fuel: FuelCloud) -> None:
     def run_globals(node_id: str) -> None:
         fuel.run_task("globals", node_id)

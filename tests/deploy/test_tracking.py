@@ -135,6 +135,7 @@ _STEPS = st.one_of(
 )
 
 
+@pytest.mark.slow
 @settings(max_examples=300)
 @given(st.sampled_from([[], SYNCED, DEPLOYED]), st.lists(_STEPS, max_size=12))
 def test_deployed_is_always_true_and_deploy_always_gets_there(start: list[Step], steps: list[Step]) -> None:

@@ -37,6 +37,7 @@ def assert_documented_output(command: Command, result: Result) -> None:
     assert find_missing_line(command.output, result.out) is None, f"{location}\n{result.out}"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("page", PAGES, ids=lambda path: str(path.relative_to(ROOT)))
 def test_commands_on_a_page_print_the_documented_output(
     page: Path, cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

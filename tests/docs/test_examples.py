@@ -137,6 +137,7 @@ def test_example_keys_in_docs_and_help_are_real_keys_that_puppet_reads() -> None
     assert used_keys >= {"debug", "rabbit.password", "nova.state_path", *CONTROLLER_KEYS}
 
 
+@pytest.mark.slow
 def test_no_key_from_before_fuel_9_is_used() -> None:
     """Fuel 9.0 dropped the suffix ``_hash`` from the blocks in ``globals``, except for Aodh's."""
     blocks = (

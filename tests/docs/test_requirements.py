@@ -28,6 +28,7 @@ def list_defined_ids() -> list[str]:
     return re.findall(r"^\| ([A-Z]\d+) \|", PAGE.read_text(encoding="utf-8"), flags=re.MULTILINE)
 
 
+@pytest.mark.slow
 def test_every_cited_id_is_defined() -> None:
     defined_ids = set(list_defined_ids())
     unknown = {

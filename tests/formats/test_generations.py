@@ -68,12 +68,14 @@ def sync_without_changes(run: Master, nodes: Path) -> None:
     assert hash_files(nodes) == files
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["encrypted", "backup"])
 def test_sync_changes_nothing(run: Master, generation: Path, tmp_path: Path, kind: str) -> None:
     OPENERS[kind](run, generation)
     sync_without_changes(run, attach_nodes(generation, run.cli.state, tmp_path / "nodes"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "kind", ["state", *(pytest.param(kind, marks=pytest.mark.long) for kind in ("encrypted", "backup"))]
 )
@@ -90,6 +92,7 @@ def test_sync_changes_nothing_and_removing_the_overrides_restores_the_files(
     assert hash_files(nodes) == json.loads((generation / "originals.json").read_text())
 
 
+@pytest.mark.slow
 def test_history_tenants_and_files_are_readable(run: Master, generation: Path, tmp_path: Path) -> None:
     open_state(run, generation)
     attach_nodes(generation, run.cli.state, tmp_path / "nodes")
@@ -112,6 +115,7 @@ def test_history_tenants_and_files_are_readable(run: Master, generation: Path, t
     run("override apply --dry-run", generation / "overrides.yaml")
 
 
+@pytest.mark.slow
 def test_dump_loads_into_a_new_master(run: Master, generation: Path, tmp_path: Path) -> None:
     run("admin load", thaw(generation / "dump", tmp_path / "dump"))
     nodes = Path(shutil.copytree(generation / "nodes", tmp_path / "nodes"))
@@ -119,6 +123,7 @@ def test_dump_loads_into_a_new_master(run: Master, generation: Path, tmp_path: P
     assert "ticket 4711" in run("override list --format json").out
 
 
+@pytest.mark.slow
 def test_dump_loads_over_data_sources_that_have_moved_since(run: Master, tmp_path: Path) -> None:
     open_state(run, GENERATIONS[-1])
     nodes = attach_nodes(GENERATIONS[-1], run.cli.state, tmp_path / "nodes")
@@ -126,6 +131,7 @@ def test_dump_loads_over_data_sources_that_have_moved_since(run: Master, tmp_pat
     sync_without_changes(run, nodes)
 
 
+@pytest.mark.slow
 def test_no_format_changes_without_a_new_version_and_generation(tmp_path: Path) -> None:
     build_generation(tmp_path / "generation", tmp_path)
     current, frozen = describe_formats(tmp_path / "generation", tmp_path), read_frozen_formats(GENERATIONS[-1])

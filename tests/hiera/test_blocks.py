@@ -70,6 +70,7 @@ def split_threshold(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPa
         monkeypatch.setattr(block_parser, "_MIN_SPLIT_CHARS", 1)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("split_threshold")
 def test_generated_documents_match_a_single_pass() -> None:
     assert _assert_generated_documents_match_single_pass(0, 1000) > 200

@@ -140,6 +140,7 @@ def test_non_list_is_rejected(entries: Json) -> None:
         apply_entries(entries, BASE)
 
 
+@pytest.mark.slow
 @given(st.lists(st.text(max_size=12) | st.sampled_from(["-globals", "x=y/%{uid}", "q/*", "*"]) | st.none(), max_size=6))
 def test_arbitrary_entries_are_valid_or_rejected(entries: list[Json]) -> None:
     try:

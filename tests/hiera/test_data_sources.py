@@ -215,6 +215,7 @@ def assert_names_and_paths_map_to_each_other(node_map: NodeMap) -> None:
         assert ".." not in path.split("/")
 
 
+@pytest.mark.slow
 @given(
     ENTRIES,
     st.fixed_dictionaries(

@@ -60,6 +60,7 @@ def _is_mapping(ruby_result: Any) -> bool:
     return isinstance(value, dict) and "h" in value
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(2))
 def test_generated_documents_match_ruby(ruby: RubyOracle, seed: int) -> None:
     rng = random.Random(seed)
@@ -79,6 +80,7 @@ def _assert_ruby_reads_new_files(ruby: RubyOracle, documents: list[dict[str, Any
         assert ruby_result.get("ok") == encode_ruby_value(values), raw
 
 
+@pytest.mark.slow
 def test_ruby_reads_new_files(ruby: RubyOracle) -> None:
     """Y12: ambiguous strings, numbers, keys and nested values keep their types and order."""
     rng = random.Random(0)
@@ -125,6 +127,7 @@ def _assert_ruby_reads_random_rewrites(ruby: RubyOracle, seed: int, count: int) 
     return len(cases)
 
 
+@pytest.mark.slow
 def test_ruby_reads_rewritten_documents(ruby: RubyOracle) -> None:
     assert _assert_ruby_reads_random_rewrites(ruby, 0, 500)
 

@@ -42,6 +42,7 @@ def test_fuel_hierarchy_skips_levels_with_unknown_variables() -> None:
     assert paths[2:4] == ["override/class/nova", "override/module/nova"]
 
 
+@pytest.mark.slow
 def test_generated_hierarchies_match_hiera_3(tmp_path: Path) -> None:
     require_programs("ruby", "hiera")
     fragments = ["a", "b/c", "%{fqdn}", "%{::fqdn}", "%{none}", "%{}", "/", "x%{none}", "%{facts.os}", ""]

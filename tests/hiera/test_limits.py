@@ -89,6 +89,7 @@ def test_oversized_file_is_rejected() -> None:
         HieraReader().read(b"#" * (MAX_DOCUMENT_BYTES + 1))
 
 
+@pytest.mark.slow
 def test_warnings_about_many_duplicate_keys_are_limited() -> None:
     text = "".join(f"k{number % 8_000}: {number}\n" for number in range(10_000))
     document = HieraReader().read(text.encode())
@@ -111,6 +112,7 @@ def _assert_round_trips_or_is_rejected(raw: bytes, reader: HieraReader) -> None:
 ALPHABET = "ab01 \n\n:-?[]{},#&*!|>'\"%@`\\\t\r~<=._\u00e9\u2028\ufeff\0"
 
 
+@pytest.mark.slow
 @given(st.text(alphabet=ALPHABET, max_size=60))
 @example("a: 1\n...\n# x\n")
 @example("? a\nb: 1\n: 2\n")
@@ -125,6 +127,7 @@ def test_arbitrary_bytes_round_trip_or_are_rejected(raw: bytes) -> None:
     _assert_round_trips_or_is_rejected(raw, HieraReader())
 
 
+@pytest.mark.slow
 @given(st.text(alphabet="ab:- \n#'\"?|", max_size=80))
 @settings(max_examples=300, deadline=None)
 def test_chunks_join_to_the_original_text(text: str) -> None:
@@ -161,6 +164,7 @@ JSON = st.recursive(
 )
 
 
+@pytest.mark.slow
 @given(st.dictionaries(st.text(), JSON, max_size=4), st.dictionaries(st.text(), JSON, max_size=4))
 @settings(max_examples=60, deadline=None, suppress_health_check=[HealthCheck.too_slow])
 def test_arbitrary_json_round_trips_or_is_rejected(original: dict[str, Json], target: dict[str, Json]) -> None:

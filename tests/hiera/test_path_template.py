@@ -78,6 +78,7 @@ def test_invalid_placeholder_is_rejected(path: str) -> None:
         parse(path)
 
 
+@pytest.mark.slow
 @given(st.text(), st.dictionaries(st.sampled_from(["fqdn", "uid", "a"]), st.text() | st.integers() | st.none()))
 def test_arbitrary_text_parses_or_raises_value_error(text: str, facts: dict[str, object]) -> None:
     try:

@@ -128,6 +128,7 @@ def _has_supported_scalar(document: Any) -> bool:
     return value is None or isinstance(value, bool) or bool(value.keys() & {"s", "i", "y", "d", "t"})
 
 
+@pytest.mark.slow
 def test_edge_cases_match_ruby(ruby: RubyOracle) -> None:
     assert _assert_parsed_like_ruby(ruby, [*WORDS, *NUMBERS, *TIMES, *PUNCTUATION])
 
@@ -137,6 +138,7 @@ def test_multiline_keywords_match_ruby(ruby: RubyOracle) -> None:
     assert _assert_parsed_like_ruby(ruby, texts) == len(texts)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(2))
 def test_generated_scalars_match_ruby(ruby: RubyOracle, seed: int) -> None:
     rng = random.Random(seed)

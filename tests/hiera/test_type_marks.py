@@ -98,6 +98,7 @@ def test_keys_with_the_same_json_form_collide(keys: tuple[Any, Any]) -> None:
         to_json({"a": [dict.fromkeys(keys, 0)]})
 
 
+@pytest.mark.slow
 @given(
     st.recursive(
         st.none() | st.text(),
@@ -131,6 +132,7 @@ TREES = st.recursive(
 )
 
 
+@pytest.mark.slow
 @given(TREES)
 def test_every_ruby_value_round_trips_through_json(tree: Any) -> None:
     json_value, marks = to_json(tree)

@@ -499,6 +499,7 @@ def _append_random_key(
     return file_text.append_section(key, dump_block(key, {"s": rng.randint(0, 9)}, style, file_text.key_column))
 
 
+@pytest.mark.slow
 def test_random_file_history_reverts_to_the_original() -> None:
     for seed in (*range(100), 3640):  # 3640 is kept as a regression case.
         _assert_random_history_is_revertible(seed, 12)

@@ -7,6 +7,7 @@ import re
 from pathlib import Path
 from typing import Any
 
+import pytest
 import yaml
 
 import configdb_sync
@@ -17,6 +18,7 @@ REFERENCE = (ROOT / "docs/reference/hiera-backend.md").read_text(encoding="utf-8
 NO_DEFAULT = {"none", "required"}
 
 
+@pytest.mark.slow
 def test_every_setting_is_in_the_table_with_its_default(ruby: Driver) -> None:
     rows = re.findall(r"^\| `(\w+)` \| (.+?) \| .+ \|$", REFERENCE.split("\n## Settings\n")[1], flags=re.MULTILINE)
     defaults = ruby.ok("defaults")

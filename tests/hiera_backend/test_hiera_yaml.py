@@ -19,6 +19,7 @@ def remove_backend(ruby: Driver, text: str) -> str:
     return str(ruby.ok("remove_backend", text=text))
 
 
+@pytest.mark.slow
 def test_backend_replaces_yaml_in_fuels_file_and_can_be_removed(ruby: Driver) -> None:
     new_text = add_backend(ruby, FUEL_HIERA_YAML)
     assert new_text == FUEL_HIERA_YAML.replace("  - yaml\n", "  - configdb # configdb-sync: - yaml\n")
@@ -85,6 +86,7 @@ _ITEM = st.sampled_from(["- yaml", "  - yaml", "- json", "  - 'yaml'", "  - eyam
 _LINE = st.sampled_from([":hierarchy:", "  - a", ":backends:", ":yaml: {}", ":backends: yaml", "x: '# - yaml'", "---"])
 
 
+@pytest.mark.slow
 @settings(max_examples=80)
 @given(st.lists(_LINE | _ITEM, max_size=8), st.booleans())
 def test_removing_the_backend_restores_any_file_that_it_was_added_to(

@@ -45,6 +45,7 @@ def node(ruby: Driver, keystone: FakeKeystone, tmp_path: Path) -> LookupNode:
     return LookupNode(ruby, tmp_path / "node", **build_settings(keystone))
 
 
+@pytest.mark.slow
 def test_token_is_cached_in_a_private_file_and_reused_by_later_runs(
     node: LookupNode, keystone: FakeKeystone, server: Server
 ) -> None:
@@ -59,6 +60,7 @@ def test_token_is_cached_in_a_private_file_and_reused_by_later_runs(
     assert PASSWORD not in token_files[0].read_text()
 
 
+@pytest.mark.slow
 def test_token_is_renewed_before_it_expires(node: LookupNode, keystone: FakeKeystone) -> None:
     keystone.token_lifetime_seconds = 1000
     node.get_data()

@@ -29,12 +29,14 @@ def node(ruby: Driver, server: Server, tmp_path: Path) -> LookupNode:
     return LookupNode(ruby, tmp_path / "node", url=server.url)
 
 
+@pytest.mark.slow
 def test_each_nonempty_data_source_is_fetched_once(node: LookupNode, server: Server) -> None:
     for _ in range(3):
         assert node.get_data() == EXPECTED_DATA
     assert server.pop_paths() == FIRST_RUN_REQUESTS
 
 
+@pytest.mark.slow
 def test_second_run_within_the_ttl_sends_no_requests(node: LookupNode, server: Server) -> None:
     node.get_data()
     server.pop_paths()
@@ -92,6 +94,7 @@ def test_component_added_to_the_environment_is_seen(node: LookupNode, server: Se
     assert node.get_data(elapsed=1240)[COMMON_LEVEL] == encode_ruby_value({"from": "the other"})
 
 
+@pytest.mark.slow
 def test_lookups_for_many_nodes_in_one_process_fetch_each_document_once(node: LookupNode, server: Server) -> None:
     for number in range(40):
         server.put("astute", {"uid": number}, node=f"n{number}")

@@ -46,6 +46,7 @@ def test_all_sources_declare_their_encoding(ruby_files: list[Path]) -> None:
     assert [path for path in ruby_files if not re.match(rb"(#!.*\n)?# encoding: utf-8\n", path.read_bytes())] == []
 
 
+@pytest.mark.slow
 def test_all_sources_use_only_ruby_1_9_syntax_and_methods(ruby_files: list[Path]) -> None:
     syntax_trees, errors = parse_as_ruby_1_9(*ruby_files)
     assert errors == ""
@@ -53,6 +54,7 @@ def test_all_sources_use_only_ruby_1_9_syntax_and_methods(ruby_files: list[Path]
     assert NEWER_NAMES.findall(syntax_trees) == []
 
 
+@pytest.mark.slow
 def test_ruby_1_9_check_detects_newer_methods_and_syntax(tmp_path: Path) -> None:
     (tmp_path / "library.rb").write_text("[].to_h\n")
     (tmp_path / "syntax.rb").write_text("def connect(port: 80) end\n")

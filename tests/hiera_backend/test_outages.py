@@ -248,6 +248,7 @@ def test_unknown_environment_is_an_error_that_shows_the_requested_path(
     assert "/environments/9/nodes/1/etags was not found" in response["message"]
 
 
+@pytest.mark.slow
 def test_proxy_environment_variable_is_ignored(server: Server, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("http_proxy", "http://127.0.0.1:9")
     with start_driver() as ruby:

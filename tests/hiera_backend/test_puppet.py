@@ -120,6 +120,7 @@ def run_hiera(directory: Path, *arguments: str) -> subprocess.CompletedProcess[s
     return subprocess.run(command, env=environ, capture_output=True, text=True, check=False, timeout=TIMEOUT_SECONDS)
 
 
+@pytest.mark.slow
 def test_hiera_command_reads_from_configdb_and_falls_back_to_the_cache(
     server: Server, datadir: Path, tmp_path: Path
 ) -> None:

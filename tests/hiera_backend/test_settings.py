@@ -30,6 +30,7 @@ def write_settings_file(directory: Path, values: Any) -> Path:
     return write_private_file(directory / "hiera.yaml", values if isinstance(values, str) else yaml.safe_dump(values))
 
 
+@pytest.mark.slow
 def test_valid_file_is_parsed_and_printed_without_its_values(ruby: Driver, tmp_path: Path) -> None:
     response = load_settings(
         ruby,
@@ -41,6 +42,7 @@ def test_valid_file_is_parsed_and_printed_without_its_values(ruby: Driver, tmp_p
     assert response["ok"]["strings"] == [f"#<ConfigdbHiera::Settings {tmp_path}/hiera.yaml>"] * 2
 
 
+@pytest.mark.slow
 def test_surrounding_whitespace_is_stripped(ruby: Driver, tmp_path: Path) -> None:
     login = {"auth_url": " http://127.0.0.1:5000\n", "username": "\treader ", "password": "a b", "region": " "}
     response = load_settings(

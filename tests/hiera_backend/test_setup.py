@@ -193,6 +193,7 @@ def test_version_5_or_missing_hiera_yaml_fails_the_task(node: FuelNode) -> None:
     assert node.run_and_get_status("off").startswith("ok:")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("arguments", [[], ["up"], ["on", "x"], ["on", "--root"]])
 def test_invalid_arguments_print_the_usage(arguments: list[str]) -> None:
     require_programs("ruby")

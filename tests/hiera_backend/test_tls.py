@@ -31,6 +31,7 @@ def tls_server(authority: Authority, tmp_path: Path, request: pytest.FixtureRequ
         yield server
 
 
+@pytest.mark.slow
 def test_configured_ca_is_trusted(
     ruby: Driver, tls_server: Server, authority: Authority, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -42,6 +43,7 @@ def test_configured_ca_is_trusted(
     assert LookupNode(ruby, tmp_path / "insecure", url=tls_server.url, insecure=True).get_data() == EXPECTED_DATA
 
 
+@pytest.mark.slow
 def test_unknown_ca_is_rejected(ruby: Driver, tls_server: Server, tmp_path: Path) -> None:
     response = LookupNode(ruby, tmp_path / "n", url=tls_server.url).look_up()
     assert response["error"] == "UnavailableError"

@@ -39,12 +39,14 @@ old: 1500-02-29
 """
 
 
+@pytest.mark.slow
 def test_symbols_dates_times_and_integer_keys_are_restored_from_json(ruby: Driver) -> None:
     document = HieraReader().read(TYPED_YAML.encode())
     response = ruby.ok("restore_document", yaml=TYPED_YAML, json=json.dumps(document.values))
     assert response["restored"] == response["file"]
 
 
+@pytest.mark.slow
 def test_random_yaml_files_are_restored_from_json_with_their_types(ruby: Driver) -> None:
     reader = HieraReader()
     compared_count = typed_count = 0

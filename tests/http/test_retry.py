@@ -60,6 +60,7 @@ def test_retry_after_sets_the_delay() -> None:
     assert get_delay(429, 61.0) is None
 
 
+@pytest.mark.slow
 @given(
     st.integers(1, 20),
     st.floats(0, 0.999),

@@ -86,6 +86,7 @@ def https_server(certificate: tuple[Path, Path]) -> Iterator[tuple[str, list[tup
         yield f"https://127.0.0.1:{port}", requests
 
 
+@pytest.mark.slow
 def test_unknown_ca_fails_before_the_token_is_sent(https_server: tuple[str, list[tuple[int, str]]]) -> None:
     """The server receives no request (S15)."""
     url, requests = https_server

@@ -25,6 +25,7 @@ def cloud(cli: CommandLine, tmp_path: Path) -> Iterator[Cloud]:
         yield cloud
 
 
+@pytest.mark.slow
 def test_another_master_lists_nodes_without_reading_their_values(cloud: Cloud) -> None:
     master = cloud.add_master()
     del master.settings["levels"]
@@ -36,6 +37,7 @@ def test_another_master_lists_nodes_without_reading_their_values(cloud: Cloud) -
     assert not any("example.com" in request.path for request in cloud.command_line.requests)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("index", [{}, {"inventory": "damaged"}, {"inventory": {"nodes": [{"id": "2"}]}}])
 def test_nodes_are_found_without_a_usable_index(cloud: Cloud, index: Document) -> None:
     env = cloud.env
@@ -48,12 +50,14 @@ def test_nodes_are_found_without_a_usable_index(cloud: Cloud, index: Document) -
     assert env.nodes.list() == nodes
 
 
+@pytest.mark.slow
 def test_syncing_one_node_updates_it_in_the_index_and_keeps_the_others(cloud: Cloud) -> None:
     cloud.rewrite(2, user_node_name="Renamed")
     cloud.sync(node=2)
     assert [node.name for node in cloud.env.nodes.list()] == ["Renamed", "Server 10"]
 
 
+@pytest.mark.slow
 def test_new_node_with_the_same_fqdn_replaces_the_old_one_in_the_index(cloud: Cloud) -> None:
     cloud.remove_node(2)
     cloud.add_node(7, fqdn="node-2.example.com")

@@ -17,6 +17,7 @@ SEGMENTS = st.text(CHARACTERS, min_size=1).filter(lambda text: text.strip() and 
 PATHS = st.lists(SEGMENTS, min_size=1, max_size=4).map(tuple)
 
 
+@pytest.mark.slow
 @given(PATHS, st.text())
 def test_formatted_key_parses_to_the_same_path(path: KeyPath, value: str) -> None:
     assert keys.parse_key(format_key(path)) == keys.parse_key(path) == path

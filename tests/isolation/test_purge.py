@@ -7,6 +7,8 @@ from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
 
+import pytest
+
 from configdb_sync.common.clock import SystemClock
 from configdb_sync.policy.enforcer import Policy
 from configdb_sync.policy.rules import build_default_rules
@@ -41,6 +43,7 @@ def get_status(state: Path, token: str) -> int:
         return send(application, "GET", "/v1.0/blue", {"HTTP_X_AUTH_TOKEN": token}).status
 
 
+@pytest.mark.slow
 def test_token_ends_with_the_purge_in_a_running_service(state: Path) -> None:
     with run_service(state, "--public", "127.0.0.1:0", "--workers", "1") as service:
         user = service.connect_as_user("blue")
@@ -64,6 +67,7 @@ def test_token_is_not_issued_before_the_tenant_exists(state: Path) -> None:
     assert (result.code != 0, result.out) == (True, "")
 
 
+@pytest.mark.slow
 def test_backup_keeps_the_tokens_of_its_tenants_and_no_others(state: Path, tmp_path: Path) -> None:
     old_token = run(state, "tenant", "token", "blue")
     purge(state)
@@ -105,6 +109,7 @@ def test_keystone_token_from_before_the_purge_is_rejected(state: Path) -> None:
         assert get_statuses() == [401, 403, 200]
 
 
+@pytest.mark.slow
 def test_new_tenant_inherits_no_environment_redirect_or_audit_trail(
     state: Path, template: Path, tmp_path: Path
 ) -> None:

@@ -21,6 +21,7 @@ KEYSTONE = KnownCallers({name: build_caller(name) for name in ACCOUNTS})
 DISTINCT_NAMES = ("operator", "reader", "node", "monitor", "tenant-admin", "operators-member", "domain-admin")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("endpoint", ["configdb", "admin", "public"])
 def test_keystone_users_get_exactly_their_access(state: Path, endpoint: str) -> None:
     assert CommandLine(state)("tenant", "set", "blue", "--metadata", "project_id=fuel/blue").code == 0
@@ -33,6 +34,7 @@ def test_keystone_users_get_exactly_their_access(state: Path, endpoint: str) -> 
         check_endpoint(services, endpoint, credentials)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "endpoint", [*(pytest.param(name, marks=pytest.mark.long) for name in ("configdb", "admin")), "public"]
 )

@@ -369,6 +369,7 @@ def test_broker_that_stops_reading_times_out() -> None:
         finished.set()
 
 
+@pytest.mark.slow
 def test_large_messages_in_both_directions_do_not_deadlock() -> None:
     request_bytes = 12 << 20
 

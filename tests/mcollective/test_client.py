@@ -149,6 +149,7 @@ def test_b04_requests_are_resent_once_nodes_have_reconnected() -> None:
     assert isinstance(outcomes["3"], NoReply)
 
 
+@pytest.mark.slow
 def test_call_times_out_despite_a_flood_of_unrelated_messages() -> None:
     def flood(peer: Peer) -> None:
         peer.accept_login()
@@ -454,6 +455,7 @@ def test_requests_in_flight_are_limited_to_the_window() -> None:
     assert batch_count == 6
 
 
+@pytest.mark.slow
 def test_silent_nodes_do_not_block_the_window() -> None:
     silent_ids = {str(number) for number in range(0, 200, 10)}
 

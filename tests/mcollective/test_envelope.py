@@ -165,6 +165,7 @@ def test_repr_hides_keys_and_bodies() -> None:
     assert "cat" not in repr(node_messages.parse_rpc_request(REQUEST_BODY))
 
 
+@pytest.mark.slow
 @given(raw=st.sampled_from([REQUEST, REPLY]), changes=mutations)
 @settings(max_examples=200, deadline=None)
 def test_corrupt_messages_raise_only_unreadable_message_error(raw: bytes, changes: list[tuple[str, int, int]]) -> None:
@@ -173,6 +174,7 @@ def test_corrupt_messages_raise_only_unreadable_message_error(raw: bytes, change
             parse(apply_mutations(raw, changes), MASTER)
 
 
+@pytest.mark.slow
 @given(value=values())
 @settings(max_examples=60, deadline=None)
 def test_arbitrary_bodies_raise_only_unreadable_message_error(value: RubyValue) -> None:
@@ -186,6 +188,7 @@ inputs = st.dictionaries(
 )
 
 
+@pytest.mark.slow
 @given(data=inputs)
 @settings(deadline=None)
 def test_inputs_and_outputs_round_trip(data: dict[str, RubyValue]) -> None:

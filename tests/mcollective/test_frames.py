@@ -32,6 +32,7 @@ frame_parts = st.builds(
 )
 
 
+@pytest.mark.slow
 @given(
     parts=st.lists(frame_parts, max_size=5), sizes=st.lists(st.integers(1, 50), max_size=5), with_length=st.booleans()
 )
@@ -52,6 +53,7 @@ def test_frames_are_reassembled_from_any_chunking(
     assert all(frame.body is not None and frame.size == len(frame.body) for frame in frames)
 
 
+@pytest.mark.slow
 @given(content=st.binary(max_size=300), sizes=st.lists(st.integers(1, 20), max_size=3))
 @settings(max_examples=200, deadline=None)
 def test_arbitrary_bytes_raise_only_frame_error(content: bytes, sizes: list[int]) -> None:

@@ -28,6 +28,7 @@ def ruby() -> Iterator[Oracle]:
         yield ruby_oracle
 
 
+@pytest.mark.slow
 @given(value=values())
 @oracle_settings
 def test_values_round_trip_through_ruby(ruby: Oracle, value: RubyValue) -> None:
@@ -50,6 +51,7 @@ def test_object_links_from_ruby_are_resolved(ruby: Oracle, seed: int) -> None:
     assert to_oracle_notation(loads(dump)) == description
 
 
+@pytest.mark.slow
 @given(value=values(), changes=mutations)
 @oracle_settings
 def test_corrupt_data_that_we_accept_means_the_same_to_ruby(
@@ -73,6 +75,7 @@ def test_arbitrary_bytes_raise_only_marshal_error(raw: bytes) -> None:
         loads(raw)
 
 
+@pytest.mark.slow
 @given(raw=st.sampled_from([REQUEST, REPLY, REQUEST_BODY, REPLY_BODY]), changes=mutations)
 @settings(max_examples=200, deadline=None)
 def test_corrupt_messages_raise_only_marshal_error(raw: bytes, changes: list[tuple[str, int, int]]) -> None:

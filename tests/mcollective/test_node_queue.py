@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -73,6 +74,7 @@ steps = st.lists(
 )
 
 
+@pytest.mark.slow
 @given(steps=steps, window=st.integers(1, 5), count=st.integers(0, 20))
 def test_each_node_finishes_exactly_once(steps: list[tuple[str, object]], window: int, count: int) -> None:
     identities = [str(number) for number in range(count)]

@@ -7,6 +7,7 @@ import socket
 import threading
 import time
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -34,6 +35,7 @@ fragments = st.one_of(
 )
 
 
+@pytest.mark.slow
 @given(chunks=st.lists(fragments, max_size=8))
 @settings(max_examples=200, deadline=None)
 def test_arbitrary_bytes_raise_only_broker_lost_error(chunks: list[bytes]) -> None:

@@ -127,6 +127,7 @@ def create_example_cloud_nailgun() -> Nailgun:
     return nailgun
 
 
+@pytest.mark.slow
 def test_deployment_creates_and_removes_the_link(tmp_path: Path) -> None:
     nailgun = create_example_cloud_nailgun()
     with serve_with_login(nailgun) as url:
@@ -138,6 +139,7 @@ def test_deployment_creates_and_removes_the_link(tmp_path: Path) -> None:
         assert list_our_urls(nailgun) == []
 
 
+@pytest.mark.slow
 def test_link_is_not_created_if_the_time_limit_is_nearly_used_up(tmp_path: Path) -> None:
     nailgun = create_example_cloud_nailgun()
     with serve_with_login(nailgun) as url:
@@ -145,6 +147,7 @@ def test_link_is_not_created_if_the_time_limit_is_nearly_used_up(tmp_path: Path)
     assert nailgun.links == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("status", [400, 403, 404, 500])
 def test_link_errors_do_not_fail_the_deployment(tmp_path: Path, status: int) -> None:
     nailgun = create_example_cloud_nailgun()

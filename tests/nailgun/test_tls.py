@@ -45,11 +45,13 @@ def connect_as_user(url: str, **options: Path | None) -> NailgunClient:
     return connect(url, environ=environ, policy=RetryPolicy(attempts=1), timing=fake_timing(), **options)  # type: ignore[arg-type]
 
 
+@pytest.mark.slow
 def test_master_certificate_is_trusted(tls_nailgun: Nailgun, master_certificate: Path) -> None:
     with connect_as_user(tls_nailgun.url, master_certificate=master_certificate) as client:
         assert len(client.list_nodes(5)) == 3
 
 
+@pytest.mark.slow
 def test_http_redirects_to_https_before_any_secret_is_sent(tls_nailgun: Nailgun, master_certificate: Path) -> None:
     http_requests: list[tuple[str, str | None]] = []
     with (
@@ -104,6 +106,7 @@ def test_copy_of_the_master_certificate_works_as_ca_file(tls_nailgun: Nailgun, m
         assert len(client.list_nodes(5)) == 3
 
 
+@pytest.mark.slow
 def test_certificate_of_another_master_is_rejected(tls_nailgun: Nailgun, tmp_path: Path) -> None:
     other_certificate, _ = create_master_certificate(tmp_path)
     with (

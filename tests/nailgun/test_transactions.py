@@ -232,6 +232,7 @@ def test_expired_token_is_renewed_for_the_start_and_while_polling(server: Nailgu
     assert (len(server.keystone.logins), len(server.engine.starts)) == (3, 1)
 
 
+@pytest.mark.slow
 def test_history_of_a_thousand_nodes_is_fetched_in_small_requests(create_client: ClientFactory) -> None:
     node_ids = [str(node_id) for node_id in range(10000, 11000)]
     server = create_nailgun("9.2", ENV, {int(node_id): ["compute"] for node_id in node_ids})
@@ -281,6 +282,7 @@ def count_data_requests(server: Nailgun) -> int:
     return sum("deployment_info" in path or "/orchestrator/" in path for path, _ in server.requests)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("release", ["9.2", "newton"])
 def test_edited_common_data_is_listed_until_every_node_has_received_it(server: Nailgun, client: NailgunClient) -> None:
     metadata = deploy_common_data(server)

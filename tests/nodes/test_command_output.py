@@ -11,6 +11,7 @@ import zlib
 from contextlib import suppress
 from pathlib import Path
 
+import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
@@ -75,6 +76,7 @@ def encode_output(content: bytes) -> bytes:
     return base64.b64encode(gzip.compress(content, 1))
 
 
+@pytest.mark.slow
 @settings(max_examples=150, deadline=None)
 @given(st.one_of(streams, plausible_streams), st.booleans())
 @example(b"".join([HEADER, HIERA_TARGET, FILE_ENTRY, FILE_CONTENT, CONTENT_WITH_WRONG_DIGEST, b"end"]), True)
@@ -111,6 +113,7 @@ def test_listing_without_a_directory_target_yields_no_files() -> None:
     assert len(outcome.errors) == 1
 
 
+@pytest.mark.slow
 @settings(max_examples=150, deadline=None)
 @given(
     st.lists(st.one_of(streams, plausible_streams), min_size=1, max_size=4), st.binary(max_size=30), st.integers(0, 255)
@@ -144,6 +147,7 @@ def test_arbitrary_text_decompresses_or_raises_output_error(text: bytes, max_byt
     assert len(output.content) <= max_bytes
 
 
+@pytest.mark.slow
 @given(st.binary(max_size=3000), st.integers(0, 4000))
 def test_truncated_stream_yields_its_prefix(content: bytes, length: int) -> None:
     text = encode_output(content)
@@ -175,6 +179,7 @@ chunk_line_lists = st.lists(
 )
 
 
+@pytest.mark.slow
 @settings(max_examples=150, deadline=None)
 @given(st.lists(chunk_line_lists, min_size=1, max_size=20))
 def test_arbitrary_chunks_never_yield_unverified_content(rounds: list[list[bytes]]) -> None:
@@ -191,6 +196,7 @@ def test_arbitrary_chunks_never_yield_unverified_content(rounds: list[list[bytes
         assert hashlib.sha256(download.content).hexdigest() == download.digest
 
 
+@pytest.mark.slow
 @given(st.lists(st.tuples(st.integers(0, 40_000_000), st.integers(1, 4000)), min_size=1, max_size=200))
 def test_planned_chunks_fit_in_one_message_and_one_command(files: list[tuple[int, int]]) -> None:
     downloads = [
@@ -225,6 +231,7 @@ def test_stderr_is_sanitized(stderr: bytes, code: int) -> None:
 VALUES: list[object] = [None, True, 0, -1, 1 << 70, b"", b"\xff", "text", "\udcff", [], {}]
 
 
+@pytest.mark.slow
 @given(st.dictionaries(st.sampled_from(["stdout", "stderr", "exit_code", "more"]), st.integers(0, len(VALUES) - 1)))
 def test_arbitrary_agent_outputs_parse_or_raise_node_error(value_indexes: dict[str, int]) -> None:
     data = {name: VALUES[index] for name, index in value_indexes.items()}
@@ -238,6 +245,7 @@ def test_arbitrary_agent_outputs_parse_or_raise_node_error(value_indexes: dict[s
 NAMES = st.binary(min_size=1, max_size=12).filter(lambda name: b"/" not in name and b"\0" not in name)
 
 
+@pytest.mark.slow
 @settings(max_examples=15, deadline=None)
 @given(st.dictionaries(NAMES, st.binary(max_size=60), max_size=8))
 def test_arbitrary_names_and_contents_are_read(files: dict[bytes, bytes]) -> None:
@@ -254,6 +262,7 @@ def test_arbitrary_names_and_contents_are_read(files: dict[bytes, bytes]) -> Non
             assert files[path.removesuffix(".yaml").encode()] == file.content
 
 
+@pytest.mark.slow
 def test_more_files_than_fit_in_one_argument_list_are_read(tmp_path: Path) -> None:
     file_count = 700
     directory = tmp_path / "etc/hiera" / ("long-" * 50)

@@ -384,6 +384,7 @@ def run_as_nobody(script: str, *arguments: str) -> str:
     return process.stdout
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(os.geteuid() != 0, reason="no root")
 def test_unprivileged_user_gets_a_permission_error_for_each_protected_file(public_directory: Path) -> None:
     node_dir = create_node(public_directory)

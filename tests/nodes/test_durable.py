@@ -73,6 +73,7 @@ def open_directory_nodes(disk: Path) -> Nodes:
 with_both_sources = pytest.mark.parametrize("open_nodes", [open_bus_nodes, open_directory_nodes])
 
 
+@pytest.mark.slow
 @with_both_sources
 def test_replace_create_and_remove_are_durable(disk: Path, open_nodes: Callable[[Path], Nodes]) -> None:
     node_dir = create_node(disk)

@@ -41,6 +41,7 @@ def test_very_long_numbers_can_be_sorted() -> None:
     assert sorted(names, key=natural_sort_key) == names[::-1]
 
 
+@pytest.mark.slow
 @given(st.lists(st.text()))
 def test_sort_order_does_not_depend_on_input_order(names: list[str]) -> None:
     reversed_names = names[::-1]

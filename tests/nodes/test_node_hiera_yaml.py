@@ -107,6 +107,7 @@ def test_symlinks_cannot_escape_the_tree(tmp_path: Path) -> None:
     assert read_from_tree(node_dir).hiera_yaml == CONTENT
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [2_000_000, 40_000])
 def test_hiera_yaml_is_returned_when_the_read_needs_several_commands(tmp_path: Path, size: int) -> None:
     node_dir = create_node(tmp_path)

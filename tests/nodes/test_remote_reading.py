@@ -227,6 +227,7 @@ def test_missing_hiera_directory_is_a_node_error(tmp_path: Path) -> None:
     assert command_count == 1
 
 
+@pytest.mark.slow
 def test_files_larger_than_one_message_are_read_in_chunks(tmp_path: Path) -> None:
     """``shell.read_node`` asserts that every reply is smaller than 2 MB."""
     node_dir = create_node(tmp_path)
@@ -241,6 +242,7 @@ def test_files_larger_than_one_message_are_read_in_chunks(tmp_path: Path) -> Non
         assert snapshot.files[f"{name}.yaml"].content == (node_dir / f"etc/hiera/{name}.yaml").read_bytes()
 
 
+@pytest.mark.slow
 def test_compressible_files_are_read_in_one_command(tmp_path: Path) -> None:
     node_dir = create_node(tmp_path)
     for name in "abcde":
@@ -277,6 +279,7 @@ class SteppedRead:
         return outcome
 
 
+@pytest.mark.slow
 def test_file_changed_between_chunks_is_read_again(tmp_path: Path) -> None:
     node_dir = create_node(tmp_path)
     path = node_dir / "etc/hiera/a.yaml"
@@ -292,6 +295,7 @@ def test_file_changed_between_chunks_is_read_again(tmp_path: Path) -> None:
     assert (snapshot.errors, snapshot.files["a.yaml"].content) == ({}, content)
 
 
+@pytest.mark.slow
 def test_file_that_keeps_changing_is_reported(tmp_path: Path) -> None:
     node_dir = create_node(tmp_path)
     path = node_dir / "etc/hiera/a.yaml"
@@ -307,6 +311,7 @@ def test_file_that_keeps_changing_is_reported(tmp_path: Path) -> None:
     assert get_error_messages(snapshot) == {"a.yaml": "the file kept changing while it was being read"}
 
 
+@pytest.mark.slow
 def test_file_removed_or_replaced_between_chunks_is_reported(tmp_path: Path) -> None:
     node_dir = create_node(tmp_path)
     names = ("a", "b", "c", "d")
@@ -396,6 +401,7 @@ def test_permission_errors_are_reported() -> None:
         shutil.rmtree(root)
 
 
+@pytest.mark.slow
 def test_follow_up_commands_stay_below_the_argument_limit(tmp_path: Path) -> None:
     """Many directory symlinks have long names full of quotes, and each must appear in a later command."""
     node_dir = create_node(tmp_path)

@@ -76,6 +76,7 @@ def test_write_changes_only_the_target(node_dir: Path) -> None:
     assert snapshot_tree(node_dir) == before
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("shell", ["dash", "bash"])
 def test_commands_work_in_dash_and_bash_with_any_environment(node_dir: Path, tmp_path: Path, shell: str) -> None:
     """``sh`` is dash on Ubuntu and bash on CentOS, and the agent inherits the node's environment."""
@@ -115,6 +116,7 @@ def test_content_is_never_visible_to_other_users(node_dir: Path) -> None:
     assert [agent for agent, _ in rpc.requests].count("uploadfile") == 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("writes", [10, pytest.param(1000, marks=pytest.mark.long)])
 def test_concurrent_reader_sees_only_complete_files(node_dir: Path, writes: int) -> None:
     """W01: Puppet may read a file at any moment."""
@@ -367,6 +369,7 @@ def test_any_content_can_be_written(node_dir: Path, content: bytes) -> None:
     assert_no_temp_files(node_dir)
 
 
+@pytest.mark.slow
 @given(st.lists(st.sampled_from([b"\n", b"a", b"bc\n", b"\n\n\n"])), st.integers(1, 5))
 def test_upload_parts_satisfy_the_agent_and_reassemble(fragments: list[bytes], limit: int) -> None:
     content = b"".join(fragments)

@@ -181,6 +181,7 @@ def node_with_symlinks(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return node_dir
 
 
+@pytest.mark.slow
 @settings(max_examples=200)
 @given(components=PATH_COMPONENTS)
 def test_any_path_stays_inside_the_tree(node_with_symlinks: Path, components: list[str]) -> None:

@@ -7,6 +7,8 @@ import socket
 import threading
 from pathlib import Path
 
+import pytest
+
 from configdb_sync.errors import NodeError
 from configdb_sync.nodes.directory import DirectoryNodes
 from configdb_sync.nodes.node_files import NodeSnapshot, ReadLimits
@@ -175,6 +177,7 @@ def test_nodes_are_read_lazily(tmp_path: Path) -> None:
     assert "late.yaml" in second.files
 
 
+@pytest.mark.slow
 def test_swapping_a_directory_for_a_symlink_during_a_read_cannot_escape_the_tree(tmp_path: Path) -> None:
     node_dir = create_node(tmp_path)
     outside = tmp_path / "outside"

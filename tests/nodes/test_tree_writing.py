@@ -349,6 +349,7 @@ def is_complete_version(content: bytes) -> bool:
     )
 
 
+@pytest.mark.slow
 def test_concurrent_reader_sees_only_complete_files(directory: Directory) -> None:
     """W01: Puppet may read a file at any moment."""
     writer = start_writer(directory.path, 200)
@@ -363,6 +364,7 @@ def test_concurrent_reader_sees_only_complete_files(directory: Directory) -> Non
     assert directory.list_names() == ["x.yaml"]
 
 
+@pytest.mark.slow
 def test_killed_writer_leaves_a_complete_file(directory: Directory) -> None:
     """W01: the writer is killed at varying points, and its temporary files are removed later."""
     for delay_seconds in (0.0, 0.005, 0.011, 0.017, 0.023, 0.031):

@@ -45,6 +45,7 @@ def sync_and_read_workers(cloud: Cloud) -> list[int]:
     return cloud.read_key("workers")
 
 
+@pytest.mark.slow
 def test_an_entry_that_moved_to_another_file_is_not_pruned(cloud: Cloud) -> None:
     cloud.env.overrides.apply(write_overrides_file(cloud, WORKERS))
     assert sync_and_read_workers(cloud) == [4, 4]
@@ -57,6 +58,7 @@ def test_an_entry_that_moved_to_another_file_is_not_pruned(cloud: Cloud) -> None
     assert sync_and_read_workers(cloud) == [4, 4]
 
 
+@pytest.mark.slow
 def test_an_entry_that_is_deleted_from_an_export_is_pruned(cloud: Cloud, tmp_path: Path) -> None:
     overrides, path = cloud.env.overrides, tmp_path / "export.yaml"
     overrides.set("workers", 4, all_nodes=True)
@@ -74,6 +76,7 @@ def test_an_entry_that_is_deleted_from_an_export_is_pruned(cloud: Cloud, tmp_pat
     assert cloud.path(1).read_bytes() == cloud.read_original(1)
 
 
+@pytest.mark.slow
 def test_empty_variable_or_masked_placeholder_is_rejected_as_a_password(
     cloud: Cloud, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -98,6 +101,7 @@ def test_empty_variable_or_masked_placeholder_is_rejected_as_a_password(
     assert cloud.path(1).read_bytes() == cloud.read_original(1)
 
 
+@pytest.mark.slow
 def test_a_date_means_the_same_in_every_time_zone(cloud: Cloud) -> None:
     path = write_overrides_file(cloud, f"{WORKERS}, until: 2027-03-01")
     try:
@@ -112,6 +116,7 @@ def test_a_date_means_the_same_in_every_time_zone(cloud: Cloud) -> None:
     assert read_rules(cloud)[0].expires_at == datetime(2027, 3, 2, tzinfo=UTC)
 
 
+@pytest.mark.slow
 @sqlite_only
 @pytest.mark.parametrize("show_secrets", [False, True])
 def test_an_export_recreates_every_kind_of_rule(
@@ -156,6 +161,7 @@ def test_an_export_recreates_every_kind_of_rule(
         ]
 
 
+@pytest.mark.slow
 @sqlite_only
 def test_export_writes_a_private_file_and_reports_omitted_secrets_and_raw_overrides(
     cloud: Cloud, tmp_path: Path
@@ -187,6 +193,7 @@ def test_apply_records_one_change_and_a_dry_run_writes_nothing(cloud: Cloud) -> 
     assert (change.action, change.reason, len(change.added)) == ("apply", "commit", 2)
 
 
+@pytest.mark.slow
 @sqlite_only
 def test_only_a_takeover_with_a_different_value_needs_force(cloud: Cloud) -> None:
     overrides = cloud.env.overrides
@@ -202,6 +209,7 @@ def test_only_a_takeover_with_a_different_value_needs_force(cloud: Cloud) -> Non
     assert sync_and_read_workers(cloud) == [4, 4]
 
 
+@pytest.mark.slow
 @sqlite_only
 def test_apply_keeps_a_temporary_rule_of_someone_else(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 8, all_nodes=True, duration="1h")
@@ -213,6 +221,7 @@ def test_apply_keeps_a_temporary_rule_of_someone_else(cloud: Cloud) -> None:
     assert sync_and_read_workers(cloud) == [4, 4]
 
 
+@pytest.mark.slow
 @sqlite_only
 def test_an_expired_entry_is_neither_an_error_nor_drift(cloud: Cloud) -> None:
     path = write_overrides_file(
@@ -225,6 +234,7 @@ def test_an_expired_entry_is_neither_an_error_nor_drift(cloud: Cloud) -> None:
     assert len(read_rules(cloud)) == 1
 
 
+@pytest.mark.slow
 @sqlite_only
 def test_moving_until_into_the_past_expires_the_rule(cloud: Cloud) -> None:
     for until, expected in (("2027-01-01", 4), ("2025-01-01", 2)):
@@ -232,6 +242,7 @@ def test_moving_until_into_the_past_expires_the_rule(cloud: Cloud) -> None:
         assert sync_and_read_workers(cloud) == [expected, expected]
 
 
+@pytest.mark.slow
 @sqlite_only
 @pytest.mark.parametrize("document", [{}, {"version": 1, "rules": "garbage"}])
 def test_force_replaces_damaged_rules_with_a_warning(cloud: Cloud, document: dict[str, Any]) -> None:
@@ -249,6 +260,7 @@ def test_force_replaces_damaged_rules_with_a_warning(cloud: Cloud, document: dic
     assert cloud.read(1)["nova"]["port"] == 1
 
 
+@pytest.mark.slow
 @sqlite_only
 def test_file_with_one_invalid_entry_is_rejected_entirely(cloud: Cloud) -> None:
     messages_by_entry = {
@@ -274,6 +286,7 @@ def test_file_with_one_invalid_entry_is_rejected_entirely(cloud: Cloud) -> None:
     assert read_rules(cloud) == ()
 
 
+@pytest.mark.slow
 @sqlite_only
 def test_value_from_a_file_is_masked_and_a_password_file_must_be_private(cloud: Cloud) -> None:
     path = write_overrides_file(cloud, "key: motd, value: {file: value}, all: true, new_key: true")
@@ -289,6 +302,7 @@ def test_value_from_a_file_is_masked_and_a_password_file_must_be_private(cloud: 
     assert cloud.cli("override", "apply", path).code == ExitCode.OK
 
 
+@pytest.mark.slow
 @sqlite_only
 def test_unquoted_scalar_keeps_its_spelling_when_it_replaces_a_string(cloud: Cloud) -> None:
     for text in ("1.10", "0644", "no"):
@@ -298,6 +312,7 @@ def test_unquoted_scalar_keeps_its_spelling_when_it_replaces_a_string(cloud: Clo
         assert cloud.env.overrides.apply(path).change is None
 
 
+@pytest.mark.slow
 @sqlite_only
 def test_each_rule_is_shown_with_the_one_it_replaces(cloud: Cloud) -> None:
     entries = (WORKERS, f"{WORKERS}, until: 2027-03-01")

@@ -21,6 +21,7 @@ def list_states(cloud: Cloud, node_id: int = 1) -> list[State]:
     return [status.nodes[str(node_id)].state for status in cloud.env.overrides.list()]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("removal", ["unset", "expiry"])
 def test_other_keys_of_an_overridden_block_still_get_fuels_changes(cloud: Cloud, removal: str) -> None:
     cloud.env.overrides.set("nova.port", 2, node=1, duration="1m" if removal == "expiry" else None)
@@ -39,6 +40,7 @@ def test_other_keys_of_an_overridden_block_still_get_fuels_changes(cloud: Cloud,
     assert cloud.read_overrides(1) == {}
 
 
+@pytest.mark.slow
 def test_rule_for_all_nodes_can_be_changed_and_removed(cloud: Cloud) -> None:
     for workers in (4, 5):
         cloud.env.overrides.set("workers", workers, all_nodes=True)
@@ -50,6 +52,7 @@ def test_rule_for_all_nodes_can_be_changed_and_removed(cloud: Cloud) -> None:
     assert cloud.read_key("workers") == [2, 2]
 
 
+@pytest.mark.slow
 def test_temporary_rule_wins_over_a_permanent_one_until_it_expires(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 4, node=1)
     cloud.sync()
@@ -63,6 +66,7 @@ def test_temporary_rule_wins_over_a_permanent_one_until_it_expires(cloud: Cloud)
     assert cloud.read_key("workers") == [4, 2]
 
 
+@pytest.mark.slow
 def test_permanent_rule_on_a_nested_key_stays_when_a_rule_on_its_parent_expires(cloud: Cloud) -> None:
     cloud.env.overrides.set("nova", {"db_password": "temporary", "port": 5}, node=1, duration="1m")
     cloud.sync()
@@ -74,6 +78,7 @@ def test_permanent_rule_on_a_nested_key_stays_when_a_rule_on_its_parent_expires(
     assert cloud.read(1)["nova"] == {"db_password": "old", "port": 9}
 
 
+@pytest.mark.slow
 def test_new_node_gets_its_roles_rules_in_its_first_deployment(cloud: Cloud) -> None:
     cloud.env.overrides.set_many({"workers": 4, "added": True}, role="compute", new_key=True)
     cloud.sync()
@@ -89,6 +94,7 @@ def test_new_node_gets_its_roles_rules_in_its_first_deployment(cloud: Cloud) -> 
     assert list_states(cloud, 3) == [State.SYNCED, State.SYNCED]
 
 
+@pytest.mark.slow
 def test_rule_without_a_scope_is_rejected(cloud: Cloud) -> None:
     with pytest.raises(SettingsError, match="scope"):
         cloud.env.overrides.set("workers", 4)
@@ -97,6 +103,7 @@ def test_rule_without_a_scope_is_rejected(cloud: Cloud) -> None:
     assert cloud.read_overrides(None) == {}
 
 
+@pytest.mark.slow
 def test_rule_changes_every_file_that_a_merging_lookup_reads(cloud: Cloud) -> None:
     for source in ("globals", "astute"):
         cloud.rewrite(1, source, net={"ips": ["a"], "gw": "g"})
@@ -107,6 +114,7 @@ def test_rule_changes_every_file_that_a_merging_lookup_reads(cloud: Cloud) -> No
     assert cloud.read(1, "globals")["net"] == cloud.read(1, "astute")["net"] == {"ips": ["b"]}
 
 
+@pytest.mark.slow
 def test_first_rule_in_override_node_is_pending_then_synced(cloud: Cloud) -> None:
     (status,) = cloud.env.overrides.set("workers", 4, node=1, data_source="override/node").statuses
     assert status.has_effect
@@ -116,6 +124,7 @@ def test_first_rule_in_override_node_is_pending_then_synced(cloud: Cloud) -> Non
     assert cloud.read(1, "override/node") == {"workers": 4}
 
 
+@pytest.mark.slow
 def test_nested_key_in_override_node_is_written_with_the_rest_of_fuels_current_block(cloud: Cloud) -> None:
     cloud.rewrite(1, syslog={"server": "a", "port": 514})
     cloud.sync()
@@ -132,6 +141,7 @@ def test_nested_key_in_override_node_is_written_with_the_rest_of_fuels_current_b
     assert not cloud.path(1, "override/node").exists()
 
 
+@pytest.mark.slow
 def test_rule_applies_again_after_a_clock_that_was_past_its_expiry_is_corrected(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 4, node=1, duration="7d")
     cloud.sync()
@@ -144,6 +154,7 @@ def test_rule_applies_again_after_a_clock_that_was_past_its_expiry_is_corrected(
     assert cloud.read_key("workers") == [4, 3]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("server", ["sqlite"])
 @pytest.mark.parametrize("value", [2, REMOVE, 1], ids=["changed", "removed", "same"])
 def test_block_from_fuel_replaces_the_copy_that_a_rule_created(cloud: Cloud, value: object) -> None:

@@ -16,9 +16,12 @@ from configdb_sync.overrides.states import State
 from configdb_sync.overrides.validation import TypeMismatchError
 from tests.support.cloud import Cloud
 
+pytestmark = pytest.mark.slow
+
 sqlite_only = pytest.mark.parametrize("server", ["sqlite"])
 
 
+@pytest.mark.slow
 def test_raw_override_blocks_a_rule_without_copying_its_value(cloud: Cloud) -> None:
     cloud.env.overrides.set("nova.port", 2, all_nodes=True)
     rule_status, raw_status = cloud.env.config.override({"nova.db_password": "raw"}, node="Server 2").statuses
@@ -29,6 +32,7 @@ def test_raw_override_blocks_a_rule_without_copying_its_value(cloud: Cloud) -> N
     assert cloud.read_overrides(2) == {"nova": {"db_password": "old", "port": 2}}
 
 
+@pytest.mark.slow
 @sqlite_only
 def test_raw_override_equal_to_a_rule_stays_when_the_rule_is_removed(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 4, all_nodes=True)
@@ -38,6 +42,7 @@ def test_raw_override_equal_to_a_rule_stays_when_the_rule_is_removed(cloud: Clou
     assert cloud.read_key("workers") == [2, 4]
 
 
+@pytest.mark.slow
 @sqlite_only
 def test_writing_back_a_document_does_not_turn_rules_into_raw_overrides(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 4, all_nodes=True)
@@ -46,6 +51,7 @@ def test_writing_back_a_document_does_not_turn_rules_into_raw_overrides(cloud: C
     assert cloud.read_overrides(2) == {"extra": 1}
 
 
+@pytest.mark.slow
 @sqlite_only
 def test_rm_override_keeps_rendered_blocks(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 4, all_nodes=True)
@@ -56,6 +62,7 @@ def test_rm_override_keeps_rendered_blocks(cloud: Cloud) -> None:
     assert cloud.read_overrides(2) == {"workers": 4}
 
 
+@pytest.mark.slow
 @sqlite_only
 def test_environment_level_override_reports_that_no_node_gets_it(cloud: Cloud) -> None:
     output = cloud.cli("config", "override", "--set", "workers=4").out
@@ -63,6 +70,7 @@ def test_environment_level_override_reports_that_no_node_gets_it(cloud: Cloud) -
     assert "configdb-sync sync" not in output
 
 
+@pytest.mark.slow
 @sqlite_only
 def test_raw_override_of_a_nested_key_in_override_node_copies_the_rest_of_the_block(cloud: Cloud) -> None:
     result = cloud.env.config.override({"nova.port": 2}, data_source="override/node", node=2)
@@ -72,6 +80,7 @@ def test_raw_override_of_a_nested_key_in_override_node_copies_the_rest_of_the_bl
     assert cloud.read_overrides(2, "override/node") == {}
 
 
+@pytest.mark.slow
 @sqlite_only
 def test_setting_a_value_renders_the_rules_again(cloud: Cloud) -> None:
     cloud.env.overrides.set("nova.port", 2, all_nodes=True)
@@ -79,6 +88,7 @@ def test_setting_a_value_renders_the_rules_again(cloud: Cloud) -> None:
     assert cloud.read_effective(2)["nova"] == {"db_password": "new", "port": 2}
 
 
+@pytest.mark.slow
 @sqlite_only
 def test_setting_a_nested_value_copies_the_rest_of_the_inherited_block(cloud: Cloud) -> None:
     config = cloud.env.config
@@ -90,6 +100,7 @@ def test_setting_a_nested_value_copies_the_rest_of_the_inherited_block(cloud: Cl
     assert cloud.read_overrides(1) == {}
 
 
+@pytest.mark.slow
 @sqlite_only
 def test_dry_run_and_rejected_changes_write_nothing(cloud: Cloud) -> None:
     cloud.command_line.pop_writes()
@@ -110,6 +121,7 @@ def test_dry_run_and_rejected_changes_write_nothing(cloud: Cloud) -> None:
     assert cloud.command_line.pop_writes() == []
 
 
+@pytest.mark.slow
 @sqlite_only
 def test_raw_change_is_rejected_if_the_rules_document_is_missing(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 4, node=1)
@@ -120,6 +132,7 @@ def test_raw_change_is_rejected_if_the_rules_document_is_missing(cloud: Cloud) -
     assert [type(error) for error in cloud.env.history.list().errors] == [DamagedRulesError]
 
 
+@pytest.mark.slow
 @sqlite_only
 def test_partial_write_is_recorded_and_can_be_undone(cloud: Cloud) -> None:
     put_overrides = ConfigDBClient.put_overrides
@@ -138,6 +151,7 @@ def test_partial_write_is_recorded_and_can_be_undone(cloud: Cloud) -> None:
     assert cloud.read_overrides(1) == {}
 
 
+@pytest.mark.slow
 @sqlite_only
 def test_sensitive_values_are_masked(cloud: Cloud) -> None:
     values = {"nova.port": Secret(987654321), "pins": Secret(["CANARY"])}
@@ -168,6 +182,7 @@ def test_find_shows_no_sensitive_value_after_the_rules_are_lost(cloud: Cloud) ->
         cloud.env.find_stored("motd")
 
 
+@pytest.mark.slow
 @sqlite_only
 def test_find_masks_a_copy_of_an_item_of_a_sensitive_list(cloud: Cloud) -> None:
     cloud.env.overrides.set("users", Secret([{"pin": "CANARY"}]), node=1, new_key=True)

@@ -122,6 +122,7 @@ def iter_deletions(value: dict[str, Any]) -> Iterator[Any]:
 DAMAGES = pytest.mark.parametrize("damage", [iter_deletions, pytest.param(iter_damaged, marks=pytest.mark.long)])
 
 
+@pytest.mark.slow
 @DAMAGES
 def test_new_master_uploads_no_override_after_damage_in_configdb(
     overridden_cloud: Cloud, damage: Callable[[Any], Iterator[Any]]
@@ -137,6 +138,7 @@ def test_new_master_uploads_no_override_after_damage_in_configdb(
         )
 
 
+@pytest.mark.slow
 @DAMAGES
 def test_no_override_is_uploaded_after_damage_to_the_only_record(
     overridden_cloud: Cloud, damage: Callable[[Any], Iterator[Any]]
@@ -149,6 +151,7 @@ def test_no_override_is_uploaded_after_damage_to_the_only_record(
         assert_sync_keeps_own_values(cloud)
 
 
+@pytest.mark.slow
 def test_damaged_local_record_is_recovered_from_configdb(overridden_cloud: Cloud) -> None:
     cloud = overridden_cloud
     cloud.env.overrides.unset("nova.port", node=1)
@@ -158,6 +161,7 @@ def test_damaged_local_record_is_recovered_from_configdb(overridden_cloud: Cloud
     assert cloud.read(1)["nova"] == read_values(cloud, "astute")["nova"] == OWN_NOVA
 
 
+@pytest.mark.slow
 def test_damaged_published_record_is_replaced_from_the_local_one(overridden_cloud: Cloud) -> None:
     records = read_values(overridden_cloud, "bookkeeping")
     put_published_records(overridden_cloud, records | {"astute": "damaged"})
@@ -165,6 +169,7 @@ def test_damaged_published_record_is_replaced_from_the_local_one(overridden_clou
     assert read_values(overridden_cloud, "bookkeeping") == records
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("damaged", [{"astute": {"overridden": None}}, {}], ids=["unreadable", "missing"])
 def test_outdated_local_record_does_not_stand_in_for_a_lost_one(
     overridden_cloud: Cloud, damaged: dict[str, Any]
@@ -177,6 +182,7 @@ def test_outdated_local_record_does_not_stand_in_for_a_lost_one(
     assert read_values(cloud, "astute")["workers"] == 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("keeps_digests", [True, False])
 def test_file_that_fails_in_the_first_sync_after_a_loss_stays_suspect(cloud: Cloud, *, keeps_digests: bool) -> None:
     cloud.write(1, "globals", {"debug": False})
@@ -195,6 +201,7 @@ def test_file_that_fails_in_the_first_sync_after_a_loss_stays_suspect(cloud: Clo
     assert read_values(cloud, "globals") == {"debug": False}
 
 
+@pytest.mark.slow
 def test_published_record_outlives_a_failed_sync_on_a_new_master(
     overridden_cloud: Cloud, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -214,6 +221,7 @@ def test_published_record_outlives_a_failed_sync_on_a_new_master(
     assert cloud.read(1)["nova"] == OWN_NOVA
 
 
+@pytest.mark.slow
 def test_moved_node_takes_no_override_along_if_its_old_record_is_damaged(overridden_cloud: Cloud) -> None:
     cloud = overridden_cloud
     put_published_records(cloud, read_values(cloud, "bookkeeping") | {"astute": {"overridden": None}})
@@ -224,6 +232,7 @@ def test_moved_node_takes_no_override_along_if_its_old_record_is_damaged(overrid
     assert "nova" not in read_values(cloud, "astute")
 
 
+@pytest.mark.slow
 def test_forget_keeps_the_values_of_a_file_whose_records_are_unreadable(cloud: Cloud) -> None:
     put_published_records(cloud, {"astute": "damaged"})
     execute(cloud, sa.update(RECORDS).values(body=b"damaged"))
@@ -232,6 +241,7 @@ def test_forget_keeps_the_values_of_a_file_whose_records_are_unreadable(cloud: C
     assert read_values(cloud, "astute")["nova"] == OWN_NOVA
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("keeps_digests", [True, False])
 @pytest.mark.parametrize(
     ("key", "value", "block"),
@@ -260,6 +270,7 @@ def test_block_from_fuel_is_not_taken_for_a_copy_whose_record_is_lost(
     assert read_values(cloud, "globals")["nova"] == block
 
 
+@pytest.mark.slow
 def test_no_field_of_a_rule_falls_back_to_its_default(overridden_cloud: Cloud) -> None:
     document = overridden_cloud.read_overrides(None, "bookkeeping")
     for stored_rule in document["rules"]:
@@ -269,6 +280,7 @@ def test_no_field_of_a_rule_falls_back_to_its_default(overridden_cloud: Cloud) -
                 RuleSet.from_document(document | {"rules": [damaged]})
 
 
+@pytest.mark.slow
 def test_damage_to_a_ledger_loses_only_that_field(overridden_cloud: Cloud) -> None:
     document = overridden_cloud.read_overrides(1, "bookkeeping")
     rendered = Ledger.from_document(document).rendered

@@ -60,6 +60,7 @@ rules = st.builds(
 )
 
 
+@pytest.mark.slow
 @settings(max_examples=40)
 @given(rules)
 @example(build_rule(value="a\x85b"))

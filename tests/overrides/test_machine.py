@@ -32,6 +32,8 @@ from tests.overrides.model import HIERARCHY, REMOVED, Model, Rule
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
 from tests.support.command_line import CommandLine
 
+pytestmark = pytest.mark.slow
+
 MAX_NODES = 3
 VALUES: dict[str, list[Any]] = {
     "nova.port": [-1, -2, REMOVED],

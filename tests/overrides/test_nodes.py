@@ -45,6 +45,7 @@ def build_network_scheme(address: str, gateway: str = "10.0.0.1") -> dict[str, A
     return {"endpoints": {"br-ex": {"IP": [address], "gateway": gateway}}}
 
 
+@pytest.mark.slow
 def test_replacement_node_gets_the_old_nodes_rules_and_keeps_its_own_addresses(cloud: Cloud) -> None:
     cloud.rewrite(2, network_scheme=build_network_scheme("10.0.0.2/24"))
     cloud.sync()
@@ -67,6 +68,7 @@ def test_replacement_node_gets_the_old_nodes_rules_and_keeps_its_own_addresses(c
     assert list_node_ids(cloud) == ["1", "7"]
 
 
+@pytest.mark.slow
 @sqlite_only
 def test_replacing_with_an_unsynced_node_requires_new_node(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 4, node=2)
@@ -81,6 +83,7 @@ def test_replacing_with_an_unsynced_node_requires_new_node(cloud: Cloud) -> None
     assert cloud.read_key("workers", (2, 7)) == [2, 4]
 
 
+@pytest.mark.slow
 @sqlite_only
 def test_replace_never_overwrites_a_different_rule(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 4, node=2)
@@ -95,6 +98,7 @@ def test_replace_never_overwrites_a_different_rule(cloud: Cloud) -> None:
     assert [(rule.scope.name, rule.reason) for rule in read_rules(cloud).rules] == [("1", "original")]
 
 
+@pytest.mark.slow
 @sqlite_only
 def test_replace_reports_raw_overrides_and_rules_from_files(cloud: Cloud, tmp_path: Path) -> None:
     cloud.env.overrides.set("workers", 4, node=2)
@@ -112,6 +116,7 @@ def test_replace_reports_raw_overrides_and_rules_from_files(cloud: Cloud, tmp_pa
         cloud.env.nodes.replace(2, 1)
 
 
+@pytest.mark.slow
 def test_all_commands_work_with_a_role_level(empty_cloud: Cloud) -> None:
     cloud = empty_cloud
     cloud.settings["levels"] = "role=%{role},nodes=%{uid}"
@@ -150,6 +155,7 @@ def test_all_commands_work_with_a_role_level(empty_cloud: Cloud) -> None:
     assert cloud.env.lookup("nova.port", role="controller").value == 9
 
 
+@pytest.mark.slow
 def test_forget_waits_for_the_lease_of_another_master(cloud: Cloud) -> None:
     cloud.remove_node(2)
     cloud.settings["wait"] = 1
@@ -166,6 +172,7 @@ def test_forget_waits_for_the_lease_of_another_master(cloud: Cloud) -> None:
     assert cloud.env.nodes.forget(remove=True).forgotten_ids == ("2",)
 
 
+@pytest.mark.slow
 @sqlite_only
 def test_forget_keeps_a_node_that_reappears_while_waiting_for_the_lease(
     cloud: Cloud, monkeypatch: pytest.MonkeyPatch
@@ -181,6 +188,7 @@ def test_forget_keeps_a_node_that_reappears_while_waiting_for_the_lease(
     assert cloud.env.nodes.forget(remove=True).forgotten_ids == ()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_new_master", [False, True])
 def test_sync_removes_obsolete_overrides_from_a_forgotten_node_that_returns(
     cloud: Cloud, tmp_path: Path, *, is_new_master: bool
@@ -203,6 +211,7 @@ def test_sync_removes_obsolete_overrides_from_a_forgotten_node_that_returns(
     assert not cloud.path(2, "override/node").exists()
 
 
+@pytest.mark.slow
 @sqlite_only
 def test_forget_removes_rules_only_when_asked(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 4, node=[1, 2])
@@ -222,6 +231,7 @@ class Crash(BaseException):
     """Simulates a killed process."""
 
 
+@pytest.mark.slow
 @sqlite_only
 @pytest.mark.parametrize("writes_before_crash", range(5))
 def test_interrupted_forget_is_completed_by_running_it_again(cloud: Cloud, writes_before_crash: int) -> None:
@@ -242,6 +252,7 @@ def test_interrupted_forget_is_completed_by_running_it_again(cloud: Cloud, write
     assert cloud.env.nodes.forget().nodes == ()
 
 
+@pytest.mark.slow
 @sqlite_only
 def test_every_name_of_a_node_selects_it_in_every_operation(empty_cloud: Cloud) -> None:
     cloud, env = empty_cloud, empty_cloud.env
@@ -262,6 +273,7 @@ def test_every_name_of_a_node_selects_it_in_every_operation(empty_cloud: Cloud) 
     assert list_node_ids(cloud, node=1, role="controller") == ["1", "2"]
 
 
+@pytest.mark.slow
 @sqlite_only
 def test_sync_with_an_unknown_or_ambiguous_node_or_role_writes_nothing(cloud: Cloud) -> None:
     cloud.add_node(3, user_node_name="Server 2")
@@ -273,6 +285,7 @@ def test_sync_with_an_unknown_or_ambiguous_node_or_role_writes_nothing(cloud: Cl
     assert cloud.command_line.pop_writes() == []
 
 
+@pytest.mark.slow
 @sqlite_only
 def test_selecting_a_role_includes_a_node_whose_files_are_invalid(cloud: Cloud) -> None:
     cloud.path(2).write_text("a: [")
@@ -281,6 +294,7 @@ def test_selecting_a_role_includes_a_node_whose_files_are_invalid(cloud: Cloud) 
     assert node_plan.problems
 
 
+@pytest.mark.slow
 @sqlite_only
 def test_lookup_on_several_nodes_fails_unless_they_have_the_same_value(cloud: Cloud) -> None:
     assert cloud.env.lookup("workers", node=[1, 2]).value == 2
@@ -290,6 +304,7 @@ def test_lookup_on_several_nodes_fails_unless_they_have_the_same_value(cloud: Cl
         _ = cloud.env.lookup("worker", node=1).value
 
 
+@pytest.mark.slow
 @sqlite_only
 def test_find_lookup_and_diff_accept_the_same_key_syntax(cloud: Cloud) -> None:
     cloud.rewrite(2, ports={"eth0.5": {"100": ["up"]}})
@@ -300,6 +315,7 @@ def test_find_lookup_and_diff_accept_the_same_key_syntax(cloud: Cloud) -> None:
     assert '"up"  (1 node: 2)' in run_successfully(cloud, "diff", "--key", key)
 
 
+@pytest.mark.slow
 @sqlite_only
 def test_queries_mask_sensitive_rules(cloud: Cloud) -> None:
     cloud.env.overrides.set("nova.motd", Secret("CANARY"), node=2, new_key=True)

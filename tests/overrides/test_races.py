@@ -18,6 +18,8 @@ from configdb_sync.overrides.rules import Rule
 from tests.overrides.interruptions import before_requests
 from tests.support.cloud import Cloud
 
+pytestmark = pytest.mark.slow
+
 # All operations change the same block of the same node. See `set_initial_rules` for the starting point.
 OPERATIONS: dict[str, Callable[[Cloud], Any]] = {
     "renew": lambda cloud: cloud.env.overrides.set("nova.port", 2, node=1, duration="1h"),

@@ -40,6 +40,7 @@ def list_warnings(result: ChangeResult) -> list[tuple[WarningKind, list[str]]]:
     return [(warning.kind, node_ids) for warning, node_ids in result.warnings.items()]
 
 
+@pytest.mark.slow
 def test_only_a_rule_without_any_reader_gives_a_warning(cloud: Cloud) -> None:
     overrides = cloud.env.overrides
     result = overrides.set("workers", 4, all_nodes=True)
@@ -52,6 +53,7 @@ def test_only_a_rule_without_any_reader_gives_a_warning(cloud: Cloud) -> None:
     assert not overrides.set("workers", 8, role="cinder", new_node=True).warnings
 
 
+@pytest.mark.slow
 def test_globals_counts_as_a_reader_only_if_another_task_reads_the_result(cloud: Cloud) -> None:
     cloud.write(2, "globals", {"nova_db_password": "old"})
     cloud.sync()
@@ -65,6 +67,7 @@ def test_globals_counts_as_a_reader_only_if_another_task_reads_the_result(cloud:
     assert list_warnings(result) == [(WarningKind.GLOBALS_INPUT, ["2"])]
 
 
+@pytest.mark.slow
 def test_new_key_is_accepted_only_if_a_task_of_the_nodes_is_known_to_read_it(cloud: Cloud) -> None:
     overrides = cloud.env.overrides
     new_values: dict[str, Any] = {"ntp_servers": ["a"], "logs::keep_days": 3}
@@ -81,6 +84,7 @@ def test_new_key_is_accepted_only_if_a_task_of_the_nodes_is_known_to_read_it(clo
     assert list_warnings(result) == [(WarningKind.NO_READER, ["2"])]
 
 
+@pytest.mark.slow
 def test_new_value_that_a_merging_lookup_fails_on_is_rejected(cloud: Cloud) -> None:
     overrides = cloud.env.overrides
     for key in ("ntp_servers", "use_ssl"):
@@ -89,6 +93,7 @@ def test_new_value_that_a_merging_lookup_fails_on_is_rejected(cloud: Cloud) -> N
         assert overrides.set(key, True, all_nodes=True, change_type=True, dry_run=True).change
 
 
+@pytest.mark.slow
 def test_list_in_a_higher_file_is_shadowed_because_merging_keeps_the_lower_items(cloud: Cloud) -> None:
     cloud.rewrite(2, ntp_servers=["a", "b"])
     cloud.sync()
@@ -98,6 +103,7 @@ def test_list_in_a_higher_file_is_shadowed_because_merging_keeps_the_lower_items
     assert not status.is_ineffective
 
 
+@pytest.mark.slow
 def test_commands_print_readers_and_suggest_deploy_only_with_nailgun(cloud: Cloud, tmp_path: Path) -> None:
     output = cloud.cli("override", "set", "workers=4", "--all").out
     assert "  node 1: may be read by api\n  node 2: no reader found\n" in output
@@ -117,6 +123,7 @@ def test_commands_print_readers_and_suggest_deploy_only_with_nailgun(cloud: Clou
     assert "no reader found for nova.port" in warning
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("tasks", "doubtful_names"),
     [(None, {"cinder", "cinder_config"}), (["volume"], {"cinder_config"}), (["create_resources"], {"cinder"})],
@@ -135,12 +142,14 @@ def test_resource_type_that_the_release_may_name_differently_gives_a_warning(
     }
 
 
+@pytest.mark.slow
 def test_null_is_refused_for_a_key_that_a_task_merges(cloud: Cloud) -> None:
     for key in ("ntp_servers", "nova"):
         with pytest.raises(TypeMismatchError):
             cloud.env.overrides.set(key, None, role="compute")
 
 
+@pytest.mark.slow
 def test_input_that_fuel_omits_is_written_where_globals_reads_it(cloud: Cloud) -> None:
     cloud.write(2, "astute", {**cloud.read(2), "rabbit": {"port": 1}})
     cloud.write(2, "globals", {"rabbit": {"port": 1, "user": "nova"}})
@@ -149,6 +158,7 @@ def test_input_that_fuel_omits_is_written_where_globals_reads_it(cloud: Cloud) -
     assert {change.data_source for change in result.value_changes} == {"astute", "globals"}
 
 
+@pytest.mark.slow
 def test_parameter_of_an_unscanned_class_is_not_said_to_lack_a_reader(cloud: Cloud) -> None:
     with pytest.raises(UnknownKeyError, match="class that was not scanned"):
         cloud.env.overrides.set("elsewhere::port", 1, node=2)

@@ -89,6 +89,7 @@ def run_json(cloud: Cloud, *arguments: object) -> Any:
     return result.json
 
 
+@pytest.mark.slow
 def test_storage_history_and_list_keep_every_field(cloud_with_rules: Cloud, rules: list[Rule]) -> None:
     cloud = cloud_with_rules
     assert read_rules(cloud) == describe(rules)
@@ -96,6 +97,7 @@ def test_storage_history_and_list_keep_every_field(cloud_with_rules: Cloud, rule
     assert describe(run_json(cloud, "override", "list")["overrides"]) == describe(rules), "see OverrideOutput"
 
 
+@pytest.mark.slow
 def test_undo_and_node_replacement_keep_every_field(cloud_with_rules: Cloud, rules: list[Rule]) -> None:
     cloud = cloud_with_rules
     cloud.env.overrides.unset(*(rule.key for rule in rules), node=2)
@@ -105,6 +107,7 @@ def test_undo_and_node_replacement_keep_every_field(cloud_with_rules: Cloud, rul
     assert read_rules(cloud) == describe(replace(rule, scope=Scope("node", "1")) for rule in rules)
 
 
+@pytest.mark.slow
 def test_export_and_apply_keep_every_field(cloud_with_rules: Cloud, rules: list[Rule], tmp_path: Path) -> None:
     cloud, path = cloud_with_rules, tmp_path / "site.yaml"
     path.write_text(cloud.env.overrides.export(name=FILE_NAME, show_secrets=True).text)
@@ -116,6 +119,7 @@ def test_export_and_apply_keep_every_field(cloud_with_rules: Cloud, rules: list[
     assert read_rules(cloud) == describe(rules)
 
 
+@pytest.mark.slow
 def test_dump_and_load_keep_every_field(cloud_with_rules: Cloud, rules: list[Rule], tmp_path: Path) -> None:
     assert cloud_with_rules.cli("admin", "dump", tmp_path / "dump").code == ExitCode.OK
     with closing(cloud_with_rules.add_master()) as new_master:

@@ -18,6 +18,7 @@ pytestmark = pytest.mark.parametrize("server", ["sqlite"])
 EXAMPLE_NODE = Path(__file__).resolve().parents[2] / "examples/small-cloud/node-2"
 
 
+@pytest.mark.slow
 def test_option_is_accepted_on_nodes_with_and_without_the_key(cloud: Cloud) -> None:
     cloud.rewrite(1, configuration={"nova_config": {"DEFAULT/a": {"value": 1}}})
     cloud.sync()
@@ -28,6 +29,7 @@ def test_option_is_accepted_on_nodes_with_and_without_the_key(cloud: Cloud) -> N
     assert cloud.path(1).read_bytes() == cloud.read_original(1)
 
 
+@pytest.mark.slow
 def test_mistakes_are_rejected_and_only_doubtful_ones_can_be_forced(cloud: Cloud) -> None:
     overrides = cloud.env.overrides
     broken: dict[str, Any] = {"nova_config.DEFAULT/debug": True, "nova_config": {"DEFAULT/debug": True}, "a": None}
@@ -50,6 +52,7 @@ def test_mistakes_are_rejected_and_only_doubtful_ones_can_be_forced(cloud: Cloud
         overrides.set("configuration.nova_config.DEFAULT/debug.value", REMOVE, all_nodes=True)
 
 
+@pytest.mark.slow
 def test_hiera_merges_options_with_a_file_that_fuel_rewrote_after_the_last_sync(empty_cloud: Cloud) -> None:
     """``fuel openstack-config --execute`` rewrites its file and runs the readers, with no sync in between."""
     require_programs("ruby", "hiera")
@@ -73,6 +76,7 @@ def test_hiera_merges_options_with_a_file_that_fuel_rewrote_after_the_last_sync(
     assert [value for _, kind, value in results if kind == "hash"] == [{"nova_config": fuels | ours}]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("flag_source", ["rule", "mapping", "fuel"])
 def test_option_that_is_flagged_as_secret_is_masked(cloud: Cloud, flag_source: str) -> None:
     option, secret = "configuration.nova_config.DEFAULT/a", "hunter"
@@ -107,6 +111,7 @@ def test_option_hides_no_other_from_lookups_or_lists(cloud: Cloud) -> None:
     assert "hides it; try --merge deep" in cloud.cli("lookup", keys[0], "--node", 2, "--merge", "first").err
 
 
+@pytest.mark.slow
 def test_export_omits_a_value_that_another_rule_labels_as_secret(cloud: Cloud) -> None:
     cloud.rewrite(2, option={"name": "a", "value": "old"})
     cloud.sync()

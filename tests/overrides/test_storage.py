@@ -12,6 +12,8 @@ from configdb_sync.api import Secret
 from configdb_sync.overrides.rules import DamagedRulesError
 from tests.support.cloud import Cloud
 
+pytestmark = pytest.mark.slow
+
 sqlite_only = pytest.mark.parametrize("server", ["sqlite"])
 
 

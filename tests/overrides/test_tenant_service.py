@@ -16,6 +16,8 @@ from configdb_sync.tenants.urls import build_url
 from tests.support.cloud import ENVIRONMENT_ID, Cloud
 from tests.tenants.support import CHANGE_INFO, Api, run_tenant_service
 
+pytestmark = pytest.mark.slow
+
 sqlite_only = pytest.mark.parametrize("server", ["sqlite"])
 ASTUTE = build_url(ResourcePath("admin", ENVIRONMENT_ID, "astute"))
 NODE = f"{ASTUTE}?level=nodes=2"

@@ -15,6 +15,7 @@ from tests.support.cloud import Cloud
 sqlite_only = pytest.mark.parametrize("server", ["sqlite"])
 
 
+@pytest.mark.slow
 def test_undo_restores_reason_author_and_expiry(cloud: Cloud) -> None:
     (original_status,) = cloud.env.overrides.set("workers", 4, node=2, duration="8h", reason="ticket 1").statuses
     cloud.sync()
@@ -31,6 +32,7 @@ def test_undo_restores_reason_author_and_expiry(cloud: Cloud) -> None:
     assert cloud.read_key("workers") == [2, 2]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("server", ["sqlite", "postgresql"])
 def test_undo_of_a_raw_change_reverses_only_its_keys(cloud: Cloud) -> None:
     cloud.put_overrides(1, "astute", {"workers": 3})
@@ -45,12 +47,14 @@ def test_undo_of_a_raw_change_reverses_only_its_keys(cloud: Cloud) -> None:
     assert cloud.read_overrides(1) == {"workers": 4}
 
 
+@pytest.mark.slow
 @sqlite_only
 def test_change_shows_its_reason_once(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 4, node=2, reason="ticket 1")
     assert cloud.cli("history", "show", "1").out.count("ticket 1") == 1
 
 
+@pytest.mark.slow
 @sqlite_only
 def test_undo_conflict_names_the_later_change_of_the_same_rule(cloud: Cloud) -> None:
     for key, value in (("workers", 4), ("workers", 5), ("nova.port", 2)):
@@ -65,6 +69,7 @@ def test_undo_conflict_names_the_later_change_of_the_same_rule(cloud: Cloud) -> 
     assert [status.key for status in cloud.env.overrides.list()] == [("nova", "port")]
 
 
+@pytest.mark.slow
 @sqlite_only
 def test_undo_is_rejected_if_another_tool_changed_the_key_since(cloud: Cloud) -> None:
     cloud.env.config.override({"workers": 4}, node=[1, 2])
@@ -75,6 +80,7 @@ def test_undo_is_rejected_if_another_tool_changed_the_key_since(cloud: Cloud) ->
     assert cloud.command_line.pop_writes() == []
 
 
+@pytest.mark.slow
 @sqlite_only
 def test_without_versions_only_a_new_raw_key_can_be_undone(cloud: Cloud) -> None:
     cloud.command_line.mimics_tuning_box = True
@@ -98,6 +104,7 @@ def test_undo_reports_that_a_restored_rule_has_expired(cloud: Cloud) -> None:
     assert cloud.read_overrides(2) == {}
 
 
+@pytest.mark.slow
 @sqlite_only
 def test_a_command_cannot_shorten_the_shared_history(cloud: Cloud) -> None:
     for workers in (3, 4):
@@ -115,6 +122,7 @@ def test_history_keeps_the_newest_changes() -> None:
     assert [change.revision for change in rule_set.history] == list(revisions[1:])
 
 
+@pytest.mark.slow
 @sqlite_only
 def test_log_has_one_entry_per_command(cloud: Cloud) -> None:
     for command in ("override set workers=4 nova.port=2 --all", "sync", "config override --node 1,2 --set workers=5"):
@@ -131,6 +139,7 @@ def test_log_has_one_entry_per_command(cloud: Cloud) -> None:
     assert "a run cannot be undone" in result.err
 
 
+@pytest.mark.slow
 @sqlite_only
 def test_runs_can_be_listed_and_shown_without_configdb_or_an_environment(cloud: Cloud) -> None:
     options = ("--configdb", "http://127.0.0.1:9", "-f", "json")

@@ -69,6 +69,7 @@ def test_rule_that_would_conflict_after_another_rule_expires_is_rejected() -> No
         check_conflicts(rules, [new_rule], [NODE], NOW)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("server", ["sqlite"])
 def test_invalid_rule_is_rejected_and_nothing_is_written(cloud: Cloud) -> None:
     cases: list[tuple[str, Any, dict[str, Any], type[SettingsError], str]] = [
@@ -97,6 +98,7 @@ def test_invalid_rule_is_rejected_and_nothing_is_written(cloud: Cloud) -> None:
     assert cloud.command_line.pop_writes() == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("server", ["sqlite"])
 @pytest.mark.parametrize("template", ["%s", "{literal: %s}", "{<<: %s}"])
 def test_nested_strings_in_a_file_keep_their_spelling(cloud: Cloud, tmp_path: Path, template: str) -> None:
@@ -109,6 +111,7 @@ def test_nested_strings_in_a_file_keep_their_spelling(cloud: Cloud, tmp_path: Pa
     assert cloud.env.overrides.apply(file).change is None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("server", ["sqlite"])
 @pytest.mark.parametrize("options", [{"reason": ["a"]}, {"duration": 60}, {"duration": timedelta.max}, {"until": 60}])
 def test_an_option_of_the_wrong_type_leaves_the_rules_intact(cloud: Cloud, options: dict[str, Any]) -> None:

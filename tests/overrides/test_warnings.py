@@ -27,6 +27,7 @@ def run_globals(cloud: Cloud) -> None:
     cloud.write(1, "globals", {"workers": astute["workers"], "neutron_config": astute["quantum_settings"]})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_first_deployment", [False, True])
 def test_override_copied_into_globals_is_reported_until_the_globals_task_runs_again(
     cloud: Cloud, is_first_deployment: bool
@@ -52,6 +53,7 @@ def test_override_copied_into_globals_is_reported_until_the_globals_task_runs_ag
     assert sync_and_get_warned_keys(cloud, WarningKind.GLOBALS_STALE) == set()
 
 
+@pytest.mark.slow
 def test_raw_override_that_hides_a_change_by_fuel_is_reported_until_it_is_updated(cloud: Cloud) -> None:
     cloud.put_overrides(1, "astute", {"nova": {"db_password": "old", "port": 2}})
     assert sync_and_get_warned_keys(cloud, WarningKind.HELD_BACK) == set()
@@ -62,6 +64,7 @@ def test_raw_override_that_hides_a_change_by_fuel_is_reported_until_it_is_update
     assert sync_and_get_warned_keys(cloud, WarningKind.HELD_BACK) == {"nova.added"}
 
 
+@pytest.mark.slow
 def test_sync_reports_an_expired_value_once(cloud: Cloud) -> None:
     cloud.write(1, "globals", {"region": "one"})
     cloud.env.overrides.set("nova.port", 2, node=1, duration="1m")
@@ -73,6 +76,7 @@ def test_sync_reports_an_expired_value_once(cloud: Cloud) -> None:
     assert sync_and_get_warned_keys(cloud, WarningKind.EXPIRED) == set()
 
 
+@pytest.mark.slow
 def test_only_node_specific_overrides_of_a_removed_node_are_reported_as_orphaned(cloud: Cloud) -> None:
     cloud.put_overrides(2, "astute", {"extra": 1})
     cloud.env.overrides.set("workers", 4, all_nodes=True)
@@ -83,6 +87,7 @@ def test_only_node_specific_overrides_of_a_removed_node_are_reported_as_orphaned
     assert "workers" not in str(warnings)
 
 
+@pytest.mark.slow
 def test_plan_list_and_status_page_report_the_same_ineffective_rules(cloud: Cloud) -> None:
     """U25: a rule in a shadowed data source is ineffective, but one with an exception for a single node is not."""
     cloud.rewrite(1, "globals", nova={"port": 1})
@@ -99,6 +104,7 @@ def test_plan_list_and_status_page_report_the_same_ineffective_rules(cloud: Clou
     assert [item.key for item in page_items if item.ineffective] == [("nova", "port")]
 
 
+@pytest.mark.slow
 def test_new_key_that_the_globals_task_reads_gives_a_warning(cloud: Cloud) -> None:
     cloud.write(1, "globals", {"workers_max": 2})
     cloud.sync()
@@ -112,6 +118,7 @@ def test_new_key_that_the_globals_task_reads_gives_a_warning(cloud: Cloud) -> No
     assert sync_and_get_warned_keys(cloud, WarningKind.GLOBALS_STALE) == {"workers_max"}
 
 
+@pytest.mark.slow
 def test_unset_warns_about_a_conflict_that_the_removed_rule_had_resolved(cloud: Cloud) -> None:
     cloud.add_node(3, "compute", "cinder")
     cloud.sync()
@@ -123,6 +130,7 @@ def test_unset_warns_about_a_conflict_that_the_removed_rule_had_resolved(cloud: 
     assert [(warning.kind, node_ids) for warning, node_ids in warnings.items()] == [(WarningKind.BLOCKED, ["3"])] * 2
 
 
+@pytest.mark.slow
 def test_stage_sync_prints_the_number_of_warnings_that_it_omits(cloud: Cloud) -> None:
     cloud.env.overrides.set_many({f"key{index}": 1 for index in range(12)}, node=1, new_key=True, duration="1m")
     cloud.sync()

@@ -9,6 +9,8 @@ import pytest
 from configdb_sync.common.clock import SystemClock
 from tests.support.cloud import Cloud
 
+pytestmark = pytest.mark.slow
+
 sqlite_only = pytest.mark.parametrize("server", ["sqlite"])
 WITHOUT_EFFECT = "override-without-effect"
 

@@ -9,6 +9,8 @@ three ways:
 
 The ``integration`` marker, the programs to install and the skip for a missing program all follow from the declaration.
 A test that uses a peer without declaring it fails, even if the peer is installed.
+
+A test that is marked ``slow`` is an integration test too, so that the default suite stays quick.
 """
 
 from __future__ import annotations
@@ -77,7 +79,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "needs(*peers): uses these external programs")
-    config.addinivalue_line("markers", "integration: added automatically to every test that needs a peer")
+    config.addinivalue_line("markers", "integration: added automatically to every test that needs a peer or is slow")
+    config.addinivalue_line("markers", "slow: takes more than a quarter of a second of CPU time, with its fixtures")
     config.addinivalue_line("markers", "long: takes minutes, and runs only with --long or -m long")
 
 
@@ -86,7 +89,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     include_long = config.getoption("--long") or "long" in config.getoption("-m")
     selected, deselected = [], []
     for item in items:
-        suite = "integration" if get_declared_peers(item) else "default"
+        suite = "integration" if get_declared_peers(item) or item.get_closest_marker("slow") else "default"
         if suite == "integration":
             item.add_marker("integration")
         if config.getoption("--suite") in {None, suite} and (include_long or not item.get_closest_marker("long")):

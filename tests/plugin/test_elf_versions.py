@@ -29,6 +29,7 @@ def test_versions_above_the_limits_are_unsupported() -> None:
     assert [version.name for version in unsupported] == ["GLIBC_2.18", "GLIBC_PRIVATE", "GLIBCXX_3.4.20"]
 
 
+@pytest.mark.slow
 def test_truncated_binary_is_rejected() -> None:
     with pytest.raises(elf_versions.InvalidElfError):
         elf_versions.read_versions(BINARY.read_bytes()[:100])

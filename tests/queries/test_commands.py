@@ -49,6 +49,7 @@ def add_second_environment(synced_cli: CommandLine, globals_data: dict[str, Any]
     assert synced_cli("sync", "--env", 6, "--from", root).code == ExitCode.OK
 
 
+@pytest.mark.slow
 def test_lookup_follows_the_hierarchy(synced_cli: CommandLine, nodes_dir: Path) -> None:
     for options in (("--node", 1), ("--node", 1, "--from", nodes_dir)):
         assert synced_cli("lookup", "debug", *options).out == "false\n"
@@ -58,6 +59,7 @@ def test_lookup_follows_the_hierarchy(synced_cli: CommandLine, nodes_dir: Path) 
         assert synced_cli("lookup", "list", "--merge", "unique", "-f", "json", *options).json == [1, 2]
 
 
+@pytest.mark.slow
 def test_explanation_lists_all_documents_with_the_key(synced_cli: CommandLine) -> None:
     for data_source in ("globals", "astute"):
         result = synced_cli("config", "override", "-r", data_source, "--level", "nodes=1", "--key", "debug", *SET_TRUE)
@@ -77,6 +79,7 @@ def test_explanation_lists_all_documents_with_the_key(synced_cli: CommandLine) -
     assert lines[1].split() == ["wins", "globals", "/nodes/1/", "overrides:", "true"]
 
 
+@pytest.mark.slow
 def test_node_can_be_named_by_id_host_name_or_fqdn(synced_cli: CommandLine) -> None:
     """U25: an unknown node is refused, so each of a node's names must be known."""
     for name in ("3", "node-3", "NODE-3.example.com"):
@@ -86,6 +89,7 @@ def test_node_can_be_named_by_id_host_name_or_fqdn(synced_cli: CommandLine) -> N
     assert synced_cli("lookup", "nova.workers", "--node", 3).out == "9\n"
 
 
+@pytest.mark.slow
 def test_queries_mask_secrets(synced_cli: CommandLine) -> None:
     for command in (
         "lookup db_password --node 1 --explain",
@@ -98,6 +102,7 @@ def test_queries_mask_secrets(synced_cli: CommandLine) -> None:
         assert "s3cret" not in output
 
 
+@pytest.mark.slow
 def test_errors_name_the_missing_key_or_node(synced_cli: CommandLine, nodes_dir: Path) -> None:
     result = synced_cli("lookup", "none", "--node", 1)
     assert (result.code, result.out) == (ExitCode.USAGE, "")
@@ -114,17 +119,20 @@ def test_errors_name_the_missing_key_or_node(synced_cli: CommandLine, nodes_dir:
         assert "matches none" in result.err
 
 
+@pytest.mark.slow
 def test_find_stored_abbreviates_long_level_lists_to_a_count(synced_cli: CommandLine) -> None:
     _header, rows = synced_cli("find", "*", "--stored").out.split("\n", 1)
     assert " levels  " in rows  # As in "3 levels".
     assert "/nodes/1/, /nodes/2/" in synced_cli("find", "*", "--stored", "-c", "levels").out
 
 
+@pytest.mark.slow
 def test_lookup_names_the_file_that_it_cannot_parse(synced_cli: CommandLine, nodes_dir: Path) -> None:
     (nodes_dir / "node-1/etc/hiera/globals.yaml").write_text('a: "unclosed\n')
     assert "node 1, file globals.yaml" in synced_cli("lookup", "debug", "--node", 1, "--from", nodes_dir).err
 
 
+@pytest.mark.slow
 def test_find_groups_nodes_by_value(synced_cli: CommandLine) -> None:
     rows = synced_cli("find", "nova.debug", "-f", "json").json["keys"]
     assert [(row["data_source"], row["value"], row["nodes"]) for row in rows] == [
@@ -136,6 +144,7 @@ def test_find_groups_nodes_by_value(synced_cli: CommandLine) -> None:
     assert synced_cli("find", "nova.debug", "--node", 1, "-f", "json").json["keys"][0]["nodes"] == ["1"]
 
 
+@pytest.mark.slow
 def test_find_matches_a_secret_by_its_exact_value_but_not_by_a_glob(synced_cli: CommandLine) -> None:
     assert synced_cli("find", "*", "--value", "s3cret").out.count("db_password") == 1
     assert synced_cli("find", "*", "--value-file", "-", stdin="s3cret\n").out.count("db_password") == 1
@@ -144,12 +153,14 @@ def test_find_matches_a_secret_by_its_exact_value_but_not_by_a_glob(synced_cli: 
     assert "s3c" not in result.err
 
 
+@pytest.mark.slow
 def test_find_value_is_a_glob_unless_it_comes_from_a_file(synced_cli: CommandLine) -> None:
     assert synced_cli("find", "roles.*", "--value", "comp*").out
     assert not synced_cli("find", "roles.*", "--value-file", "-", stdin="comp*").out
     assert synced_cli("find", "*", "--value-file", "-", "--value", "x").code == ExitCode.USAGE
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_etags", [True, False])
 def test_find_stored_shows_levels_and_kinds(synced_cli: CommandLine, *, has_etags: bool) -> None:
     assert (
@@ -174,6 +185,7 @@ def test_find_stored_shows_levels_and_kinds(synced_cli: CommandLine, *, has_etag
     assert find_stored("--value", "[5]") == [("globals", "overrides", [5], ["/nodes/2/"])]
 
 
+@pytest.mark.slow
 def test_diff_of_nodes_shows_the_smallest_group_first(synced_cli: CommandLine) -> None:
     result = synced_cli("diff", "--key", "nova.debug", "--exit-code")
     assert result.code == ExitCode.DRIFT
@@ -184,6 +196,7 @@ def test_diff_of_nodes_shows_the_smallest_group_first(synced_cli: CommandLine) -
     assert '"globals","nova.debug",5,"[""3""]","true"' in synced_cli("diff", "-f", "csv").out.splitlines()
 
 
+@pytest.mark.slow
 def test_diff_and_dry_run_show_where_long_values_differ(synced_cli: CommandLine) -> None:
     prefix = "x" * 300
     assert synced_cli("override", "set", f"list=[{prefix}-first]", "--all", "--change-type").code == ExitCode.OK
@@ -196,6 +209,7 @@ def test_diff_and_dry_run_show_where_long_values_differ(synced_cli: CommandLine)
         assert "x-second" in output
 
 
+@pytest.mark.slow
 def test_diff_of_environments_compares_their_values(synced_cli: CommandLine) -> None:
     add_second_environment(synced_cli, GLOBALS | {"debug": True})
     result = synced_cli("diff", "--env", "5,6", "--key", "debug")
@@ -210,12 +224,14 @@ def test_diff_of_environments_compares_their_values(synced_cli: CommandLine) -> 
     assert "same values" in synced_cli("diff", "--env", "5,6", "--key", "list").out
 
 
+@pytest.mark.slow
 def test_diff_of_environments_names_the_one_that_lacks_a_role(synced_cli: CommandLine) -> None:
     add_second_environment(synced_cli, GLOBALS)
     result = synced_cli("diff", "--env", "6,5", "--role", "none")
     assert (result.code, "'none' in environment 6" in result.err) == (ExitCode.USAGE, True)
 
 
+@pytest.mark.slow
 def test_diff_of_fuel9_and_fuel10_ignores_which_base_file_has_a_key(synced_cli: CommandLine, tmp_path: Path) -> None:
     write_node(tmp_path / "fuel10", "9", GLOBALS, environment_id=6)
     hiera = tmp_path / "fuel10/node-9/etc/hiera"
@@ -229,6 +245,7 @@ def test_diff_of_fuel9_and_fuel10_ignores_which_base_file_has_a_key(synced_cli: 
     assert synced_cli("diff", "--env", "5,6", "--key", "list", "--exit-code").code == ExitCode.OK
 
 
+@pytest.mark.slow
 def test_queries_name_a_node_that_the_last_full_sync_did_not_find(
     synced_cli: CommandLine, nodes_dir: Path, tmp_path: Path
 ) -> None:
@@ -248,6 +265,7 @@ def test_queries_name_a_node_that_the_last_full_sync_did_not_find(
     assert not reports_missing_node("find debug")
 
 
+@pytest.mark.slow
 def test_raw_override_warns_that_it_blocks_a_rule_in_the_same_block(synced_cli: CommandLine) -> None:
     assert synced_cli("override", "set", "nova.workers=8", "--all").code == ExitCode.OK
     result = synced_cli("config", "override", "--node", 1, "--set", "nova.debug=true")
@@ -256,6 +274,7 @@ def test_raw_override_warns_that_it_blocks_a_rule_in_the_same_block(synced_cli: 
     assert "without rules" in result.err
 
 
+@pytest.mark.slow
 def test_large_diff_is_summarized_unless_details_are_requested(synced_cli: CommandLine) -> None:
     blocks = {f"block{number}": {"a": 1, "b": 2} for number in range(100)}
     add_second_environment(synced_cli, GLOBALS | blocks | {"largest": dict.fromkeys("abc", 1)})
@@ -287,6 +306,7 @@ def test_real_environment_gives_the_same_lookups_from_configdb_and_files(cli: Co
             assert cli(*command).out == cli(*command, "--from", root).out
 
 
+@pytest.mark.slow
 def test_raw_override_defaults_to_the_data_source_that_puppet_reads(synced_cli: CommandLine, nodes_dir: Path) -> None:
     """U25: an override in a data source that a higher one hides would have no effect."""
     result = synced_cli("config", "override", "--level", "nodes=1", "--key", "debug", *SET_TRUE)
@@ -297,6 +317,7 @@ def test_raw_override_defaults_to_the_data_source_that_puppet_reads(synced_cli: 
     assert synced_cli("lookup", "debug", "--node", 1, "--from", nodes_dir).out == "true\n"
 
 
+@pytest.mark.slow
 def test_override_in_a_hidden_data_source_is_reported_as_shadowed(synced_cli: CommandLine) -> None:
     """U25: the override is stored, so only the report tells the user that Puppet will not see it."""
     command = ("override", "set", "--node", 1, "--data-source", "astute")
@@ -305,12 +326,14 @@ def test_override_in_a_hidden_data_source_is_reported_as_shadowed(synced_cli: Co
     assert "pending" in synced_cli(*command, "roles=[cinder]").out
 
 
+@pytest.mark.slow
 def test_override_for_all_nodes_is_returned_by_a_lookup_on_each_node(synced_cli: CommandLine) -> None:
     """U25: in ConfigDB a node's own value beats the environment's, which must not defeat a rule."""
     assert synced_cli("override", "set", "nova.workers=8", "--all").code == ExitCode.OK
     assert synced_cli("lookup", "nova.workers", "--node", "1,2,3").out == "8\n"
 
 
+@pytest.mark.slow
 def test_equal_documents_are_fetched_once(synced_cli: CommandLine) -> None:
     """U26: many nodes have the same documents, so a search need not download each node's."""
     synced_cli.requests.clear()

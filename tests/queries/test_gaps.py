@@ -64,6 +64,7 @@ def site(cli: CommandLine, tmp_path: Path) -> Site:
     return Site(cli, tmp_path / "trees")
 
 
+@pytest.mark.slow
 def test_file_outside_the_data_sources_is_read_or_named(site: Site) -> None:
     site.deploy(["override/site", "astute", "below"], {"override/site": {"workers": 9}, "below": {"other": 7}})
     assert site.ask_hiera("workers") == 9
@@ -81,6 +82,7 @@ def test_file_outside_the_data_sources_is_read_or_named(site: Site) -> None:
     assert site.look_up("workers") == (9, "")
 
 
+@pytest.mark.slow
 def test_file_is_no_longer_named_once_it_loses_the_key(site: Site) -> None:
     site.deploy(["override/site", "astute"], {"override/site": {"workers": 9}})
     site.deploy(["override/site", "astute"], {"override/site": {"password": "not-in-configdb"}})
@@ -88,6 +90,7 @@ def test_file_is_no_longer_named_once_it_loses_the_key(site: Site) -> None:
     assert not any(b"not-in-configdb" in (request.body or b"") for request in site.cli.requests)
 
 
+@pytest.mark.slow
 def test_structured_fqdn_is_resolved(site: Site) -> None:
     site.deploy(["override/node/%{facts.networking.fqdn}", "astute"], {f"override/node/{FQDN}": {"workers": 9}})
     for options in ((), ("--from", site.root)):
@@ -97,6 +100,7 @@ def test_structured_fqdn_is_resolved(site: Site) -> None:
         assert site.look_up("other", *options) == (1, "")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("level", "file"),
     [
@@ -114,12 +118,14 @@ def test_unresolved_level_is_named_if_one_of_its_files_has_the_key(site: Site, l
     assert site.look_up("other", "--explain")[0]["unresolved_levels"] == [level]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["override/site", "override/common"])
 def test_invalid_file_is_named(site: Site, name: str) -> None:
     site.deploy([name, "astute"], {name: "a: ["})
     assert f"{name}.yaml was not read" in site.look_up("workers")[1]
 
 
+@pytest.mark.slow
 def test_unreadable_file_and_level_outside_the_directory_are_named(site: Site) -> None:
     (site.etc / "hiera").mkdir(parents=True)
     (site.etc / "hiera/link.yaml").symlink_to("link.yaml")
@@ -130,6 +136,7 @@ def test_unreadable_file_and_level_outside_the_directory_are_named(site: Site) -
         assert "link.yaml" in warnings
 
 
+@pytest.mark.slow
 def test_level_of_a_given_hierarchy_is_named_if_no_sync_looked_for_it(site: Site, tmp_path: Path) -> None:
     site.deploy(["astute"], {"site": {"workers": 9}})
     hiera_yaml = tmp_path / "given.yaml"
@@ -139,6 +146,7 @@ def test_level_of_a_given_hierarchy_is_named_if_no_sync_looked_for_it(site: Site
     assert ("site.yaml" in warnings, "globals" in warnings) == (True, False)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("config", "clause"),
     [
@@ -155,6 +163,7 @@ def test_merge_options_are_named_for_deep_merges(site: Site, config: dict[str, A
     assert site.look_up("ntp")[1] == ""
 
 
+@pytest.mark.slow
 def test_lookup_options_are_named_for_their_keys(site: Site) -> None:
     site.deploy(["globals", "astute"], {"globals": {"workers": 9, "lookup_options": {"workers": {"merge": "unique"}}}})
     value, warnings = site.look_up("workers")
@@ -180,6 +189,7 @@ def test_patterns_in_lookup_options_are_named_unless_they_cannot_match(name: str
     assert any(describe_lookup_options(layers, ["nova::workers"], MergeStrategy.FIRST)) == is_named
 
 
+@pytest.mark.slow
 def test_unknown_part_of_a_known_variable_is_named(site: Site) -> None:
     site.deploy(["globals", "astute"], {"globals": {"family": "%{facts.os.family}"}})
     assert "facts.os.family" in site.look_up("family")[1]
@@ -191,6 +201,7 @@ def test_stock_hierarchy_causes_no_warning(cli: CommandLine) -> None:
         assert (result.code, result.err) == (ExitCode.OK, "")
 
 
+@pytest.mark.slow
 def test_rule_below_an_unread_file_is_not_reported_as_working(site: Site) -> None:
     files = {"override/site": {"workers": 9, "nova": {"a": 1}}, "globals": {"nova": {"a": 2}}}
     site.deploy(["override/site", "globals", "astute"], files)
@@ -209,6 +220,7 @@ def test_rule_below_an_unread_file_is_not_reported_as_working(site: Site) -> Non
     ]
 
 
+@pytest.mark.slow
 def test_rule_reaches_the_file_of_an_unresolved_level(site: Site) -> None:
     files = {"plugins/Debian": {"nova": {"b": 1}}, "globals": {"nova": {"a": 2}}}
     site.deploy(["plugins/%{::osfamily}", "globals", "astute"], files)

@@ -60,6 +60,7 @@ def get_notes(report: Any, node_id: str) -> str:
     return " ".join(node_report["notes"])
 
 
+@pytest.mark.slow
 def test_each_node_uses_its_hierarchy(cli: CommandLine, nodes_dir: Path, tmp_path: Path) -> None:
     sync(cli, nodes_dir)
     assert (look_up_debug(cli, 1), look_up_debug(cli, 2)) == ("false", "true")
@@ -75,6 +76,7 @@ def test_each_node_uses_its_hierarchy(cli: CommandLine, nodes_dir: Path, tmp_pat
     ]
 
 
+@pytest.mark.slow
 def test_find_and_diff_include_data_sources_outside_the_hierarchy(cli: CommandLine, nodes_dir: Path) -> None:
     write_hiera_yaml(nodes_dir, {**REVERSED, ":hierarchy": ["astute"]})
     sync(cli, nodes_dir)
@@ -88,6 +90,7 @@ def test_find_and_diff_include_data_sources_outside_the_hierarchy(cli: CommandLi
     assert keys == {("uid",), ("fqdn",)}
 
 
+@pytest.mark.slow
 def test_lookups_match_ruby_hiera(cli: CommandLine, nodes_dir: Path) -> None:
     require_programs("ruby", "hiera")
     sync(cli, nodes_dir)
@@ -104,6 +107,7 @@ def test_lookups_match_ruby_hiera(cli: CommandLine, nodes_dir: Path) -> None:
             assert cli("lookup", key, *lookup_options, *options).json == expected_value, (key, kind)
 
 
+@pytest.mark.slow
 def test_raw_override_uses_the_data_source_that_the_node_reads(cli: CommandLine, nodes_dir: Path) -> None:
     sync(cli, nodes_dir)
     for node_id, data_source in ((1, "globals"), (2, "astute")):
@@ -116,6 +120,7 @@ def test_raw_override_uses_the_data_source_that_the_node_reads(cli: CommandLine,
         assert result.json == {"debug": False}, result.err
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_tuning_box", [False, True])
 def test_hierarchy_is_stored_only_when_it_changes(cli: CommandLine, nodes_dir: Path, *, is_tuning_box: bool) -> None:
     cli.mimics_tuning_box = is_tuning_box
@@ -136,6 +141,7 @@ def test_hierarchy_is_stored_only_when_it_changes(cli: CommandLine, nodes_dir: P
         assert cli.pop_writes() == []
 
 
+@pytest.mark.slow
 def test_hierarchy_is_stored_once_hiera_yaml_appears_and_kept_when_it_disappears(
     cli: CommandLine, nodes_dir: Path
 ) -> None:
@@ -153,6 +159,7 @@ def test_hierarchy_is_stored_once_hiera_yaml_appears_and_kept_when_it_disappears
     assert look_up_debug(cli, 2) == "true"
 
 
+@pytest.mark.slow
 def test_hierarchy_and_sync_records_do_not_overwrite_each_other(cli: CommandLine, nodes_dir: Path) -> None:
     sync(cli, nodes_dir)
     file = nodes_dir / "node-2/etc/hiera/astute.yaml"
@@ -175,6 +182,7 @@ def test_hierarchy_and_sync_records_do_not_overwrite_each_other(cli: CommandLine
     assert look_up_debug(cli, 2) == "true"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("content", "reason"),
     [
@@ -206,6 +214,7 @@ def test_invalid_hiera_yaml_is_ignored_with_a_note(
     assert cli.pop_writes() == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["huge", "fifo", "link"])
 def test_hiera_yaml_that_is_too_large_a_fifo_or_a_symlink_is_ignored(
     cli: CommandLine, nodes_dir: Path, kind: str
@@ -221,6 +230,7 @@ def test_hiera_yaml_that_is_too_large_a_fifo_or_a_symlink_is_ignored(
     assert look_up_debug(cli, 2) == look_up_debug(cli, 2, "--from", nodes_dir) == "false"
 
 
+@pytest.mark.slow
 def test_ignored_backend_is_reported(cli: CommandLine, nodes_dir: Path) -> None:
     write_hiera_yaml(nodes_dir, {**REVERSED, ":backends": ["eyaml", "yaml"]})
     sync(cli, nodes_dir)

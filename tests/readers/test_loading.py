@@ -82,6 +82,7 @@ def test_concurrent_scans_get_their_own_results(scan: Scan, tmp_path: Path) -> N
         assert [list_readers(reader_map, "k") for reader_map in pool.map(scan, directories)] == [["a"], ["b"]] * 10
 
 
+@pytest.mark.slow
 def test_cached_scan_does_not_load_the_lexer(scan: Scan, modules: Path, tmp_path: Path) -> None:
     scan(write_modules(modules, {"task": READ}))
     code = (
@@ -213,6 +214,7 @@ def test_doctor_says_what_was_scanned(cli: CommandLine, modules: Path, monkeypat
     assert message.endswith("1 more")
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("master")
 def test_doctor_finds_the_masters_manifests(cli: CommandLine, nailgun: Nailgun) -> None:
     assert check_manifests(cli, "--nailgun", nailgun.url) == "ok: found for liberty-8.0, mitaka-9.0"

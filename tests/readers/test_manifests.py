@@ -203,6 +203,7 @@ def test_text_need_not_be_utf8(scan: Scan, modules: Path) -> None:
     assert list_readers(scan(modules), "k") == ["task"]
 
 
+@pytest.mark.slow
 def test_long_chain_of_classes_is_followed(scan: Scan, modules: Path) -> None:
     files = {f"m/manifests/c{i}.pp": f"class m::c{i} {{ include ::m::c{i + 1} }}" for i in range(1100)}
     files["m/manifests/c1100.pp"] = "class m::c1100 { $x = hiera('k') }"
@@ -212,6 +213,7 @@ def test_long_chain_of_classes_is_followed(scan: Scan, modules: Path) -> None:
 FRAGMENTS = ("class", "define", "include", "hiera", "configuration", "create_resources", "$a", "=", "=>", "::", "a")
 
 
+@pytest.mark.slow
 @given(st.lists(st.sampled_from([*FRAGMENTS, "function_hiera", "<%", "${", *"(){}[],;:'\"/*#\\ \n"]), max_size=20))
 def test_any_text_can_be_parsed(fragments: list[str]) -> None:
     for separator in ("", " "):

@@ -156,6 +156,7 @@ def test_unrelated_variables_are_ignored() -> None:
     assert read_settings({}, {"CONFIGDB_SYNCER": "x", "OS_IMAGE_API_VERSION": "2", "configdb_sync_x": "y"}).origins
 
 
+@pytest.mark.slow
 def test_every_variable_mentioned_in_the_repository_is_accepted() -> None:
     root = Path(__file__).resolve().parents[2]
     directories = ("configdb_sync", "deployment_scripts", "docs", "script", "services", "tests", "benchmarks", ".ci")

@@ -136,6 +136,7 @@ write_steps = st.tuples(
 )
 
 
+@pytest.mark.slow
 @settings(max_examples=8, deadline=None)
 @given(st.lists(write_steps, min_size=1, max_size=6))
 def test_simulator_writes_files_like_a_real_shell(steps: list[tuple[str, str, bytes]]) -> None:
@@ -161,6 +162,7 @@ def test_simulator_writes_files_like_a_real_shell(steps: list[tuple[str, str, by
         trees.run_and_compare(read_files)
 
 
+@pytest.mark.slow
 def test_simulator_reads_large_files_in_chunks_like_a_real_shell(tmp_path: Path) -> None:
     node = create_node(tmp_path)
     shutil.copy("/bin/bash", node / "etc/hiera/bash.yaml")

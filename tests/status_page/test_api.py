@@ -34,6 +34,7 @@ def test_environments_are_listed_with_their_last_run(site: StatusSite) -> None:
     assert site.admin.get("/environments?marker=1").json == {"environments": [], "environments_next": None}
 
 
+@pytest.mark.slow
 def test_matrix_has_a_status_for_each_node_and_data_source(site: StatusSite) -> None:
     matrix = site.admin.get(MATRIX).json
     names = [source["name"] for source in matrix["data_sources"]]
@@ -53,6 +54,7 @@ def test_matrix_has_a_status_for_each_node_and_data_source(site: StatusSite) -> 
     assert (column["tenant"], column["links"]["self"]) == (TENANT, build_url(ResourcePath(TENANT, 1, SOURCE)))
 
 
+@pytest.mark.slow
 def test_matrix_is_filtered_and_paginated(site: StatusSite) -> None:
     def list_node_ids(query: str) -> list[str]:
         return [node["node"] for node in site.admin.get(f"{MATRIX}?{query}").json["nodes"]]
@@ -117,6 +119,7 @@ def test_overrides_are_filtered(site: StatusSite, query: str, keys: list[str]) -
         assert [override["key"] for override in site.admin.get(page["overrides_next"]).json["overrides"]] == [["debug"]]
 
 
+@pytest.mark.slow
 def test_lookup_shows_which_document_provides_the_value(site: StatusSite) -> None:
     lookup = site.admin.get(f"{LOOKUP}?node=node-2.cloud.example.com&key=debug").json
     assert {
@@ -176,6 +179,7 @@ def test_runs_are_paginated_and_link_to_their_details(site: StatusSite) -> None:
     assert (details["problems"], details["fatal_error"]) == ([], None)
 
 
+@pytest.mark.slow
 def test_layers_are_masked_and_paginated(site: StatusSite) -> None:
     layers = site.admin.get(f"{GLOBALS}&show=layers").json
     leaves_by_key = {tuple(leaf["key"]): leaf for leaf in layers["leaves"]}
@@ -195,6 +199,7 @@ def test_layers_are_masked_and_paginated(site: StatusSite) -> None:
     assert [leaf["key"] for leaf in matching_leaves] == [["hostile", "script"]]
 
 
+@pytest.mark.slow
 def test_history_lists_the_changes_of_each_version(site: StatusSite) -> None:
     versions = site.admin.get(f"{GLOBALS}&show=history").json["versions"]
     assert [version["version"] for version in versions] == [2, 1]
@@ -287,6 +292,7 @@ def test_tenant_token_cannot_read_the_status(site: StatusSite, target: str) -> N
     assert site.admin.get(target, "X-Auth-Token: x").status == 401
 
 
+@pytest.mark.slow
 def test_lookup_page_leaves_the_merge_to_the_readers(site: StatusSite) -> None:
     page = site.admin.get(f"/status{LOOKUP}?node=2&key=debug&merge=")
     assert page.status == 200

@@ -34,6 +34,8 @@ from tests.support.clocks import ManualClock
 from tests.support.command_line import CommandLine
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.slow
+
 
 @dataclass(frozen=True)
 class WatchedCloud:

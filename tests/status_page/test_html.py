@@ -87,6 +87,7 @@ def test_content_security_policy_allows_only_the_embedded_style_and_script() -> 
     assert not re.search(r"\son[a-z]+=", page)
 
 
+@pytest.mark.slow
 @given(st.text(max_size=60))
 def test_text_cannot_inject_tags(text: str) -> None:
     assert parse_tags(render_error_page(text)) == parse_tags(render_error_page("text"))

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from tests.peers import keystone as peer
 from tests.status_page.test_pages import get_cookie_header, sign_in, without_token
 from tests.support.waiting import wait_until
@@ -46,6 +48,7 @@ def test_keystone_users_sign_in_and_out(keystone: peer.Keystone, tmp_path: Path)
         )
 
 
+@pytest.mark.slow
 def test_keystone_outage_returns_503(tmp_path: Path) -> None:
     environ = peer.Keystone("http://127.0.0.1:1/v3", tmp_path).environ
     arguments = ("--auth", "keystone", "--drivers", "none")

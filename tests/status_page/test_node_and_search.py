@@ -21,6 +21,7 @@ def search(api: Api, **parameters: object) -> Any:
     return reply.json
 
 
+@pytest.mark.slow
 def test_node_has_roles_files_overrides_and_changes(site: StatusSite) -> None:
     node = site.admin.get(f"{ENVIRONMENT}/nodes/2").json
     assert (node["fqdn"], node["roles"]) == ("node-2.cloud.example.com", ["compute"])
@@ -41,6 +42,7 @@ def test_node_has_roles_files_overrides_and_changes(site: StatusSite) -> None:
     assert (other_node["overrides"], {change["kind"] for change in other_node["changes"]}) == ([], {"values"})
 
 
+@pytest.mark.slow
 def test_search_finds_nodes_and_keys(site: StatusSite) -> None:
     for text, node_ids in (("compute", ["2", "3"]), ("NODE-1.", ["1"]), ("a..b", [])):
         assert [node["node"] for node in search(site.admin, text=text)["nodes"]] == node_ids
@@ -50,6 +52,7 @@ def test_search_finds_nodes_and_keys(site: StatusSite) -> None:
     assert ["master_ip"] in [match["key"] for match in search(site.admin, value="10.20.0.?")["keys"]]
 
 
+@pytest.mark.slow
 def test_search_does_not_confirm_a_guess_at_a_secret(site: StatusSite) -> None:
     (match,) = search(site.admin, text="hostile.db_password")["keys"]
     assert match["value"].startswith("<masked")

@@ -40,6 +40,7 @@ def test_menu_links_match_their_routes() -> None:
     assert handlers == [pages.list_environments, pages.list_tenants, pages.list_audit_entries]
 
 
+@pytest.mark.slow
 @given(st.lists(SEGMENTS, min_size=1, max_size=3))
 def test_data_source_link_matches_its_route(segments: list[str]) -> None:
     name = "/".join(segments)

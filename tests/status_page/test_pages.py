@@ -92,6 +92,7 @@ def parse_page(reply: Reply) -> _PageParser:
     return parser
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("target", PAGES)
 def test_page_is_escaped_and_has_security_headers(site: StatusSite, target: str) -> None:
     reply = site.admin.get(target)
@@ -114,6 +115,7 @@ def test_page_is_escaped_and_has_security_headers(site: StatusSite, target: str)
     assert (head.status, head.body) == (200, b"")
 
 
+@pytest.mark.slow
 def test_hostile_values_and_names_are_displayed_literally(site: StatusSite) -> None:
     texts = "".join(parse_page(site.admin.get(GLOBALS)).texts)
     assert SCRIPT in texts
@@ -235,6 +237,7 @@ def test_signing_out_clears_the_cookie(site: StatusSite) -> None:
     assert api.get("/status/sign-out").status == 405
 
 
+@pytest.mark.slow
 def test_signing_out_invalidates_copies_of_the_cookie(site: StatusSite) -> None:
     """Each request uses a new connection, so the requests reach every worker."""
     api, page = site.admin, "/status"
@@ -346,6 +349,7 @@ def proxied_api(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Api]:
         yield api
 
 
+@pytest.mark.slow
 def test_failed_sign_ins_are_rate_limited(proxied_api: Api) -> None:
     address = "X-Forwarded-For: 192.0.2.1"
     replies = [sign_in(proxied_api, address, token="wrong") for _ in range(12)]
@@ -366,6 +370,7 @@ def no_auth_service(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[
         yield admin, Api(read_public_port(process), "")
 
 
+@pytest.mark.slow
 def test_public_endpoint_has_no_pages(no_auth_service: tuple[Api, Api]) -> None:
     _, public = no_auth_service
     for target in ("/status", "/status/sign-in", GLOBALS):
@@ -373,6 +378,7 @@ def test_public_endpoint_has_no_pages(no_auth_service: tuple[Api, Api]) -> None:
         assert (reply.status, reply.headers["content-type"]) == (404, "application/json")
 
 
+@pytest.mark.slow
 def test_without_authentication_pages_require_a_loopback_host(no_auth_service: tuple[Api, Api]) -> None:
     admin, _ = no_auth_service
     api = without_token(admin)
@@ -384,6 +390,7 @@ def test_without_authentication_pages_require_a_loopback_host(no_auth_service: t
     assert api.send_raw(request_template.replace(b"/status", b"/status/sign-in") % b"localhost").status == 404
 
 
+@pytest.mark.slow
 def test_cookie_is_secure_behind_a_tls_proxy(proxied_api: Api) -> None:
     set_cookie = sign_in(proxied_api, token=proxied_api.token).headers["set-cookie"]
     assert set_cookie.startswith("__Host-configdb-sync-admin=")
@@ -391,6 +398,7 @@ def test_cookie_is_secure_behind_a_tls_proxy(proxied_api: Api) -> None:
     assert set(cookie_attributes) == {"HttpOnly", "SameSite=Strict", "Path=/", "Secure"}
 
 
+@pytest.mark.slow
 def test_page_views_are_recorded_in_the_usage_log(tmp_path: Path) -> None:
     log = tmp_path / "usage.jsonl"
     arguments = ("--drivers", "none", "--workers", "1", "--usage-log", str(log))

@@ -35,6 +35,7 @@ CHANGES = st.builds(
 )
 
 
+@pytest.mark.slow
 @given(st.lists(CHANGES, max_size=3))
 def test_changes_round_trip(changes: list[UnsafeChange]) -> None:
     assert decode_changes(encode_changes(changes)) == tuple(changes)

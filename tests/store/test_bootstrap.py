@@ -104,6 +104,7 @@ def test_opening_waits_for_a_concurrent_backup(tmp_path: Path, begin_sql: str) -
         assert connection.execute("PRAGMA journal_mode").fetchone() == ("wal",)
 
 
+@pytest.mark.slow
 def test_wal_is_checkpointed_at_exit(tmp_path: Path) -> None:
     code = (
         "from configdb_sync.__main__ import run\nfrom configdb_sync.store.bootstrap import open_store\n"

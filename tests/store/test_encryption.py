@@ -112,6 +112,7 @@ def server(url: str, key_file: Path) -> Iterator[Api]:
     api.application.close()
 
 
+@pytest.mark.slow
 def test_database_is_encrypted_while_a_server_uses_it(
     url: str, key_file: Path, server: Api, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -137,6 +138,7 @@ def test_database_is_encrypted_while_a_server_uses_it(
         assert connection.exec_driver_sql("SELECT count(*) FROM blocks").scalar() == 2
 
 
+@pytest.mark.slow
 def test_encrypted_database_rejects_plaintext_from_any_process(url: str, key_file: Path, server: Api) -> None:
     keyless_server = create_server(url)
     open_and_convert(with_key_file(url, key_file))
@@ -171,6 +173,7 @@ def test_wrong_key_file_error_names_the_missing_key(url: str, key_file: Path, se
         create_app(with_key_file(url, tmp_path / "other"))
 
 
+@pytest.mark.slow
 def test_key_is_rotated_while_a_server_runs(url: str, key_file: Path, server: Api) -> None:
     keyed_url = with_key_file(url, key_file)
     open_and_convert(keyed_url)
@@ -192,6 +195,7 @@ def test_key_is_rotated_while_a_server_runs(url: str, key_file: Path, server: Ap
     assert server.put(f"{ROOT}/values", {"password": CANARY}).status_code == 204
 
 
+@pytest.mark.slow
 def test_database_is_decrypted_while_a_server_runs(url: str, key_file: Path, server: Api) -> None:
     keyed_url = with_key_file(url, key_file)
     root_paths = (f"{ROOT}/values", f"{ROOT}/overrides")
@@ -217,6 +221,7 @@ def test_new_database_is_encrypted_from_the_start(url: str, key_file: Path) -> N
     api.application.close()
 
 
+@pytest.mark.slow
 def test_interrupted_conversion_is_readable_and_can_be_resumed(
     url: str, key_file: Path, server: Api, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -155,6 +155,7 @@ def convert(cli: CommandLine, directory: Path, monkeypatch: pytest.MonkeyPatch) 
     return " ".join(result.out.split())
 
 
+@pytest.mark.slow
 def test_state_directory_keeps_no_plaintext(cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     fill_databases(cli, tmp_path)
     plaintexts: set[bytes] = set()

@@ -39,6 +39,7 @@ def test_encrypt_and_decrypt_round_trip(shared_keyring: Keyring, content: bytes)
     assert shared_keyring.encrypt(content) != ciphertext
 
 
+@pytest.mark.slow
 @given(st.binary(min_size=1, max_size=80), st.data())
 def test_modified_ciphertext_is_rejected(shared_keyring: Keyring, content: bytes, data: st.DataObject) -> None:
     ciphertext = bytearray(shared_keyring.encrypt(content))

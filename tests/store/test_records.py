@@ -38,6 +38,7 @@ RECORDS = st.builds(
 )
 
 
+@pytest.mark.slow
 @given(RECORDS)
 @example(Record("v", (), {"\ud800": OverriddenKey({"\ud800": 10**30}, ("\udcff",))}))
 def test_record_round_trips(record: Any) -> None:

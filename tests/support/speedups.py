@@ -11,6 +11,7 @@ import os
 import shutil
 import tempfile
 from collections.abc import Callable, Iterator
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -18,6 +19,7 @@ import sqlalchemy
 
 from configdb_sync.store import bootstrap
 from configdb_sync.store.encryption import get_cipher
+from tests.peers.selection import get_declared_peers
 
 RAM_DISK = "/dev/shm"
 MIN_RAM_DISK_BYTES = 2 << 30
@@ -83,8 +85,11 @@ def replay_migrations(upgrade: Callable[..., None]) -> Callable[..., None]:
     return wrapper
 
 
+@functools.cache
 def is_ram_disk_usable() -> bool:
     """Return whether the RAM disk is large enough, and supports executables and extended attributes."""
+    if "TMPDIR" in os.environ:  # The user has chosen a directory.
+        return False
     try:
         with tempfile.NamedTemporaryFile(dir=RAM_DISK) as file:
             os.setxattr(file.name, "user.test", b"")
@@ -96,8 +101,18 @@ def is_ram_disk_usable() -> bool:
 def pytest_configure(config: pytest.Config) -> None:
     gc.set_threshold(GC_THRESHOLD)
     # Every commit and every written file waits for fsync. The integration tests install too much to keep it in memory.
-    if config.getoption("--suite") == "default" and "TMPDIR" not in os.environ and is_ram_disk_usable():
+    if config.getoption("--suite") == "default" and is_ram_disk_usable():
         os.environ.setdefault("PYTEST_DEBUG_TEMPROOT", RAM_DISK)
+
+
+@pytest.fixture
+def tmp_path(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Path]:
+    """Like pytest's fixture, but on the RAM disk for the integration tests that are only slow and install nothing."""
+    if request.node.get_closest_marker("slow") and not get_declared_peers(request.node) and is_ram_disk_usable():
+        with tempfile.TemporaryDirectory(dir=RAM_DISK) as directory:
+            yield Path(directory)
+    else:
+        yield tmp_path
 
 
 def pytest_collection_finish() -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -31,6 +32,7 @@ def format_diff(before: dict[str, Any], after: dict[str, Any]) -> list[str]:
     return [format_leaf_change(change) for change in diff_documents(before, after, MASKER)]
 
 
+@pytest.mark.slow
 @given(documents, documents)
 def test_diff_is_empty_only_for_equal_documents(before: dict[str, Any], after: dict[str, Any]) -> None:
     assert (diff_documents(before, after, MASKER) == ()) == is_json_equal(before, after)

@@ -6,6 +6,7 @@ from typing import Any
 
 import hypothesis.strategies as st
 import msgspec
+import pytest
 from hypothesis import given
 
 from configdb_sync.common.jsonvalues import ABSENT, Json, is_json_equal
@@ -73,6 +74,7 @@ def test_secrets_are_masked_and_absent_values_omitted() -> None:
     assert rows[0]["values"] == rows[0]["effective"]
 
 
+@pytest.mark.slow
 @given(st.lists(st.tuples(documents, documents), min_size=1, max_size=2))
 def test_effective_data_can_be_rebuilt_from_the_leaves(
     level_documents: list[tuple[dict[str, Json], dict[str, Json]]],

@@ -94,6 +94,7 @@ def test_report_path_that_is_a_directory_is_rejected_early(cli: CommandLine, nod
     assert cli.requests == []
 
 
+@pytest.mark.slow
 def test_bookkeeping_cannot_be_edited(cli: CommandLine, nodes_dir: Path) -> None:
     """U18: the records hold the digests that distinguish written overrides from a node's own values."""
     assert sync(cli, nodes_dir).code == ExitCode.OK
@@ -128,6 +129,7 @@ def test_wrong_environment_id_uploads_nothing(cli: CommandLine, nodes_dir: Path)
     assert cli("config", "get", "--env", 6, "-r", "astute").code == ExitCode.USAGE
 
 
+@pytest.mark.slow
 def test_failed_creation_is_not_reported_as_created(cli: CommandLine, nodes_dir: Path) -> None:
     cli.interceptor = lambda request: HttpResponse(400, {}, b"") if request.method == "POST" else None
     digest = cli("plan", "--env", 5, "--from", nodes_dir, "--format", "json").json["digest"]
@@ -151,6 +153,7 @@ def test_out_of_range_environment_id_is_rejected(cli: CommandLine, nodes_dir: Pa
         assert "--env" in result.err
 
 
+@pytest.mark.slow
 def test_node_of_another_environment_fails_without_stopping_the_others(cli: CommandLine, nodes_dir: Path) -> None:
     create_node_tree(nodes_dir, "4", env=6)
     code, text = sync(cli, nodes_dir)
@@ -160,6 +163,7 @@ def test_node_of_another_environment_fails_without_stopping_the_others(cli: Comm
     assert get_effective(cli, "astute", "3")["debug"] is False
 
 
+@pytest.mark.slow
 def test_node_with_another_nodes_uid_fails_and_is_not_uploaded(cli: CommandLine, nodes_dir: Path) -> None:
     (nodes_dir / "node-3").rename(nodes_dir / "node-30")
     code, text = sync(cli, nodes_dir)
@@ -169,6 +173,7 @@ def test_node_with_another_nodes_uid_fails_and_is_not_uploaded(cli: CommandLine,
     assert not any("/nodes/30/" in request.path for request in cli.pop_writes())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("content", "reason"),
     [
@@ -192,6 +197,7 @@ def test_broken_file_does_not_stop_the_other_files(
     assert "5 documents uploaded" in text
 
 
+@pytest.mark.slow
 def test_broken_base_file_fails_only_its_node(cli: CommandLine, nodes_dir: Path) -> None:
     (nodes_dir / "node-2/etc/fuel/cluster/5/astute.yaml").write_text("a: [\n")
     code, text = sync(cli, nodes_dir)
@@ -200,6 +206,7 @@ def test_broken_base_file_fails_only_its_node(cli: CommandLine, nodes_dir: Path)
     assert not any("/nodes/2/" in request.path for request in cli.pop_writes())
 
 
+@pytest.mark.slow
 def test_unknown_selected_node_aborts_the_run_but_missing_base_file_does_not(cli: CommandLine, nodes_dir: Path) -> None:
     """U22: nodes can be selected by ID or FQDN."""
     (nodes_dir / "node-2/etc/hiera/astute.yaml").unlink()
@@ -216,6 +223,7 @@ def test_unknown_selected_node_aborts_the_run_but_missing_base_file_does_not(cli
     assert all("/nodes/1/" in path for path in node_paths)
 
 
+@pytest.mark.slow
 def test_unwritable_file_does_not_block_the_others(cli: CommandLine, nodes_dir: Path) -> None:
     assert sync(cli, nodes_dir).code == ExitCode.OK
     link_target = nodes_dir / "node-2/etc/elsewhere.yaml"
@@ -252,6 +260,7 @@ def build_upload_interceptor(path_part: str, status: int, body: bytes, content_t
     return intercept
 
 
+@pytest.mark.slow
 def test_rejected_credentials_stop_the_run(cli: CommandLine, nodes_dir: Path) -> None:
     cli.interceptor = build_upload_interceptor("/nodes/", 401, b"{}")
     before = snapshot_contents(nodes_dir)
@@ -264,6 +273,7 @@ def test_rejected_credentials_stop_the_run(cli: CommandLine, nodes_dir: Path) ->
     assert sync(cli, nodes_dir).code == ExitCode.OK
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("status", "body", "content_type"),
     [
@@ -286,6 +296,7 @@ def test_invalid_response_fails_only_its_document(
     assert sync(cli, nodes_dir).code == ExitCode.OK
 
 
+@pytest.mark.slow
 def test_unexpected_effective_data_is_never_written(cli: CommandLine, nodes_dir: Path) -> None:
     """S01, U20: an empty but successful response must not empty the file."""
     assert sync(cli, nodes_dir).code == ExitCode.OK
@@ -304,6 +315,7 @@ def test_unexpected_effective_data_is_never_written(cli: CommandLine, nodes_dir:
     assert snapshot_contents(nodes_dir) == before
 
 
+@pytest.mark.slow
 def test_emptied_file_is_withheld_until_approved(cli: CommandLine, nodes_dir: Path) -> None:
     assert sync(cli, nodes_dir).code == ExitCode.OK
     path = nodes_dir / "node-2/etc/hiera/globals.yaml"
@@ -321,6 +333,7 @@ def test_emptied_file_is_withheld_until_approved(cli: CommandLine, nodes_dir: Pa
     assert path.read_text() == "# nothing\n"
 
 
+@pytest.mark.slow
 def test_deleted_file_is_not_recreated(cli: CommandLine, tmp_path: Path) -> None:
     nodes_dir = tmp_path / "trees"
     hiera = create_node_tree(nodes_dir, "1", override__configuration__default_route="gateway: 10.0.0.1\n")
@@ -337,6 +350,7 @@ def test_deleted_file_is_not_recreated(cli: CommandLine, tmp_path: Path) -> None
     assert cli.pop_writes() == []
 
 
+@pytest.mark.slow
 def test_file_is_created_for_an_override_and_removed_with_it(cli: CommandLine, nodes_dir: Path) -> None:
     assert sync(cli, nodes_dir).code == ExitCode.OK
     before = snapshot_contents(nodes_dir)
@@ -353,6 +367,7 @@ def test_file_is_created_for_an_override_and_removed_with_it(cli: CommandLine, n
     assert snapshot_contents(nodes_dir) == before
 
 
+@pytest.mark.slow
 def test_undeclared_file_is_reported(cli: CommandLine, tmp_path: Path) -> None:
     """S13: a file that belongs to no data source is ignored with a note, until it is declared (U7)."""
     nodes_dir = tmp_path / "trees"
@@ -364,6 +379,7 @@ def test_undeclared_file_is_reported(cli: CommandLine, tmp_path: Path) -> None:
     assert get_effective(cli, "extra", "1") == {"a": 1}
 
 
+@pytest.mark.slow
 def test_missing_data_source_is_created_and_removed_override_is_deleted_from_the_file(
     cli: CommandLine, nodes_dir: Path
 ) -> None:
@@ -379,6 +395,7 @@ def test_missing_data_source_is_created_and_removed_override_is_deleted_from_the
     assert (nodes_dir / "node-2/etc/hiera/globals.yaml").read_text() == GLOBALS
 
 
+@pytest.mark.slow
 def test_data_source_that_cannot_be_added_does_not_stop_the_others(cli: CommandLine, nodes_dir: Path) -> None:
     """U6: tuning-box 0.1.0 cannot add definitions."""
     assert sync(cli, nodes_dir).code == ExitCode.OK
@@ -404,6 +421,7 @@ def test_data_source_that_cannot_be_added_does_not_stop_the_others(cli: CommandL
     assert get_effective(cli, "plugins/new", "2") == {"new": 1}
 
 
+@pytest.mark.slow
 def test_different_levels_abort_the_run(cli: CommandLine, nodes_dir: Path) -> None:
     """U6: with other levels, the run would write where no node reads."""
     code, _ = sync(cli, nodes_dir, "--levels", "cluster=%{deployment_id},nodes=%{uid}")
@@ -416,6 +434,7 @@ def test_different_levels_abort_the_run(cli: CommandLine, nodes_dir: Path) -> No
     assert cli.pop_writes() == []
 
 
+@pytest.mark.slow
 def test_missing_levels_are_added(cli: CommandLine, nodes_dir: Path) -> None:
     """U6: an environment that exists is used and kept, so it gets only what it lacks."""
     cli.state.mkdir(mode=0o700)
@@ -435,6 +454,7 @@ def test_two_nodes_cannot_share_a_level_value(cli: CommandLine, nodes_dir: Path)
     assert "nodes=%{uid}" in text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("keeps_digests", [True, False])
 def test_override_stays_removable_after_records_are_lost(
     cli: CommandLine, nodes_dir: Path, keeps_digests: bool
@@ -455,6 +475,7 @@ def test_override_stays_removable_after_records_are_lost(
     assert "debug: true" not in (nodes_dir / "node-2/etc/astute.yaml").read_text()
 
 
+@pytest.mark.slow
 def test_new_master_separates_a_nodes_change_from_a_removed_override(cli: CommandLine, nodes_dir: Path) -> None:
     """U18: the override is removed after the records are lost, so only ConfigDB's digests can identify it."""
     assert sync(cli, nodes_dir).code == ExitCode.OK
@@ -469,6 +490,7 @@ def test_new_master_separates_a_nodes_change_from_a_removed_override(cli: Comman
     assert get_values(cli, "globals", "2")["glance"]["rates"] == [1, 3]
 
 
+@pytest.mark.slow
 def test_override_stays_removable_after_restoring_old_records(cli: CommandLine, nodes_dir: Path) -> None:
     assert sync(cli, nodes_dir).code == ExitCode.OK
     backup = (cli.state / "configdb-sync.sqlite").read_bytes()
@@ -483,6 +505,7 @@ def test_override_stays_removable_after_restoring_old_records(cli: CommandLine, 
     assert (nodes_dir / "node-2/etc/hiera/globals.yaml").read_text() == GLOBALS
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("table", "expected_code"), [("records", ExitCode.PARTIAL), ("nodes", ExitCode.USAGE)])
 def test_local_database_failure_stops_the_run(
     cli: CommandLine, nodes_dir: Path, table: str, expected_code: ExitCode, caplog: pytest.LogCaptureFixture
@@ -509,6 +532,7 @@ def test_local_database_failure_stops_the_run(
     assert table == "nodes" or path.read_text() == original_text
 
 
+@pytest.mark.slow
 def test_configdb_database_failure_reveals_no_value(
     cli: CommandLine, nodes_dir: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -523,6 +547,7 @@ def test_configdb_database_failure_reveals_no_value(
     assert "Traceback" not in caplog.text + result.err
 
 
+@pytest.mark.slow
 def test_override_cannot_change_a_nodes_layout(cli: CommandLine, tmp_path: Path) -> None:
     """U7: Fuel 10 has no astute.yaml, but a plugin may still list it as a data source."""
     hiera = tmp_path / "trees/node-1/etc/hiera"
@@ -543,6 +568,7 @@ def test_override_cannot_change_a_nodes_layout(cli: CommandLine, tmp_path: Path)
     assert sync(*arguments).code == ExitCode.OK
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("key", "value"),
     [
@@ -572,6 +598,7 @@ def test_override_cannot_change_a_nodes_identity(cli: CommandLine, nodes_dir: Pa
     assert "debug: true" in (nodes_dir / "node-2/etc/astute.yaml").read_text()
 
 
+@pytest.mark.slow
 def test_run_after_an_override_was_removed_from_the_file_sends_nothing(cli: CommandLine, tmp_path: Path) -> None:
     """U13: not even records are sent."""
     nodes_dir = tmp_path / "trees"
@@ -588,6 +615,7 @@ def test_run_after_an_override_was_removed_from_the_file_sends_nothing(cli: Comm
     assert cli.pop_writes() == []
 
 
+@pytest.mark.slow
 def test_override_stays_removable_with_two_copies_of_the_files(
     cli: CommandLine, nodes_dir: Path, tmp_path: Path
 ) -> None:
@@ -609,6 +637,7 @@ def test_override_stays_removable_with_two_copies_of_the_files(
         assert (directory / "node-2/etc/hiera/globals.yaml").read_text() == GLOBALS
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("keeps_digests", [True, False])
 def test_ambiguous_key_is_unchanged_until_the_user_accepts_a_value(
     cli: CommandLine, nodes_dir: Path, keeps_digests: bool
@@ -635,6 +664,7 @@ def test_ambiguous_key_is_unchanged_until_the_user_accepts_a_value(
     assert "use_syslog: 7" in path.read_text()
 
 
+@pytest.mark.slow
 def test_level_option_accepts_an_fqdn(cli: CommandLine, nodes_dir: Path) -> None:
     assert sync(cli, nodes_dir).code == ExitCode.OK
     options = ("--env", 5, "-r", "globals", "--key", "use_syslog", "--level")
@@ -644,6 +674,7 @@ def test_level_option_accepts_an_fqdn(cli: CommandLine, nodes_dir: Path) -> None
     assert "no node 'node-9.example.com'" in result.err
 
 
+@pytest.mark.slow
 def test_external_change_to_values_is_reported_and_replaced(cli: CommandLine, nodes_dir: Path) -> None:
     assert sync(cli, nodes_dir).code == ExitCode.OK
     address = ("--env", 5, "-r", "globals", "--level", "nodes=2", "--key", "use_syslog")
@@ -654,6 +685,7 @@ def test_external_change_to_values_is_reported_and_replaced(cli: CommandLine, no
     assert cli("config", "get", *address).out == "true\n"
 
 
+@pytest.mark.slow
 def test_report_file_is_private_and_masked(cli: CommandLine, nodes_dir: Path, tmp_path: Path) -> None:
     report = tmp_path / "report.json"
     assert sync(cli, nodes_dir, "--report", report).code == ExitCode.OK

@@ -90,6 +90,7 @@ def no_garbage_collection() -> Iterator[None]:
     gc.unfreeze()
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("no_garbage_collection")
 @pytest.mark.parametrize("damage", DAMAGES.values(), ids=DAMAGES)
 def test_failed_node_leaves_no_file_in_memory_and_a_short_report(

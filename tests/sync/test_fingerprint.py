@@ -22,6 +22,8 @@ from tests.sync.helpers import (
     set_override,
 )
 
+pytestmark = pytest.mark.slow
+
 texts = st.lists(st.text(max_size=4), max_size=2).map(tuple)
 levels = st.lists(st.tuples(st.text(), st.text()), max_size=2).map(tuple)
 names = st.none() | st.text(max_size=4)

@@ -49,6 +49,7 @@ def get_stored_json(cli: CommandLine, node_id: str, data_source: str, kind: str 
         return dumps(document)
 
 
+@pytest.mark.slow
 def test_nothing_to_forget_while_all_nodes_exist(cli: CommandLine, nodes_dir: Path, nailgun: Nailgun) -> None:
     sync(cli, nodes_dir)
     assert forget(cli, "--from", nodes_dir)["nodes"] == []
@@ -56,6 +57,7 @@ def test_nothing_to_forget_while_all_nodes_exist(cli: CommandLine, nodes_dir: Pa
     assert "no node to forget" in cli("node", "forget", "--env", 5, "--from", nodes_dir).out
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("content", ["another environment", "nothing"])
 def test_wrong_directory_proves_no_node_gone(cli: CommandLine, nodes_dir: Path, tmp_path: Path, content: str) -> None:
     """R8: forgetting is irreversible, so finding no node is no evidence that one was removed."""
@@ -69,6 +71,7 @@ def test_wrong_directory_proves_no_node_gone(cli: CommandLine, nodes_dir: Path, 
     assert cli.pop_writes() == []
 
 
+@pytest.mark.slow
 def test_preview_changes_nothing(cli: CommandLine, nodes_dir: Path) -> None:
     sync(cli, nodes_dir)
     override_use_syslog(cli, "3")
@@ -86,6 +89,7 @@ def test_preview_changes_nothing(cli: CommandLine, nodes_dir: Path) -> None:
     assert cli.pop_writes() == []
 
 
+@pytest.mark.slow
 def test_only_the_removed_nodes_data_is_deleted(cli: CommandLine, nodes_dir: Path) -> None:
     sync(cli, nodes_dir)
     shutil.rmtree(nodes_dir / "node-3")
@@ -102,6 +106,7 @@ def test_only_the_removed_nodes_data_is_deleted(cli: CommandLine, nodes_dir: Pat
     assert cli.pop_writes() == []
 
 
+@pytest.mark.slow
 def test_node_with_overrides_is_forgotten_only_with_remove_overrides(cli: CommandLine, nodes_dir: Path) -> None:
     sync(cli, nodes_dir)
     override_use_syslog(cli, "3")
@@ -120,6 +125,7 @@ def test_node_with_overrides_is_forgotten_only_with_remove_overrides(cli: Comman
     assert forget(cli, "--from", nodes_dir)["nodes"] == []
 
 
+@pytest.mark.slow
 def test_returning_node_gets_its_own_values_back(cli: CommandLine, nodes_dir: Path, tmp_path: Path) -> None:
     """U18: an override that was in the file when the node left does not become the node's own value."""
     sync(cli, nodes_dir)
@@ -135,6 +141,7 @@ def test_returning_node_gets_its_own_values_back(cli: CommandLine, nodes_dir: Pa
     assert (nodes_dir / "node-3/etc/hiera/globals.yaml").read_bytes() == original_content
 
 
+@pytest.mark.slow
 def test_nailgun_decides_which_nodes_exist(cli: CommandLine, nodes_dir: Path, nailgun: Nailgun) -> None:
     sync(cli, nodes_dir)
     shutil.rmtree(nodes_dir / "node-3")
@@ -145,6 +152,7 @@ def test_nailgun_decides_which_nodes_exist(cli: CommandLine, nodes_dir: Path, na
     assert result["forgotten"] == ["3"]
 
 
+@pytest.mark.slow
 def test_records_from_another_source_are_kept(cli: CommandLine, nodes_dir: Path, tmp_path: Path) -> None:
     sync(cli, nodes_dir)
     other_nodes_dir = create_node_trees(tmp_path / "other", "1", "2")
@@ -156,6 +164,7 @@ def test_records_from_another_source_are_kept(cli: CommandLine, nodes_dir: Path,
     assert get_stored_json(cli, "3", "astute") != "{}"
 
 
+@pytest.mark.slow
 def test_all_nodes_are_forgotten_if_nailgun_lacks_the_environment(
     cli: CommandLine, nodes_dir: Path, nailgun: Nailgun
 ) -> None:
@@ -171,6 +180,7 @@ def test_all_nodes_are_forgotten_if_nailgun_lacks_the_environment(
     assert cli("config", "get", "--env", 5, "-r", "globals", "--overrides", "-f", "json").json == {"x": 1}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("status", "body", "is_only_one_url"), [(200, "[]", True), (404, "{}", True), (404, "<html>", False)]
 )
@@ -189,6 +199,7 @@ def test_wrong_node_list_from_nailgun_removes_nothing(
     assert cli.pop_writes() == []
 
 
+@pytest.mark.slow
 def test_another_environment_is_not_touched(cli: CommandLine, nodes_dir: Path, tmp_path: Path) -> None:
     sync(cli, nodes_dir)
     other_nodes_dir = tmp_path / "other"
@@ -201,6 +212,7 @@ def test_another_environment_is_not_touched(cli: CommandLine, nodes_dir: Path, t
     assert cli.pop_writes() == []
 
 
+@pytest.mark.slow
 def test_concurrently_changed_document_is_kept(
     cli: CommandLine, nodes_dir: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -233,12 +245,14 @@ def test_invalid_request_changes_nothing(cli: CommandLine, nodes_dir: Path, flag
     assert cli.pop_writes() == []
 
 
+@pytest.mark.slow
 def test_forget_rejects_mcollective_as_the_list_of_existing_nodes(cli: CommandLine, nodes_dir: Path) -> None:
     sync(cli, nodes_dir)
     with Workspace(cli.state) as workspace, pytest.raises(SettingsError, match="Nailgun"):
         workspace.environment(5, "mcollective").nodes.forget(remove=True)
 
 
+@pytest.mark.slow
 def test_forget_with_default_directory_removes_only_nodes_synced_from_it(
     cli: CommandLine, nodes_dir: Path, tmp_path: Path
 ) -> None:
@@ -253,6 +267,7 @@ def test_forget_with_default_directory_removes_only_nodes_synced_from_it(
     assert "1, 2, 3" in result["notes"][0]
 
 
+@pytest.mark.slow
 def test_forget_works_without_etags_or_history(cli: CommandLine, nodes_dir: Path) -> None:
     """tuning-box lists the level values that it has seen, but records no authors."""
     cli.mimics_tuning_box = True
@@ -266,6 +281,7 @@ def test_forget_works_without_etags_or_history(cli: CommandLine, nodes_dir: Path
     assert get_stored_json(cli, "2", "astute") != "{}"
 
 
+@pytest.mark.slow
 def test_forget_works_with_outer_levels(cli: CommandLine, nodes_dir: Path) -> None:
     levels = ("--levels", "cluster=%{deployment_id},nodes=%{uid}")
     assert cli("sync", "--env", 5, "--from", nodes_dir, *levels).code == ExitCode.OK

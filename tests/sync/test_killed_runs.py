@@ -97,6 +97,7 @@ def test_killed_first_sync_is_resumed(cli: CommandLine, tmp_path: Path) -> None:
     assert outcomes == ["OK", "OK", "DIED"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("point", ["environment-created", "before-upload", "after-upload"])
 def test_run_killed_during_upload_is_completed_by_the_next(cli: CommandLine, tmp_path: Path, point: str) -> None:
     nodes_dir = create_node_trees(tmp_path / "trees", "1", "2", "3")
@@ -107,6 +108,7 @@ def test_run_killed_during_upload_is_completed_by_the_next(cli: CommandLine, tmp
     assert cli("config", "get", *OVERRIDE_OPTIONS, "--values").out == "false\n"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("point", sorted(RUN_NAMES - {"environment-created", "before-upload", "after-upload"}))
 def test_run_killed_during_write_leaves_valid_files_and_removable_overrides(
     cli: CommandLine, tmp_path: Path, point: str
@@ -137,6 +139,7 @@ def test_run_killed_during_write_leaves_valid_files_and_removable_overrides(
     } == original_files
 
 
+@pytest.mark.slow
 def test_active_run_blocks_others_and_appears_in_history(cli: CommandLine, tmp_path: Path) -> None:
     nodes_dir = create_node_trees(tmp_path / "trees", "1", "2")
     arguments = ("sync", "--env", 5, "--from", nodes_dir)
@@ -158,6 +161,7 @@ def test_active_run_blocks_others_and_appears_in_history(cli: CommandLine, tmp_p
     assert [run["outcome"] for run in cli("history", "list", "--format", "json").json["entries"]] == ["OK", "OK"]
 
 
+@pytest.mark.slow
 def test_masters_that_share_the_database_wait_for_each_other(
     cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -182,6 +186,7 @@ def test_masters_that_share_the_database_wait_for_each_other(
         assert LEASE_SECONDS - 2 < sum(sleeps) < LEASE_SECONDS + 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("stage", [(), ("--stage", "main")])
 def test_hung_run_ends_in_time_with_a_report(cli: CommandLine, tmp_path: Path, stage: tuple[str, ...]) -> None:
     """F5: ConfigDB accepts connections but never responds."""
@@ -218,6 +223,7 @@ def test_hung_run_ends_in_time_with_a_report(cli: CommandLine, tmp_path: Path, s
     assert "OUT_OF_TIME" in cli("history", "list").out
 
 
+@pytest.mark.slow
 def test_interrupted_run_is_recorded(cli: CommandLine, tmp_path: Path) -> None:
     nodes_dir = create_node_trees(tmp_path / "trees", "1", "2")
     with start_paused_run(cli.state, nodes_dir, "after-upload") as process:

@@ -60,6 +60,7 @@ def test_lcm_environment_is_refused_before_any_write(cli: CommandLine, nodes: Pa
     assert snapshot_contents(nodes) == files
 
 
+@pytest.mark.slow
 def test_dropping_a_data_source_that_is_named_like_a_directory_is_not_taken_for_lcm(
     cli: CommandLine, nodes: Path
 ) -> None:
@@ -73,6 +74,7 @@ def test_dropping_a_data_source_that_is_named_like_a_directory_is_not_taken_for_
     assert "directory" not in result.out + result.err
 
 
+@pytest.mark.slow
 def test_files_that_are_named_like_lcms_directories_are_synced(cli: CommandLine, tmp_path: Path) -> None:
     create_node_tree(tmp_path / "trees", "1", 1, plugins="a: 1\n", override="b: 2\n")
     for uploads in (True, False):

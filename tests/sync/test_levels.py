@@ -96,6 +96,7 @@ def fqdn_scenario(cli: CommandLine, nodes_dir: Path) -> Scenario:
     return scenario
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("scenario", "format_name"),
     [(levels, format_fqdn if "uid" in levels else str) for levels in HIERARCHIES],
@@ -125,17 +126,20 @@ def test_override_reaches_only_its_node_and_is_reversible(
     assert snapshot_contents(scenario.nodes_dir) == before
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("scenario", FLAT_HIERARCHIES, indirect=True)
 def test_raw_level_value_is_accepted(scenario: Scenario) -> None:
     assert scenario.get_level_path("2") in scenario.override_use_syslog(scenario.get_level_value("2")).out
 
 
+@pytest.mark.slow
 def test_override_for_an_unknown_node_is_rejected(scenario: Scenario) -> None:
     """U16: an override there would silently have no effect."""
     name = "node-99.example.com" if "uid" in scenario.levels else "99"
     assert repr(name) in scenario.override_use_syslog(name, code=ExitCode.USAGE).err
 
 
+@pytest.mark.slow
 def test_rule_for_all_nodes_includes_future_nodes(scenario: Scenario) -> None:
     before = snapshot_contents(scenario.nodes_dir)
     scenario("override", "set", "use_syslog=own", "--node", 2, "--change-type")
@@ -150,6 +154,7 @@ def test_rule_for_all_nodes_includes_future_nodes(scenario: Scenario) -> None:
     assert snapshot_contents(scenario.nodes_dir) == before
 
 
+@pytest.mark.slow
 def test_overrides_of_removed_nodes_are_reported_as_orphaned(scenario: Scenario) -> None:
     scenario("override", "set", "use_syslog=false", "--node", "1,2")
     assert scenario.plan()["warnings"] == scenario.plan("--node", "3")["warnings"] == []
@@ -163,6 +168,7 @@ def test_overrides_of_removed_nodes_are_reported_as_orphaned(scenario: Scenario)
     assert "use_syslog: false" in scenario.read_globals("7")
 
 
+@pytest.mark.slow
 def test_rules_follow_their_node_to_another_level(cli: CommandLine, nodes_dir: Path) -> None:
     scenario = Scenario(cli, nodes_dir, "nodes=%{uid}")
     scenario.sync()
@@ -175,12 +181,14 @@ def test_rules_follow_their_node_to_another_level(cli: CommandLine, nodes_dir: P
     assert scenario("lookup", "use_syslog", "--node", 2).out == "false\n"
 
 
+@pytest.mark.slow
 def test_override_without_effect_is_listed_as_shadowed(scenario: Scenario) -> None:
     scenario("config", "override", *KEY_OPTIONS, *FALSE_OPTIONS)
     (override,) = scenario("override", "list", "--node", 2, "-f", "json").json["overrides"]
     assert (override["level"], override["states"][0]["state"]) == ("/", "shadowed")
 
 
+@pytest.mark.slow
 def test_forget_deletes_only_the_removed_node(scenario: Scenario) -> None:
     scenario.override_use_syslog("1")
     assert scenario.forget("--from", scenario.nodes_dir)["nodes"] == []
@@ -196,12 +204,14 @@ def test_forget_deletes_only_the_removed_node(scenario: Scenario) -> None:
     assert "use_syslog: false" in scenario.read_globals("1")
 
 
+@pytest.mark.slow
 def test_forget_uses_fqdns_from_nailgun(cli: CommandLine, nodes_dir: Path, nailgun: Nailgun) -> None:
     scenario = Scenario(cli, nodes_dir, "nodes=%{fqdn}")
     scenario.sync()
     assert scenario.forget("--nailgun", nailgun.url)["nodes"] == []
 
 
+@pytest.mark.slow
 def test_forget_is_rejected_while_a_node_is_unsynced(fqdn_scenario: Scenario) -> None:
     """The node's FQDN is unknown, so any level may belong to it."""
     shutil.rmtree(fqdn_scenario.nodes_dir / "node-3")
@@ -215,6 +225,7 @@ def test_forget_is_rejected_while_a_node_is_unsynced(fqdn_scenario: Scenario) ->
     )
 
 
+@pytest.mark.slow
 def test_replacement_with_the_same_fqdn_keeps_the_level(fqdn_scenario: Scenario) -> None:
     """Node 8 replaces node 3."""
     astute_text = (fqdn_scenario.nodes_dir / "node-3/etc/fuel/cluster/5/astute.yaml").read_text()
@@ -229,6 +240,7 @@ def test_replacement_with_the_same_fqdn_keeps_the_level(fqdn_scenario: Scenario)
     assert fqdn_scenario.plan()["uploads"] == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("command", ["sync", "plan"])
 def test_changed_level_template_is_rejected(fqdn_scenario: Scenario, command: str) -> None:
     """The level names are the same, but no node that is stored by FQDN would be found by its ID."""
@@ -239,6 +251,7 @@ def test_changed_level_template_is_rejected(fqdn_scenario: Scenario, command: st
     assert fqdn_scenario.command_line.pop_writes() == []
 
 
+@pytest.mark.slow
 def test_level_template_can_be_changed_explicitly(fqdn_scenario: Scenario) -> None:
     """After the recorded templates are deleted, the overrides at the old levels are reported as orphaned."""
     fqdn_scenario.override_use_syslog("2")
@@ -251,6 +264,7 @@ def test_level_template_can_be_changed_explicitly(fqdn_scenario: Scenario) -> No
     assert "at /nodes/2/" in fqdn_scenario.override_use_syslog(format_fqdn("2")).out
 
 
+@pytest.mark.slow
 def test_outer_level_is_derived_from_each_nodes_facts(cli: CommandLine, nodes_dir: Path) -> None:
     """The inventory knows each node's outer levels, and rejects options that contradict them."""
     scenario = Scenario(cli, nodes_dir, "role=%{role},nodes=%{fqdn}")

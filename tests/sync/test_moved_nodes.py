@@ -18,6 +18,8 @@ from tests.sync.helpers import (
     set_override,
 )
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def nodes_dir(cli: CommandLine, tmp_path: Path) -> Path:

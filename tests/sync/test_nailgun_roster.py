@@ -25,6 +25,7 @@ def join_problem_messages(node: Any) -> str:
     return " ".join(problem["message"] for problem in node["problems"])
 
 
+@pytest.mark.slow
 def test_known_nodes_are_synced(cli: CommandLine, nailgun: Nailgun, nodes_dir: Path) -> None:
     code, nodes = sync(cli, nailgun, nodes_dir)
     assert code == ExitCode.OK
@@ -32,6 +33,7 @@ def test_known_nodes_are_synced(cli: CommandLine, nailgun: Nailgun, nodes_dir: P
     assert sorted(nodes) == ["1", "2", "3"]
 
 
+@pytest.mark.slow
 def test_unknown_node_fails_without_stopping_the_others(cli: CommandLine, nailgun: Nailgun, nodes_dir: Path) -> None:
     create_node_tree(nodes_dir, "9")
     code, nodes = sync(cli, nailgun, nodes_dir)
@@ -41,6 +43,7 @@ def test_unknown_node_fails_without_stopping_the_others(cli: CommandLine, nailgu
     assert not any("/nodes/9/" in request.path for request in cli.pop_writes())
 
 
+@pytest.mark.slow
 def test_node_with_a_different_id_in_nailgun_is_reported_as_a_problem(
     cli: CommandLine, nailgun: Nailgun, nodes_dir: Path
 ) -> None:
@@ -54,6 +57,7 @@ def test_node_with_a_different_id_in_nailgun_is_reported_as_a_problem(
     assert str(nodes_dir) in note
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("change", "reason"),
     [({"online": False}, "offline"), ({"pending_deletion": True}, "deletion"), ({"status": "provisioning"}, "system")],
@@ -70,6 +74,7 @@ def test_unavailable_node_is_skipped_with_a_note(
     assert nodes["3"]["uploaded_sources"]
 
 
+@pytest.mark.slow
 def test_unselected_skipped_node_is_not_reported(cli: CommandLine, nailgun: Nailgun, nodes_dir: Path) -> None:
     nailgun.get_node("2")["online"] = False
     code, nodes = sync(cli, nailgun, nodes_dir, "--node", "3")
@@ -80,6 +85,7 @@ def test_unselected_skipped_node_is_not_reported(cli: CommandLine, nailgun: Nail
     assert sorted(nodes) == ["2"]
 
 
+@pytest.mark.slow
 def test_environment_unknown_to_nailgun_is_rejected(cli: CommandLine, nailgun: Nailgun, nodes_dir: Path) -> None:
     result = cli("sync", "--env", 6, "--from", nodes_dir, "--nailgun", nailgun.url)
     assert result.code == ExitCode.ENVIRONMENT
@@ -87,6 +93,7 @@ def test_environment_unknown_to_nailgun_is_rejected(cli: CommandLine, nailgun: N
     assert cli.pop_writes() == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("status", "code"), [("ready", ExitCode.OK), ("deploying", ExitCode.PARTIAL)])
 def test_node_status_decides_whether_a_failure_is_fatal(
     cli: CommandLine, nailgun: Nailgun, nodes_dir: Path, status: str, code: ExitCode
@@ -99,6 +106,7 @@ def test_node_status_decides_whether_a_failure_is_fatal(
     assert ("warning:" in result.out.splitlines()[-1]) == (code is ExitCode.OK)
 
 
+@pytest.mark.slow
 def test_nailguns_names_and_roles_select_nodes(cli: CommandLine, nailgun: Nailgun, nodes_dir: Path) -> None:
     nailgun.get_node("2").update(name="Big box", roles=["mongo"])
     for selection in ("--node=Big box", "--node=node-2", "--role=mongo"):
@@ -108,6 +116,7 @@ def test_nailguns_names_and_roles_select_nodes(cli: CommandLine, nailgun: Nailgu
     assert cli("sync", "--nailgun", nailgun.url, "--node", "Big box").code == ExitCode.USAGE
 
 
+@pytest.mark.slow
 def test_upload_by_role_omits_nodes_that_are_being_deleted(cli: CommandLine, nailgun: Nailgun) -> None:
     nailgun.get_node("2").update(roles=["mongo"])
     nailgun.get_node("3").update(roles=["mongo"], pending_deletion=True)

@@ -29,11 +29,13 @@ def deep_merge(base: dict[str, Any], overlay: dict[str, Any]) -> dict[str, Any]:
     return document
 
 
+@pytest.mark.slow
 @given(DOCUMENTS, DOCUMENTS, st.sets(KEYS))
 def test_split_reproduces_the_previous_files(cluster: dict[str, Any], node: dict[str, Any], common: set[str]) -> None:
     assert is_json_equal(list(split_node_data(deep_merge(cluster, node), common, node, cluster)), [node, cluster])
 
 
+@pytest.mark.slow
 @given(DOCUMENTS, DOCUMENTS, DOCUMENTS, st.sets(KEYS))
 def test_split_loses_no_data(
     data: dict[str, Any], node: dict[str, Any], cluster: dict[str, Any], common: set[str]
@@ -48,6 +50,7 @@ def test_split_loses_no_data(
     assert data.keys() == node_values.keys() | cluster_values.keys()
 
 
+@pytest.mark.slow
 @given(st.lists(DOCUMENTS, min_size=1, max_size=4))
 def test_common_keys_are_equal_on_all_nodes(documents: list[dict[str, Any]]) -> None:
     common_keys = find_common_keys(documents)

@@ -71,6 +71,7 @@ def test_nodes_outside_the_deployment_are_skipped_without_nailgun(
     assert result.out.splitlines()[-1].startswith("ok:")
 
 
+@pytest.mark.slow
 def test_undeployed_node_is_skipped_if_the_master_has_no_astute_yaml(
     cli: CommandLine, bus: dict[str, Tree], tmp_path: Path
 ) -> None:
@@ -81,12 +82,14 @@ def test_undeployed_node_is_skipped_if_the_master_has_no_astute_yaml(
     assert "not been deployed" in result.out
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("damage", DAMAGED_TREES)
 def test_partly_deployed_node_without_files_fails(cli: CommandLine, bus: dict[str, Tree], damage: str) -> None:
     bus["3"] = Tree(DAMAGED_TREES[damage])
     assert run_stage(cli).code == ExitCode.PARTIAL
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "files", [PROVISIONED_FILES, DAMAGED_TREES["dangling link"]], ids=["provisioned", "interrupted"]
 )
@@ -105,6 +108,7 @@ def test_nailgun_status_decides_whether_a_node_without_files_is_skipped_or_fails
     assert ("node 3: skipped" in result.out) is (log_status == "ok")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("status", ["provisioned", "stopped", "error"])
 def test_broken_node_outside_the_deployment_only_warns(
     cli: CommandLine, bus: dict[str, Tree], nailgun: Nailgun, status: str
@@ -127,6 +131,7 @@ def test_log_warns_if_every_node_is_skipped(cli: CommandLine, bus: dict[str, Tre
     assert run_stage(cli).out.splitlines()[-1].startswith("warning: no node was synced")
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("bus")
 def test_node_missed_by_the_first_discovery_is_still_synced(cli: CommandLine, monkeypatch: pytest.MonkeyPatch) -> None:
     def discover(_rpc: DirectRpc, *, timeout: float, expected: Collection[str]) -> list[str]:
@@ -137,6 +142,7 @@ def test_node_missed_by_the_first_discovery_is_still_synced(cli: CommandLine, mo
     assert ": 3 nodes, 6 documents uploaded" in run_stage(cli).out
 
 
+@pytest.mark.slow
 def test_skipped_node_keeps_its_open_problems(cli: CommandLine, bus: dict[str, Tree]) -> None:
     bus["3"].put("/etc/hiera/globals.yaml", File(b"a: ["))
     run_stage(cli)
@@ -145,6 +151,7 @@ def test_skipped_node_keeps_its_open_problems(cli: CommandLine, bus: dict[str, T
     assert "ERROR" in cli("status", "--env", ENV).out
 
 
+@pytest.mark.slow
 def test_watch_does_not_report_an_undeployed_node(cli: CommandLine, bus: dict[str, Tree]) -> None:
     bus["3"] = Tree(PROVISIONED_FILES)
     run_stage(cli)
@@ -152,6 +159,7 @@ def test_watch_does_not_report_an_undeployed_node(cli: CommandLine, bus: dict[st
     assert result.code == ExitCode.OK, result.out + result.err
 
 
+@pytest.mark.slow
 def test_drift_finding_stays_open_while_its_node_is_skipped(cli: CommandLine, bus: dict[str, Tree]) -> None:
     run_stage(cli)
     assert cli("config", "override", "--env", ENV, "--level", "nodes=3", "--set", "debug=true").code == ExitCode.OK

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from datetime import UTC, datetime
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 from markdown_it import MarkdownIt
@@ -42,6 +43,7 @@ def parse_tokens(markdown: str) -> list[Token]:
     return flat_tokens
 
 
+@pytest.mark.slow
 @given(hostile_text)
 def test_code_span_displays_its_text_literally(text: str) -> None:
     expected = sanitize_line(text, 300) or " "
@@ -49,6 +51,7 @@ def test_code_span_displays_its_text_literally(text: str) -> None:
     assert [token.content for token in code_spans] == [expected]
 
 
+@pytest.mark.slow
 @given(hostile_text, hostile_text, hostile_text)
 def test_untrusted_text_never_becomes_markup(key: str, value: str, name: str) -> None:
     change = LeafChange((key,), "1", value)
@@ -81,6 +84,7 @@ def test_untrusted_text_never_becomes_markup(key: str, value: str, name: str) ->
         assert not set(plain_text) & set("`<>*_[]#|@\\")
 
 
+@pytest.mark.slow
 @given(hostile_text)
 def test_text_cannot_break_out_of_its_line(text: str) -> None:
     document = DocumentChange(text, text, True, (), FileAction.REPLACE, (), DIGESTS)

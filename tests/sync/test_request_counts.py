@@ -19,6 +19,8 @@ from tests.sync.helpers import (
     set_override,
 )
 
+pytestmark = pytest.mark.slow
+
 NODES = ("1", "2", "3")
 FILES = {f"plugins__{name}": f"{name}: 1\n" for name in "abc"}
 FILES_PER_NODE = len(FILES) + 2  # Every node also has astute and globals.

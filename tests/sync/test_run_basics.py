@@ -90,6 +90,7 @@ def hold_lock(directory: Path, lock_acquired: Event) -> None:
         time.sleep(600)
 
 
+@pytest.mark.slow
 def test_kernel_frees_the_lock_of_a_killed_run(tmp_path: Path) -> None:
     context = multiprocessing.get_context("spawn")
     lock_acquired = context.Event()

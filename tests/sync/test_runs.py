@@ -47,6 +47,7 @@ def sync(cli: CommandLine, nodes_dir: Path) -> Sync:
 
 
 class TestPlan:
+    @pytest.mark.slow
     def test_exit_code_option_reports_drift(self, cli: CommandLine, sync: Sync, nodes_dir: Path) -> None:
         assert sync(command="plan").code == ExitCode.OK
         assert sync("--exit-code", command="plan").code == ExitCode.DRIFT
@@ -57,6 +58,7 @@ class TestPlan:
         (nodes_dir / "node-3/etc/hiera/globals.yaml").write_text("- no mapping\n")
         assert sync("--exit-code", command="plan").code == ExitCode.PARTIAL
 
+    @pytest.mark.slow
     def test_sync_with_a_digest_applies_only_the_matching_plan(
         self, cli: CommandLine, sync: Sync, nodes_dir: Path
     ) -> None:
@@ -78,6 +80,7 @@ class TestPlan:
         assert result.json["digest"] == new_plan["digest"]
         assert result.json["uploads"] == new_plan["uploads"] == 6
 
+    @pytest.mark.slow
     def test_concurrent_change_stops_a_sync_with_a_digest(self, cli: CommandLine, sync: Sync, nodes_dir: Path) -> None:
         """S07: the override changes after the digest is compared, but before its node is processed."""
         assert sync().code == ExitCode.OK
@@ -105,6 +108,7 @@ class TestPlan:
         assert result.code == ExitCode.CHANGED
         assert snapshot_contents(nodes_dir) == before
 
+    @pytest.mark.slow
     def test_plan_warns_about_an_override_shadowed_by_a_level(self, cli: CommandLine, sync: Sync) -> None:
         assert sync().code == ExitCode.OK
         set_override(cli, "globals", None, "use_syslog", False)
@@ -116,6 +120,7 @@ class TestPlan:
         assert (warning["kind"], warning["key"]) == ("shadowed", ["use_syslog"])
         assert "the node's own level" in warning["message"]
 
+    @pytest.mark.slow
     def test_plan_and_sync_warn_about_an_override_shadowed_by_a_data_source(self, cli: CommandLine, sync: Sync) -> None:
         assert sync().code == ExitCode.OK
         set_override(cli, "astute", "2", "use_syslog", False)
@@ -134,6 +139,7 @@ class TestPlan:
         assert result.code == ExitCode.USAGE
         assert "--summary" in result.err
 
+    @pytest.mark.slow
     @pytest.mark.parametrize("command", ["plan", "sync"])
     def test_report_format_follows_the_extension(self, sync: Sync, tmp_path: Path, command: str) -> None:
         for extension, prefix in ((".json", "{"), (".md", "## "), (".txt", "Plan" if command == "plan" else "Sync")):
@@ -154,6 +160,7 @@ class TestPlan:
 
 
 class TestApprovals:
+    @pytest.mark.slow
     def test_approval_covers_only_the_withheld_changes_and_only_once(
         self, cli: CommandLine, sync: Sync, nodes_dir: Path
     ) -> None:
@@ -177,6 +184,7 @@ class TestApprovals:
         path.write_text("# nothing\n")
         assert sync("--node", 1).code == ExitCode.UNSAFE
 
+    @pytest.mark.slow
     def test_digest_from_a_plan_can_be_approved(self, cli: CommandLine, sync: Sync, nodes_dir: Path) -> None:
         assert sync().code == ExitCode.OK
         (nodes_dir / "node-2/etc/hiera/globals.yaml").write_text("# nothing\n")
@@ -184,6 +192,7 @@ class TestApprovals:
         assert "No sync has withheld" in cli("approve", digest).out
         assert sync("--stage", "pre").code == ExitCode.OK
 
+    @pytest.mark.slow
     def test_plan_with_unsafe_changes_can_be_approved_and_applied_by_digest(
         self, cli: CommandLine, sync: Sync, nodes_dir: Path
     ) -> None:
@@ -199,6 +208,7 @@ class TestApprovals:
         assert get_values(cli, "globals", "2") == {}
         assert "problem" not in result.err
 
+    @pytest.mark.slow
     def test_outcome_mentions_other_nodes_only_if_there_are_any(self, sync: Sync, nodes_dir: Path) -> None:
         assert sync().code == ExitCode.OK
         (nodes_dir / "node-2/etc/hiera/globals.yaml").write_text("# nothing\n")
@@ -210,6 +220,7 @@ class TestApprovals:
 
 
 class TestIdleSync:
+    @pytest.mark.slow
     def test_output_has_three_lines_even_with_many_nodes_and_notes(
         self, cli: CommandLine, sync: Sync, nodes_dir: Path
     ) -> None:
@@ -228,6 +239,7 @@ class TestIdleSync:
         ):
             assert "extra3.yaml" in full_result.out
 
+    @pytest.mark.slow
     def test_first_warning_is_shown_and_the_others_are_counted(self, cli: CommandLine, sync: Sync) -> None:
         assert sync().code == ExitCode.OK
         assert len(sync().out.splitlines()) == 2
@@ -238,6 +250,7 @@ class TestIdleSync:
         assert "1 more warning" in warning_line
         assert sync("--verbose").out.count("is shadowed") == 2
 
+    @pytest.mark.slow
     def test_skipped_node_is_reported_as_a_warning(self, sync: Sync, nailgun: Nailgun) -> None:
         nailgun.get_node("2")["online"] = False
         assert sync("--nailgun", nailgun.url).code == ExitCode.OK
@@ -247,6 +260,7 @@ class TestIdleSync:
 
 
 class TestTimeLimit:
+    @pytest.mark.slow
     def test_run_stops_cleanly_and_the_next_one_continues(
         self, cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
     ) -> None:
@@ -277,6 +291,7 @@ class TestTimeLimit:
         assert sum("/nodes/" not in request.path for request in uploads) == 1  # The index of nodes.
         assert set(list_addressed_nodes(uploads)) == set(remaining_ids)
 
+    @pytest.mark.slow
     def test_unsynced_nodes_are_processed_first(self, cli: CommandLine, tmp_path: Path) -> None:
         nodes_dir = create_node_trees(tmp_path / "many", *map(str, range(1, 9)))
         arguments = ("sync", "--env", 5, "--from", nodes_dir, "--parallel", 1)
@@ -304,6 +319,7 @@ class TestTimeLimit:
 
 
 class TestStages:
+    @pytest.mark.slow
     def test_pre_stage_ignores_missing_files(self, cli: CommandLine, sync: Sync, nodes_dir: Path) -> None:
         """U2: the deployment may still create the missing files."""
         assert sync().code == ExitCode.OK
@@ -325,6 +341,7 @@ class TestStages:
         assert sync("--stage", "main").code == ExitCode.OK
         assert get_values(cli, "globals", "2") == {}
 
+    @pytest.mark.slow
     def test_failure_policy_decides_the_exit_code(self, sync: Sync, nodes_dir: Path) -> None:
         (nodes_dir / "node-2/etc/hiera/globals.yaml").write_text("- no mapping\n")
         failed_result = sync("--stage", "main")
@@ -360,6 +377,7 @@ class TestStages:
         assert "ZeroDivisionError in test_runs.py, line" in result.out
         assert sync("--stage", "post").code == ExitCode.OK
 
+    @pytest.mark.slow
     def test_log_is_short_and_printable(self, cli: CommandLine, tmp_path: Path) -> None:
         nodes_dir = create_node_trees(tmp_path / "many", *map(str, range(1, 41)))
         for node in range(1, 41):
@@ -372,12 +390,14 @@ class TestStages:
 
 
 class TestPastRuns:
+    @pytest.mark.slow
     def test_history_works_on_each_database(self, cli: CommandLine, sync: Sync, store_url: str) -> None:
         assert sync("--database", store_url).code == ExitCode.OK
         entries = cli("history", "list", "--database", store_url, "--format", "json").json["entries"]
         assert [run["outcome"] for run in entries] == ["OK"]
         assert "all in sync" in cli("history", "show", "last", "--database", store_url).out
 
+    @pytest.mark.slow
     def test_runs_are_listed_and_shown(self, cli: CommandLine, sync: Sync, nodes_dir: Path) -> None:
         assert sync().code == ExitCode.OK
         path = nodes_dir / "node-2/etc/hiera/globals.yaml"
@@ -403,6 +423,7 @@ class TestPastRuns:
         assert "CANARY" not in result.out + json.dumps(report)
         assert cli("history", "show", "nothing").code == ExitCode.USAGE
 
+    @pytest.mark.slow
     def test_keep_runs_limits_the_history(self, cli: CommandLine, sync: Sync) -> None:
         for _ in range(4):
             assert sync("--keep-runs", 2).code == ExitCode.OK

@@ -37,6 +37,7 @@ def count_blocks(cli: CommandLine) -> int:
         return int(connection.execute("SELECT count(*) FROM blocks").fetchone()[0])
 
 
+@pytest.mark.slow
 def test_added_node_costs_one_pass_over_each_changed_block(
     cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

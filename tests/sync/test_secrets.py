@@ -17,6 +17,8 @@ from configdb_sync.common.failpoints import VARIABLE
 from tests.support import processes
 from tests.support.command_line import CommandLine
 
+pytestmark = pytest.mark.slow
+
 CANARY = "CANARY"
 
 

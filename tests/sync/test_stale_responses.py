@@ -20,6 +20,8 @@ from tests.support.command_line import CommandLine, Interceptor, snapshot_conten
 from tests.support.nailgun import run_wsgi_server
 from tests.sync.helpers import delete_local_records
 
+pytestmark = pytest.mark.slow
+
 JSON = {"content-type": "application/json"}
 WRONG_RESPONSES = {
     "empty": HttpResponse(200, JSON, b"{}"),

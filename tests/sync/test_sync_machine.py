@@ -415,7 +415,7 @@ class SyncMachine(RuleBasedStateMachine):
         self.command_line.interceptor = None
 
 
-TestSyncMachine = SyncMachine.TestCase
+TestSyncMachine = pytest.mark.slow(SyncMachine.TestCase)
 TestSyncMachine.settings = settings(
     max_examples=3,
     stateful_step_count=8,

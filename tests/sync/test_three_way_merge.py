@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -26,23 +27,27 @@ def build_overridden_key(node_value: Any, *written_values: Any) -> OverriddenKey
     return OverriddenKey(node_value, written_values)
 
 
+@pytest.mark.slow
 @given(optional_values, optional_values)
 def test_unchanged_file_yields_the_recorded_value(node_value: Any, written_value: Any) -> None:
     assert recover_node_value(build_overridden_key(node_value, written_value), written_value) is node_value
 
 
+@pytest.mark.slow
 @given(optional_values, optional_values, optional_values)
 def test_values_before_and_after_an_unconfirmed_write_are_recognized(node_value: Any, before: Any, after: Any) -> None:
     assert recover_node_value(build_overridden_key(node_value, before, after), before) is node_value
     assert recover_node_value(build_overridden_key(node_value, before, after), after) is node_value
 
 
+@pytest.mark.slow
 @given(optional_values, optional_values)
 def test_key_missing_from_the_file_counts_as_removed_by_the_node(node_value: Any, written_value: Any) -> None:
     result = recover_node_value(build_overridden_key(node_value, written_value), ABSENT)
     assert result is (node_value if written_value is ABSENT else ABSENT)
 
 
+@pytest.mark.slow
 @given(documents)
 def test_file_without_overridden_keys_is_authoritative(file: dict[str, Any]) -> None:
     assert recover_node_values(file, {}) == file
@@ -129,6 +134,7 @@ def test_key_missing_after_an_unconfirmed_write_keeps_the_nodes_value() -> None:
     assert recover_node_values({"k": 7}, {"k": build_overridden_key(5, 6, ABSENT)}) == {"k": 7}
 
 
+@pytest.mark.slow
 @given(documents, documents)
 def test_stored_and_effective_leaves_resolve_to_the_stored_value(stored: dict[str, Any], extra: dict[str, Any]) -> None:
     effective = {**stored, **extra}
@@ -170,6 +176,7 @@ def test_type_mismatch_is_ambiguous_unless_the_file_matches_stored_or_effective_
     assert resolve_by_leaves({"k": {"a": 1}}, {"k": 5}, {"k": {"a": 1, "b": 2}}).ambiguous_keys == ()
 
 
+@pytest.mark.slow
 @given(optional_values, optional_values, optional_values, optional_values)
 def test_any_file_value_can_be_resolved(node_value: Any, before: Any, after: Any, file_value: Any) -> None:
     value = recover_node_value(build_overridden_key(node_value, before, after), file_value)

@@ -38,6 +38,7 @@ def get_parameters(path: str, method: str) -> dict[str, Any]:
     return {parameter["name"]: parameter for parameter in OPENAPI["paths"][path][method]["parameters"]}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("document", [OPENAPI, PUBLIC_OPENAPI], ids=["admin", "public"])
 def test_openapi_is_valid(document: Any) -> None:
     assert not [str(error) for error in OpenAPIV31SpecValidator(document).iter_errors()]

@@ -20,6 +20,7 @@ from tests.tenants.support import create_change_info
 from tests.tenants.synced_state import DATA_SOURCES, ENVIRONMENT_ID, NODE_LEVEL, SyncedState
 
 
+@pytest.mark.slow
 def test_list_show_and_audit_fit_80_columns(state: SyncedState) -> None:
     state.registry.set_status(create_change_info(), ENVIRONMENT_ID, {"astute": (Status.ERROR, "broken " * 50)})
     state.run("move", "a", "b", "-r", "plugins/x")
@@ -157,6 +158,7 @@ def test_move_is_reported_even_if_configdb_fails_afterwards(
     state.assert_owned_by("b")
 
 
+@pytest.mark.slow
 def test_adopt_assigns_the_named_data_sources_or_all_unowned_ones(state: SyncedState) -> None:
     nova_id = state.add_unowned_component("nova", "cinder", "swift").definitions[0].id
     state.client.put_values(ENVIRONMENT_ID, NODE_LEVEL, nova_id, {"workers": 1})
@@ -175,6 +177,7 @@ def test_shared_component_cannot_be_adopted(state: SyncedState) -> None:
     assert "environments 7, 8" in state.run("adopt", "c", "--env", ENVIRONMENT_ID, exit_code=ExitCode.USAGE).err
 
 
+@pytest.mark.slow
 def test_purge_asks_for_confirmation_if_the_clock_jumped(state: SyncedState, monkeypatch: pytest.MonkeyPatch) -> None:
     now = datetime.now(UTC)
     state.run("delete", "a", "--retention", 30)

@@ -78,6 +78,7 @@ def test_only_one_concurrent_put_creates_the_tenant(registry: Registry, distinct
     assert sorted(is_new_flags) == [False] * 19 + [True]
 
 
+@pytest.mark.slow
 def test_concurrent_moves_in_opposite_directions_keep_the_registry_consistent(registry: Registry) -> None:
     moves = [
         (ResourcePath("a", 1, "s1"), "b"),

@@ -381,6 +381,7 @@ class TestPut:
         assert api.get(url_for(read_only_id)).json["updatable"] is False
         assert api.put(url_for(read_only_id), json={"metadata": {"a": "b"}}).status == 409
 
+    @pytest.mark.slow
     @pytest.mark.parametrize("distinct_values", [1, 20])
     def test_only_one_concurrent_put_gets_201(self, api: Api, distinct_values: int) -> None:
         tenant = f"concurrent {next(NUMBERS)}"
@@ -399,6 +400,7 @@ class TestPut:
 class TestDeleteAndRecover:
     """Marking tenants for deletion, recovering them and purging them (T5, T6)."""
 
+    @pytest.mark.slow
     def test_recovery_restores_representations_etags_and_redirects(
         self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, environment_id: int
     ) -> None:
@@ -598,6 +600,7 @@ class TestRaces:
             assert recovery.result() == (404 if was_purged else 204)
         assert api.get(url_for(tenant_a, environment_id, "q")).status == (404 if was_purged else 200)
 
+    @pytest.mark.slow
     def test_concurrent_deletes_recoveries_and_puts_agree_with_the_audit_trail(
         self, api: Api, registry: Registry, tenant_a: str
     ) -> None:

@@ -88,6 +88,7 @@ def data_source_path(service: Service, driver: DriverControl) -> ResourcePath:
     return ResourcePath(tenant.id, environment, "astute")
 
 
+@pytest.mark.slow
 def test_get_polls_the_driver_and_stores_its_status(
     service: Service, driver: DriverControl, data_source_path: ResourcePath
 ) -> None:
@@ -110,6 +111,7 @@ def test_get_polls_the_driver_and_stores_its_status(
     assert driver.pop_polls() == ["astute ACTIVE", "plugins/x None", "tenant ACTIVE"]
 
 
+@pytest.mark.slow
 def test_tenant_and_environment_show_the_aggregate_status(service: Service, data_source_path: ResourcePath) -> None:
     """A tenant and an environment show the most urgent status among their data sources (S1)."""
     assert data_source_path.environment is not None
@@ -144,6 +146,7 @@ def test_driver_is_polled_only_if_the_response_includes_the_status(
     assert len(driver.pop_polls()) == 1, "the headers contain the status"
 
 
+@pytest.mark.slow
 def test_moves_use_the_stored_status(service: Service, driver: DriverControl, data_source_path: ResourcePath) -> None:
     """A driver's new status affects a move only after a GET has stored it (T10, T11)."""
     api, move_url = service.admin, build_move_url(data_source_path, "destination")

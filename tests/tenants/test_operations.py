@@ -62,6 +62,7 @@ def count_requests_by_tenant(service: Service) -> Counter[str]:
     return counts
 
 
+@pytest.mark.slow
 def test_usage_metrics_cover_all_workers_and_limit_the_tenant_labels(service: Service) -> None:
     """Tenants beyond the limit of labels are counted together (T14)."""
     unlabeled_tenants = ["d", "e"]
@@ -80,6 +81,7 @@ def test_usage_metrics_cover_all_workers_and_limit_the_tenant_labels(service: Se
     )
 
 
+@pytest.mark.slow
 def test_metrics_report_request_counts_durations_and_outbox_size(service: Service) -> None:
     assert service.admin("BREW", "/v1.0/x").status == 405
     labels = [sample.labels for sample in read_metric_samples(service, "requests_total")]
@@ -123,6 +125,7 @@ def test_rate_limit_applies_per_tenant(service: Service) -> None:
     assert {service.admin.get("/v1.0/calm").status for _ in range(10)} == {200}, "the admin endpoint has no limit"
 
 
+@pytest.mark.slow
 def test_bad_tokens_are_rate_limited_on_both_endpoints(tmp_path: Path) -> None:
     arguments = ("--drivers", "none", "--public", "127.0.0.1:0", "--workers", "2", "--refused-rate", "0.02")
     with run_service(tmp_path / "state", *arguments) as service:
@@ -134,6 +137,7 @@ def test_bad_tokens_are_rate_limited_on_both_endpoints(tmp_path: Path) -> None:
             assert all(int(response.headers["retry-after"]) >= 1 for response in responses if response.status == 429)
 
 
+@pytest.mark.slow
 def test_json_log_names_request_and_tenant_but_no_secret(tmp_path: Path) -> None:
     """Every line is JSON, and an expected 503 has no traceback (T14)."""
     arguments = ("--log-format", "json", "--configdb", "http://127.0.0.1:1", "--max-age", "0", "--workers", "1")
@@ -155,6 +159,7 @@ def test_json_log_names_request_and_tenant_but_no_secret(tmp_path: Path) -> None
     assert api.token not in log
 
 
+@pytest.mark.slow
 def test_keystone_outage_gives_503_and_is_logged_with_the_request(tmp_path: Path) -> None:
     """T12, T14: lines from libraries name the request and tenant too, and lines outside a request do not."""
     environ = Keystone("http://127.0.0.1:1/v3", tmp_path).environ

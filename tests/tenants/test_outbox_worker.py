@@ -32,6 +32,7 @@ def delete_and_purge(state: SyncedState) -> str:
     return state.run("purge").out
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "failpoint",
     [
@@ -47,6 +48,7 @@ def test_repair_finishes_a_killed_move(state: SyncedState, failpoint: str) -> No
     assert "in sync" in state.run("repair").out
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "failpoint",
     [
@@ -109,6 +111,7 @@ def test_purge_keeps_the_component_on_tuning_box(state: SyncedState, monkeypatch
     assert "in sync" in state.run("repair").out
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("failpoint", ["component-attached", *mark_as_long_tests("tenant-moved", "definition-moved:2")])
 def test_restarted_service_finishes_a_killed_move(state: SyncedState, failpoint: str) -> None:
     state.run("repair")  # Empty the outbox, so that only the move reaches the failpoint.
@@ -123,6 +126,7 @@ def test_restarted_service_finishes_a_killed_move(state: SyncedState, failpoint:
     state.assert_owned_by("b")
 
 
+@pytest.mark.slow
 def test_service_purges_expired_tenants(state: SyncedState) -> None:
     with run_tenant_service(state.path, "--retention", "0", "--workers", "1") as (api, _):
         assert api.delete(url_for("a")).status == 204
@@ -131,6 +135,7 @@ def test_service_purges_expired_tenants(state: SyncedState) -> None:
         assert api.put(url_for("a")).status == 201
 
 
+@pytest.mark.slow
 def test_service_serves_stored_state_while_configdb_is_down(state: SyncedState) -> None:
     """T2: reads give 203, and a move is refused because ConfigDB might not support it."""
     arguments = ("--configdb", "http://127.0.0.1:1", "--max-age", "0", "--workers", "1")
@@ -149,6 +154,7 @@ def test_service_serves_stored_state_while_configdb_is_down(state: SyncedState) 
     state.assert_owned_by("a")
 
 
+@pytest.mark.slow
 def test_workers_that_used_configdb_refuse_moves_once_it_is_down(state: SyncedState) -> None:
     configdb = processes.start(state.path, "serve", "configdb", "--listen", "127.0.0.1:0", "--auth", "none")
     try:

@@ -219,6 +219,7 @@ def test_default_rules_list_exactly_the_routes_that_they_guard() -> None:
     }
 
 
+@pytest.mark.slow
 def test_sample_matches_oslo_policys_generator_and_is_valid(tmp_path: Path) -> None:
     command = [str(Path(sys.executable).with_name("oslopolicy-sample-generator")), "--namespace", NAMESPACE]
     sample = subprocess.run(command, capture_output=True, text=True, check=True, timeout=60).stdout

@@ -262,6 +262,7 @@ def test_forged_identity_headers_are_ignored(api: Api) -> None:
         assert api.get("/v1.0", "X-Auth-Token: ", header).status == 401
 
 
+@pytest.mark.slow
 def test_documentation_has_settings_for_each_proxy() -> None:
     for kind in proxies.KINDS:
         assert re.search(r"\b8083\b", proxies.read_documented_config(kind))

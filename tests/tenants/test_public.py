@@ -36,12 +36,14 @@ def tenant_client(service: Service) -> Api:
     return service.connect_as_user("a")
 
 
+@pytest.mark.slow
 def test_user_reads_own_tenant(tenant_client: Api) -> None:
     for url in (url_for("a"), url_for("a", 1), url_for("a", 1, "kept")):
         assert (tenant_client.get(url).status, tenant_client("HEAD", url).status) == (200, 204)
     assert [resource["name"] for resource in tenant_client.get("/v1.0/a/resources").json["resources"]] == ["kept"]
 
 
+@pytest.mark.slow
 def test_other_tenants_are_not_revealed(service: Service, tenant_client: Api) -> None:
     existing_error, missing_error = (tenant_client.get(url).json["error"] for url in ("/v1.0/b", "/v1.0/missing"))
     assert existing_error["code"] == 401

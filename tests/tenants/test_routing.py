@@ -43,6 +43,7 @@ def test_valid_id_round_trips(tenant: str) -> None:
     assert match_url(build_url(path)).resource == path
 
 
+@pytest.mark.slow
 @given(SEGMENTS, SEGMENTS, st.lists(SEGMENTS, min_size=1, max_size=3).map("/".join))
 def test_any_path_round_trips(tenant: str, destination: str, data_source: str) -> None:
     assume(not data_source.endswith("action/move"))

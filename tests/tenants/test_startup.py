@@ -73,6 +73,7 @@ def test_check_rejects_an_invalid_url(url: str) -> None:
     assert run_cli_command("tenant", "check", url).code == ExitCode.USAGE
 
 
+@pytest.mark.slow
 def test_service_passes_the_check_and_stops_cleanly(tmp_path: Path) -> None:
     temporary_directory = tmp_path / "temporary"
     temporary_directory.mkdir()

@@ -83,6 +83,7 @@ def read_code_blocks(language: str) -> list[str]:
     return re.findall(rf"```{language}\n(.*?)```", TENANTS_PAGE.read_text(encoding="utf-8"), re.DOTALL)
 
 
+@pytest.mark.slow
 def test_documented_example_works(tmp_path: Path) -> None:
     (code,) = (block for block in read_code_blocks("python") if "get_environment_status" in block)
     (entry_points,) = (block for block in read_code_blocks("toml") if "status_drivers" in block)
@@ -103,6 +104,7 @@ def test_documented_example_works(tmp_path: Path) -> None:
         assert b"status_driver_failures_total{" not in api.get("/metrics").body
 
 
+@pytest.mark.slow
 def test_hanging_and_exiting_drivers_do_not_stop_the_service(tmp_path: Path) -> None:
     packages, state = tmp_path / "packages", tmp_path / "state"
     entry_points = "hanging = broken:HangingDriver\nexiting = broken:ExitingDriver\nworking = broken:WorkingDriver"

@@ -29,6 +29,8 @@ from tests.tenants.support import (
     url_for,
 )
 
+pytestmark = pytest.mark.slow
+
 EXAMPLE = Path(__file__).parents[2] / "examples/small-cloud"
 ENVIRONMENT_ID = 1
 

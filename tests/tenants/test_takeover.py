@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
+import pytest
 import yaml
 
 from configdb_sync.api.embedded import connect_embedded
@@ -18,6 +19,7 @@ def read_documents(nodes_dir: Path, node: str) -> dict[str, dict[str, Any]]:
     return {name: yaml.safe_load((nodes_dir / f"node-{node}" / path).read_text()) for name, path in paths.items()}
 
 
+@pytest.mark.slow
 def test_sync_takes_over_an_environment_that_an_older_plugin_created(cli: CommandLine, tmp_path: Path) -> None:
     nodes_dir = create_node_trees(tmp_path / "trees", "1", "2")
     cli.state.mkdir(mode=0o700)

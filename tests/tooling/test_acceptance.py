@@ -317,6 +317,7 @@ def test_acceptance_names_a_missing_login_after_the_first_deployment(
     assert (result.exit_code, "no login for Nailgun" in result.output, result.output.count("Deploying")) == (1, True, 1)
 
 
+@pytest.mark.slow
 def test_deploy_check_fails_unless_only_the_computes_ran_and_nova_has_the_value(
     master: FakeMaster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -341,6 +342,7 @@ def test_deploy_check_fails_unless_only_the_computes_ran_and_nova_has_the_value(
         assert problem in raised.value.message
 
 
+@pytest.mark.slow
 def test_acceptance_fails_on_stopped_nodes_even_if_the_deployment_succeeded(master: FakeMaster) -> None:
     master.nailgun.engine.failing.add((MASTER, STAGE_TASKS["main"]))
     result = master.run_acceptance("--yes", reply="")
@@ -348,6 +350,7 @@ def test_acceptance_fails_on_stopped_nodes_even_if_the_deployment_succeeded(mast
     assert "node 1 is stopped" in result.output
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("reply", ["n", ""])
 def test_nothing_changes_unless_the_user_confirms(master: FakeMaster, reply: str) -> None:
     result = master.run_acceptance(reply=reply)
@@ -355,6 +358,7 @@ def test_nothing_changes_unless_the_user_confirms(master: FakeMaster, reply: str
     assert (result.exit_code, master.changes, master.nailgun.engine.transactions) == (1, [], {})
 
 
+@pytest.mark.slow
 def test_wrong_login_environment_or_setup_is_reported_before_any_change(master: FakeMaster) -> None:
     assert "user 'admin' in domain 'fuel'" in master.run_acceptance(password="CANARY-wrong").output
     assert "the master has: 5 (small)" in master.run_acceptance("--env", "6").output
@@ -365,6 +369,7 @@ def test_wrong_login_environment_or_setup_is_reported_before_any_change(master: 
     assert master.changes == []
 
 
+@pytest.mark.slow
 def test_password_is_not_sent_to_a_server_with_a_different_certificate(master: FakeMaster, tmp_path: Path) -> None:
     create_master_certificate(tmp_path)
     assert "Fingerprints did not match" in master.run_acceptance().output

@@ -153,6 +153,7 @@ def read_tree(root: Path) -> dict[str, object]:
     return files | {".": root.stat().st_ino}
 
 
+@pytest.mark.slow
 def test_missing_ca_bundle_is_installed_or_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.syspath_prepend(str(ROOT / "script/support"))
     bootstrap = importlib.import_module("bootstrap")

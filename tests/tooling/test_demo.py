@@ -79,6 +79,7 @@ def test_demo_works_on_real_environments(name: str, tmp_path: Path) -> None:
     assert_demo_is_accurate(fixtures.require_data() / name, tmp_path / "scratch")
 
 
+@pytest.mark.slow
 def test_demo_resolves_absolute_links_and_uses_the_hierarchy_of_the_node(tmp_path: Path) -> None:
     """U24: links are absolute in a copy of a real node, and a disabled plugin leaves a file that Hiera ignores."""
     source = shutil.copytree(ROOT / "examples/small-cloud", tmp_path / "cloud", symlinks=True)
@@ -91,11 +92,13 @@ def test_demo_resolves_absolute_links_and_uses_the_hierarchy_of_the_node(tmp_pat
     assert "may be read by" in output
 
 
+@pytest.mark.slow
 def test_demo_plans_without_manifests(tmp_path: Path) -> None:
     source = shutil.copytree(ROOT / "examples/small-cloud", tmp_path / "cloud", symlinks=True)
     assert "may be read by" not in assert_demo_is_accurate(source, tmp_path / "scratch")
 
 
+@pytest.mark.slow
 def test_demo_runs_without_hiera_fits_its_limit_and_keeps_a_usable_copy(tmp_path: Path) -> None:
     process = run_demo("--keep", TMPDIR=str(tmp_path), PATH=str(tmp_path))
     assert process.returncode == 0, process.stdout + process.stderr
@@ -112,6 +115,7 @@ def test_demo_runs_without_hiera_fits_its_limit_and_keeps_a_usable_copy(tmp_path
     assert "0 documents to upload, 0 files to write" in plan.stdout
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("files", "message"),
     [
@@ -132,6 +136,7 @@ def test_invalid_directory_is_reported(tmp_path: Path, files: dict[str, str], me
     assert "Traceback" not in process.stderr
 
 
+@pytest.mark.slow
 def test_missing_directory_is_reported(tmp_path: Path) -> None:
     process = run_demo(tmp_path / "nowhere")
     assert process.returncode == 1

@@ -45,6 +45,7 @@ def test_linters_run_only_with_the_whole_default_suite(
     assert run_tests.main(arguments) == expected_code
 
 
+@pytest.mark.slow
 def test_import_linter_rejects_upward_imports_and_undeclared_packages(tmp_path: Path) -> None:
     package = shutil.copytree(
         ROOT / "configdb_sync", tmp_path / "configdb_sync", ignore=shutil.ignore_patterns("*.pyc")

@@ -50,6 +50,7 @@ def run_pytest(project: pytest.Pytester, rules: str, *, strict: bool) -> pytest.
     return project.runpytest_subprocess("-p", "no:cacheprovider")
 
 
+@pytest.mark.slow
 def test_every_skip_is_shown_with_its_reason(project: pytest.Pytester) -> None:
     result = run_pytest(project, "no-root | * | no ruby*", strict=False)
     assert result.ret == pytest.ExitCode.OK
@@ -61,6 +62,7 @@ def test_every_skip_is_shown_with_its_reason(project: pytest.Pytester) -> None:
     )
 
 
+@pytest.mark.slow
 def test_a_skip_that_is_not_listed_fails_ci(project: pytest.Pytester) -> None:
     result = run_pytest(project, "no-root | * | no ruby*\nno-fixtures | * | no broker*", strict=True)
     assert result.ret == pytest.ExitCode.TESTS_FAILED
@@ -68,11 +70,13 @@ def test_a_skip_that_is_not_listed_fails_ci(project: pytest.Pytester) -> None:
     result.assert_outcomes(passed=1, skipped=2, xfailed=1)
 
 
+@pytest.mark.slow
 def test_listed_skips_pass_ci(project: pytest.Pytester) -> None:
     rules = "# why\n\nno-root | test_it.py::test_mark | no ruby*\nalways | * | no broker here"
     assert run_pytest(project, rules, strict=True).ret == pytest.ExitCode.OK
 
 
+@pytest.mark.slow
 def test_skipped_module_is_checked(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(test_it='import pytest\npytest.skip("no peer", allow_module_level=True)')
     result = run_pytest(pytester, "", strict=True)
@@ -80,6 +84,7 @@ def test_skipped_module_is_checked(pytester: pytest.Pytester) -> None:
     result.stdout.fnmatch_lines(["test_it.py: no peer (not allowed*"])
 
 
+@pytest.mark.slow
 def test_skip_policy_keeps_the_exit_code_of_a_failed_test(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(test_it="def test_it(): assert False")
     assert run_pytest(pytester, "", strict=True).ret == pytest.ExitCode.TESTS_FAILED

@@ -11,6 +11,8 @@ from tests.support.command_line import CommandLine
 from tests.support.trees import create_node_trees
 from tests.watch.conftest import edit_node_file
 
+pytestmark = pytest.mark.slow
+
 
 def list_outcomes(synced_cli: CommandLine) -> list[str]:
     return [

@@ -14,6 +14,8 @@ from configdb_sync.nodes.directory import DirectoryNodes
 from configdb_sync.nodes.node_files import BUS_LOCATION
 from tests.support.command_line import CommandLine
 
+pytestmark = pytest.mark.slow
+
 
 class FakeBusNodes(DirectoryNodes):
     @property

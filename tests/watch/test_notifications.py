@@ -37,6 +37,7 @@ def run_watch(cli: CommandLine, nodes_dir: Path, nailgun: Nailgun, *options: obj
     return ExitCode(cli("watch", "--env", 5, "--from", nodes_dir, "--nailgun", nailgun.url, *options).code)
 
 
+@pytest.mark.slow
 def test_finding_is_posted_once_and_marked_read_when_resolved(
     synced_cli: CommandLine, nodes_dir: Path, nailgun: Nailgun
 ) -> None:
@@ -61,6 +62,7 @@ def test_finding_is_posted_once_and_marked_read_when_resolved(
     assert list_notification_statuses(nailgun) == ["read", "unread"], "a new change is a new finding"
 
 
+@pytest.mark.slow
 def test_failed_notification_is_retried(synced_cli: CommandLine, nodes_dir: Path, nailgun: Nailgun) -> None:
     edit_node_file(nodes_dir)
     nailgun.handlers["/notifications"] = lambda _: Response("no", 500)
@@ -75,6 +77,7 @@ def test_failed_notification_is_retried(synced_cli: CommandLine, nodes_dir: Path
     assert run_watch(synced_cli, nodes_dir, nailgun) is ExitCode.OK, "a deleted notification is no error"
 
 
+@pytest.mark.slow
 def test_dashboard_link_shows_the_number_of_findings(
     synced_cli: CommandLine, nodes_dir: Path, nailgun: Nailgun
 ) -> None:

@@ -46,6 +46,7 @@ def list_finding_labels(environment: dict[str, Any]) -> list[str]:
     return [f"{finding['kind']} {finding['node']}".strip() for finding in environment["findings"]]
 
 
+@pytest.mark.slow
 def test_manual_edit_is_found_and_resolved_by_the_next_sync(synced_cli: CommandLine, nodes_dir: Path) -> None:
     (clean_round,) = run_watch(synced_cli, nodes_dir, code=ExitCode.OK)
     assert (clean_round["findings"], clean_round["nodes"], clean_round["outcome"]) == ([], 2, "OK")
@@ -66,6 +67,7 @@ def test_manual_edit_is_found_and_resolved_by_the_next_sync(synced_cli: CommandL
     assert synced_cli("watch", "--last").out == "environment 5: no findings\n", "the sync itself resolves the finding"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("options", "expected"), [((), 2), (("--parallel", 4), 4)])
 def test_parallelism_is_low_by_default(
     synced_cli: CommandLine,
@@ -86,6 +88,7 @@ def test_parallelism_is_low_by_default(
     assert parallel_values == [expected]
 
 
+@pytest.mark.slow
 def test_status_exit_code_reflects_findings(synced_cli: CommandLine, nodes_dir: Path) -> None:
     assert synced_cli("status", "--exit-code").code == ExitCode.OK
     edit_node_file(nodes_dir)
@@ -98,6 +101,7 @@ def test_status_exit_code_reflects_findings(synced_cli: CommandLine, nodes_dir: 
     assert synced_cli("status", "--exit-code").code == ExitCode.PARTIAL
 
 
+@pytest.mark.slow
 def test_failing_environment_does_not_affect_others(synced_cli: CommandLine, nodes_dir: Path, tmp_path: Path) -> None:
     assert synced_cli("sync", "--env", 6, "--from", create_node_trees(tmp_path / "six", "7", env=6)).code == ExitCode.OK
     edit_node_file(nodes_dir)
@@ -106,11 +110,13 @@ def test_failing_environment_does_not_affect_others(synced_cli: CommandLine, nod
     assert list_finding_labels(second_environment) == ["node-failed 1", "node-failed 2", "node-failed 7"]
 
 
+@pytest.mark.slow
 def test_suggested_command_names_the_environment_of_its_finding(synced_cli: CommandLine) -> None:
     assert synced_cli("override", "set", "debug=true", "--node", 9, "--new-node", "--new-key").code == ExitCode.OK
     assert "`configdb-sync node forget --env 5`" in synced_cli("watch").out
 
 
+@pytest.mark.slow
 def test_configdb_outage_is_a_finding_and_keeps_other_findings_open(synced_cli: CommandLine, nodes_dir: Path) -> None:
     edit_node_file(nodes_dir)
     run_watch(synced_cli, nodes_dir, code=ExitCode.DRIFT)
@@ -128,6 +134,7 @@ def test_configdb_outage_is_a_finding_and_keeps_other_findings_open(synced_cli: 
     assert list_finding_labels(environment) == ["drift 1"]
 
 
+@pytest.mark.slow
 def test_bus_outage_is_a_finding(synced_cli: CommandLine, tmp_path: Path) -> None:
     config = tmp_path / "client.cfg"
     config.write_text(
@@ -141,6 +148,7 @@ def test_bus_outage_is_a_finding(synced_cli: CommandLine, tmp_path: Path) -> Non
     assert "CANARY" not in result.out
 
 
+@pytest.mark.slow
 def test_internal_error_is_a_finding_without_its_message(
     synced_cli: CommandLine, nodes_dir: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -165,6 +173,7 @@ def simulate_run(database: Database) -> Iterator[None]:
         yield
 
 
+@pytest.mark.slow
 def test_environment_with_a_running_sync_is_skipped(synced_cli: CommandLine, nodes_dir: Path) -> None:
     edit_node_file(nodes_dir)
     with open_database(synced_cli) as database, simulate_run(database):
@@ -173,6 +182,7 @@ def test_environment_with_a_running_sync_is_skipped(synced_cli: CommandLine, nod
         assert "skipped: run req-running" in synced_cli("watch", "--last").out
 
 
+@pytest.mark.slow
 def test_sync_during_the_check_is_not_mistaken_for_drift(
     synced_cli: CommandLine, nodes_dir: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -193,6 +203,7 @@ def test_sync_during_the_check_is_not_mistaken_for_drift(
     assert "req-new" in environment["text"]
 
 
+@pytest.mark.slow
 def test_only_one_watch_runs_at_a_time(synced_cli: CommandLine, nodes_dir: Path) -> None:
     with open_database(synced_cli) as database:
         lease = Lease(database, LEASE_NAME, "req-other", "elsewhere", SystemClock())
@@ -204,6 +215,7 @@ def test_only_one_watch_runs_at_a_time(synced_cli: CommandLine, nodes_dir: Path)
     run_watch(synced_cli, nodes_dir, code=ExitCode.OK)
 
 
+@pytest.mark.slow
 def test_apply_syncs_only_after_drift(synced_cli: CommandLine, nodes_dir: Path) -> None:
     assert run_watch(synced_cli, nodes_dir, "--apply", code=ExitCode.OK)[0]["sync"] is None
     assert len(synced_cli("history", "list", "-f", "json").json["entries"]) == 1, "there was nothing to do"
@@ -217,6 +229,7 @@ def test_apply_syncs_only_after_drift(synced_cli: CommandLine, nodes_dir: Path) 
     )
 
 
+@pytest.mark.slow
 def test_interval_repeats_until_interrupted(
     synced_cli: CommandLine, nodes_dir: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -239,6 +252,7 @@ def test_interval_repeats_until_interrupted(
     assert synced_cli("watch", "--interval", "soon").code == ExitCode.USAGE
 
 
+@pytest.mark.slow
 def test_metrics_file_is_atomic_and_world_readable(synced_cli: CommandLine, nodes_dir: Path, tmp_path: Path) -> None:
     file = tmp_path / "configdb_sync.prom"
     edit_node_file(nodes_dir)
@@ -255,6 +269,7 @@ def test_metrics_file_is_atomic_and_world_readable(synced_cli: CommandLine, node
     assert "--text-file" in result.err
 
 
+@pytest.mark.slow
 def test_environment_removed_from_fuel_is_forgotten(synced_cli: CommandLine, nodes_dir: Path) -> None:
     edit_node_file(nodes_dir)
     run_watch(synced_cli, nodes_dir, code=ExitCode.DRIFT)
@@ -263,6 +278,7 @@ def test_environment_removed_from_fuel_is_forgotten(synced_cli: CommandLine, nod
     assert synced_cli("watch", "--last").out == "No environment has been checked yet.\n"
 
 
+@pytest.mark.slow
 def test_apply_counts_the_problems_of_a_node_once(synced_cli: CommandLine, nodes_dir: Path) -> None:
     edit_node_file(nodes_dir)
     (nodes_dir / "node-2/etc/hiera/globals.yaml").write_text('a: "unclosed\n')
@@ -271,6 +287,7 @@ def test_apply_counts_the_problems_of_a_node_once(synced_cli: CommandLine, nodes
     assert "node-failed: node 2" in result.out
 
 
+@pytest.mark.slow
 def test_apply_reports_what_it_changed(synced_cli: CommandLine) -> None:
     assert synced_cli("override", "set", "use_syslog=false", "--all").code == ExitCode.OK
     result = synced_cli("watch", "--apply")
@@ -280,6 +297,7 @@ def test_apply_reports_what_it_changed(synced_cli: CommandLine) -> None:
     assert "use_syslog" in synced_cli(*suggested_arguments).out
 
 
+@pytest.mark.slow
 def test_environments_and_sources_default_to_those_of_earlier_syncs(
     synced_cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -77,6 +77,7 @@ def test_configdb_rejects_duplicate_keys(configdb: configdb_server.Api, method: 
         assert_names_the_key_only(response.status_code, response.text)
 
 
+@pytest.mark.slow
 def test_tenant_service_rejects_duplicate_keys(tenant_api: Api) -> None:
     routes_with_body = [route for route in tenant_routes.ROUTES if route.body is not None]
     assert routes_with_body
@@ -93,6 +94,7 @@ def test_configdb_rejects_repeated_parameters(configdb: configdb_server.Api) -> 
         assert (response.status_code, "parameter key" in response.text) == (400, True), url
 
 
+@pytest.mark.slow
 def test_tenant_service_rejects_repeated_parameters(tenant_api: Api) -> None:
     for route in tenant_routes.ROUTES:
         for name in route.query.__struct_fields__:

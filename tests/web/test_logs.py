@@ -6,6 +6,8 @@ import json
 import logging
 import sqlite3
 
+import pytest
+
 from configdb_sync.errors import StateError
 from configdb_sync.tenant_service.app import ANONYMOUS_ENTRIES_BURST
 from configdb_sync.web.errors import describe_with_causes, http_error
@@ -26,6 +28,7 @@ def test_repeated_warnings_are_counted_instead_of_logged() -> None:
     assert log(60) == "at 60 (20 similar messages were not logged)"
 
 
+@pytest.mark.slow
 def test_usage_log_has_every_authenticated_request_but_not_every_other(plain_tenant_server: Server) -> None:
     server, count = plain_tenant_server, 3 * ANONYMOUS_ENTRIES_BURST
     requests = b"GET /v1.0/flood HTTP/1.1\r\nHost: x\r\n\r\n" * count
@@ -36,6 +39,7 @@ def test_usage_log_has_every_authenticated_request_but_not_every_other(plain_ten
     assert statuses[-1] == 404
 
 
+@pytest.mark.slow
 def test_requests_succeed_while_the_usage_log_cannot_be_written(plain_tenant_server: Server) -> None:
     server, path = plain_tenant_server, plain_tenant_server.log.with_name("usage")
     path.rename(path.with_suffix(".1"))

@@ -123,6 +123,7 @@ HTTP_FRAGMENTS = st.sampled_from(
 )
 
 
+@pytest.mark.slow
 @settings(max_examples=40, deadline=None)
 @given(parts=st.lists(HTTP_FRAGMENTS | st.binary(max_size=6), max_size=30))
 @example(parts=[b"\r\n\r\n"])

@@ -83,6 +83,7 @@ def test_bulkhead_lets_a_burst_wait_but_not_for_calls_that_hang() -> None:
     assert call() == "done"
 
 
+@pytest.mark.slow
 def test_both_endpoints_serve_while_keystone_hangs(tmp_path: Path) -> None:
     with contextlib.ExitStack() as stack:
         keystone = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
@@ -105,6 +106,7 @@ def test_both_endpoints_serve_while_keystone_hangs(tmp_path: Path) -> None:
         assert "Keystone is not responding" in admin.log.read_text()
 
 
+@pytest.mark.slow
 def test_large_body_counts_once_against_the_rate_limit(tmp_path: Path) -> None:
     with run_service("tenants", tmp_path, None, "--admin-rate", "0.000001") as server:
         response = server.request("PUT", server.write_path, b"{}".ljust(100_000))

@@ -14,6 +14,8 @@ from tests.support.processes import run
 from tests.support.waiting import wait_until
 from tests.web.servers import Server, parse_responses, read_until_closed, run_service
 
+pytestmark = pytest.mark.slow
+
 _SHUTDOWN_SETUP = """
 workers.STOP_SECONDS = server.GRACE_SECONDS = 600
 # A poll that coincided with the shutdown would keep a database open.

@@ -19,6 +19,7 @@ DOCUMENT = json.dumps({"a": "x" * 10_000_000}).encode()
 _MAIN_LOADS = {"idle connections after a request", "half-sent requests"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "name", [pytest.param(name, marks=() if name in _MAIN_LOADS else pytest.mark.long) for name in LOADS]
 )
@@ -33,6 +34,7 @@ def test_both_tenant_endpoints_serve_while_one_is_under_load(plain_tenant_server
     assert "Traceback" not in admin.log.read_text()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", LOADS)
 def test_configdb_accepts_a_large_document_under_load(tls_configdb_server: Server, name: str) -> None:
     server = tls_configdb_server
@@ -42,6 +44,7 @@ def test_configdb_accepts_a_large_document_under_load(tls_configdb_server: Serve
     assert "Traceback" not in server.log.read_text()
 
 
+@pytest.mark.slow
 def test_document_larger_than_all_unfinished_bodies_is_accepted(tmp_path: Path) -> None:
     with run_service("configdb", tmp_path, None, setup="server.GRACE_SECONDS = 3600") as server:
         server.prepare_for_writes()
@@ -49,6 +52,7 @@ def test_document_larger_than_all_unfinished_bodies_is_accepted(tmp_path: Path) 
             assert server.request("PUT", server.write_path, b"{}".ljust(20_000_000)).status == 204
 
 
+@pytest.mark.slow
 def test_anonymous_clients_do_not_displace_an_authenticated_one(plain_tenant_server: Server) -> None:
     server = plain_tenant_server
     with server.connect() as idle, server.connect() as uploading:
@@ -65,6 +69,7 @@ def test_anonymous_clients_do_not_displace_an_authenticated_one(plain_tenant_ser
             assert parse_responses(read_until_closed(uploading))[0].status == 201
 
 
+@pytest.mark.slow
 def test_stalled_uploads_are_closed_at_the_memory_limit(plain_tenant_server: Server) -> None:
     server = plain_tenant_server
     load = replace(LOADS["unfinished bodies with a token"], count=150, body_bytes=1_000_000)
@@ -77,6 +82,7 @@ def test_stalled_uploads_are_closed_at_the_memory_limit(plain_tenant_server: Ser
         assert len(poller.poll(0)) < 50
 
 
+@pytest.mark.slow
 def test_clients_that_do_not_read_their_response_do_not_block_other_requests(tls_configdb_server: Server) -> None:
     """Only ConfigDB has responses that exceed the socket buffers."""
     server = tls_configdb_server
@@ -90,6 +96,7 @@ def test_clients_that_do_not_read_their_response_do_not_block_other_requests(tls
         assert server.get().status == 200
 
 
+@pytest.mark.slow
 def test_every_stalled_or_dripping_client_is_closed_in_the_end(tmp_path: Path) -> None:
     setup = "server.GRACE_SECONDS = server.IDLE_SECONDS = 1"
     with (
