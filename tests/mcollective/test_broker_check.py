@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import time
+
 import pytest
 
 from configdb_sync.common.clock import SystemClock
@@ -56,6 +58,7 @@ def test_undelivered_message_fails_the_check() -> None:
         peer.read()
         while True:
             # An unrelated message wakes the client, which then sees that its time is up.
+            time.sleep(0.01)
             clock.advance()
             peer.send("MESSAGE", {"subscription": "x", "destination": "/y", "message-id": "0"}, b"another's")
 
