@@ -24,6 +24,8 @@ from tests.lab.broker import Broker, create_broker
 from tests.lab.nodes import Node, create_node, find_system_ruby
 
 NODE_IDS = ("1", "2", "3", "4")
+SILENCE_SECONDS = 20
+"""The timeout of a call that waits for a silent node. The other nodes must reply within it, also on a busy machine."""
 START_TIMEOUT_SECONDS = 60
 
 

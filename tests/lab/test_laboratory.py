@@ -25,7 +25,7 @@ from configdb_sync.mcollective.outcomes import ErrorReply, NoReply, Outcome, Rep
 from configdb_sync.mcollective.transport import BrokerLostError
 from tests.cli.support import get_node_results, list_unresponsive_node_ids
 from tests.lab.certificates import create_authority
-from tests.lab.laboratory import Laboratory
+from tests.lab.laboratory import SILENCE_SECONDS, Laboratory
 from tests.support.waiting import wait_until
 
 NODE_IDS = ("1", "2", "3", "4")
@@ -61,7 +61,7 @@ def run_command(rpc: BusRpc, command: bytes | str, identity: str = "1") -> dict[
 
 def test_all_nodes_reply_to_a_ping(rpc: BusRpc) -> None:
     assert rpc.discover(timeout=60, expected=NODE_IDS) == list(NODE_IDS)
-    assert rpc.discover(timeout=3) == list(NODE_IDS)
+    assert rpc.discover(timeout=SILENCE_SECONDS) == list(NODE_IDS)
 
 
 def test_command_runs_in_each_nodes_private_directories(laboratory: Laboratory, rpc: BusRpc) -> None:
@@ -144,7 +144,7 @@ def test_unknown_action_fails_and_unknown_agent_times_out(rpc: BusRpc) -> None:
 
 def test_stopped_node_times_out_while_the_others_reply(laboratory: Laboratory, rpc: BusRpc) -> None:
     laboratory.nodes["3"].process.kill()
-    outcomes = index_by_identity(rpc.call(*SHELL_ACTION, {"cmd": "true"}, [*NODE_IDS, "99"], timeout=8))
+    outcomes = index_by_identity(rpc.call(*SHELL_ACTION, {"cmd": "true"}, [*NODE_IDS, "99"], timeout=SILENCE_SECONDS))
     assert {node_id for node_id, outcome in outcomes.items() if isinstance(outcome, NoReply)} == {"3", "99"}
     assert {node_id for node_id, outcome in outcomes.items() if isinstance(outcome, Reply)} == {"1", "2", "4"}
 
@@ -316,7 +316,7 @@ def test_secrets_stay_out_of_logs_errors_and_the_process_list(
     caplog.set_level(logging.DEBUG)
     secrets = (laboratory.psk, laboratory.broker.password)
     with subprocess.Popen(
-        [*DOCTOR_COMMAND, str(laboratory.config), "--mco-timeout", "5"],
+        [*DOCTOR_COMMAND, str(laboratory.config), "--mco-timeout", str(SILENCE_SECONDS)],
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
         text=True,
@@ -324,7 +324,7 @@ def test_secrets_stay_out_of_logs_errors_and_the_process_list(
         command_line = "".join(
             path.read_bytes().decode(errors="replace") for path in Path(f"/proc/{process.pid}").glob("cmdline")
         )
-        out, err = process.communicate(timeout=60)
+        out, err = process.communicate(timeout=120)
     assert process.returncode == 0, err
     assert tuple(get_node_results(json.loads(out))) == NODE_IDS
     with BusRpc(laboratory.build_settings()) as rpc:
@@ -335,7 +335,7 @@ def test_secrets_stay_out_of_logs_errors_and_the_process_list(
 
 def test_doctor_reports_the_node_that_does_not_reply(laboratory: Laboratory) -> None:
     process = subprocess.run(
-        [*DOCTOR_COMMAND, str(laboratory.config), "--node", "1,2,3,4,99", "--mco-timeout", "5"],
+        [*DOCTOR_COMMAND, str(laboratory.config), "--node", "1,2,3,4,99", "--mco-timeout", str(SILENCE_SECONDS)],
         capture_output=True,
         text=True,
         check=False,

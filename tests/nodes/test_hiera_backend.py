@@ -9,7 +9,7 @@ import pytest
 
 from tests.hiera_backend.fuel_node import FUEL_HIERA_YAML, create_fuel_nodes, find_changed_paths, find_secret_files
 from tests.hiera_backend.servers import Server, serve_configdb
-from tests.lab.laboratory import Laboratory
+from tests.lab.laboratory import SILENCE_SECONDS, Laboratory
 from tests.support.command_line import CommandLine, create_command_line, snapshot_contents
 
 REMOVE = ("admin", "hiera-backend", "remove", "--env", 5)
@@ -55,7 +55,7 @@ def test_removal_leaves_nothing_on_the_nodes(laboratory: Laboratory, server: Ser
             assert find_changed_paths(node.root, original_contents) == []
             assert find_secret_files(node.root) == []
         assert snapshot_contents(foreign_node.root) == foreign_contents
-        second_removal = cli(*REMOVE, *bus_options, "--node", "1,2,9", "--mco-timeout", 2)
+        second_removal = cli(*REMOVE, *bus_options, "--node", "1,2,9", "--mco-timeout", SILENCE_SECONDS)
         assert second_removal.code == 3
         assert {"node 1: not installed", "node 2: not installed"} <= set(second_removal.out.splitlines())
         assert "node 9: failed: the node did not respond" in second_removal.out

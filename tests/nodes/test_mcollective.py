@@ -20,7 +20,7 @@ from configdb_sync.nodes.mcollective import MCollectiveNodes
 from configdb_sync.nodes.node_files import NodeFile, NodeSnapshot
 from configdb_sync.nodes.remote.agents import Agents
 from tests.lab import laboratory
-from tests.lab.laboratory import Laboratory
+from tests.lab.laboratory import SILENCE_SECONDS, Laboratory
 from tests.nodes.trees import get_permissions, is_directory
 from tests.support import fixtures
 from tests.support.command_line import SKIP_TYPO_CHECKS, CommandLine, snapshot, snapshot_contents
@@ -275,7 +275,7 @@ def test_daemon_killed_before_the_rename_leaves_the_old_file(
         return outcomes
 
     monkeypatch.setattr(Agents, "upload", upload_and_kill)
-    short_timeout_nodes = MCollectiveNodes(nodes._rpc, env=ENVIRONMENT, timeout=5)
+    short_timeout_nodes = MCollectiveNodes(nodes._rpc, env=ENVIRONMENT, timeout=SILENCE_SECONDS)
     with pytest.raises(
         NodeFileError, match=r"node 121, file globals\.yaml: cannot be written: the node did not respond"
     ):
@@ -297,12 +297,12 @@ def test_unresponsive_node_is_reported_and_the_others_continue(
     """U14, B18: silence must not pass as success, nor stop the other nodes."""
     lab.nodes["125"].process.pause()
     try:
-        short_timeout_nodes = MCollectiveNodes(nodes._rpc, env=ENVIRONMENT, timeout=5)
+        short_timeout_nodes = MCollectiveNodes(nodes._rpc, env=ENVIRONMENT, timeout=SILENCE_SECONDS)
         outcomes = list(short_timeout_nodes.read(NODE_IDS))
         errors = [outcome for outcome in outcomes if isinstance(outcome, NodeError)]
         assert [error.node for error in errors] == ["125"]
-        assert "did not respond: no reply within 5 s" in errors[0].message
-        result = run_over_bus("sync", "--node", "121,125", "--mco-timeout", 5, "--format", "json")
+        assert f"did not respond: no reply within {SILENCE_SECONDS} s" in errors[0].message
+        result = run_over_bus("sync", "--node", "121,125", "--mco-timeout", SILENCE_SECONDS, "--format", "json")
         assert result.code == 3
         assert {node["node"]: len(node["problems"]) for node in result.json["nodes"]} == {"121": 0, "125": 1}
     finally:

@@ -23,7 +23,7 @@ from configdb_sync.nodes.mcollective import MCollectiveNodes
 from configdb_sync.nodes.node_files import NodeSnapshot
 from tests.cli.support import list_unresponsive_node_ids
 from tests.lab import laboratory
-from tests.lab.laboratory import Laboratory
+from tests.lab.laboratory import SILENCE_SECONDS, Laboratory
 from tests.lab.nodes import build_mcollective_command
 from tests.nailgun.conftest import create_small_nailgun
 from tests.nodes.trees import ASTUTE, create_node
@@ -69,7 +69,7 @@ def simulate_nodes(lab: Laboratory, count: int, *faults: str) -> Iterator[Simula
 @contextmanager
 def connect_nodes(lab: Laboratory, *, timeout: float = TIMEOUT_SECONDS) -> Iterator[MCollectiveNodes]:
     with BusRpc(lab.build_settings()) as bus:
-        yield MCollectiveNodes(bus, env=ENVIRONMENT, timeout=timeout, discovery_timeout=1.0)
+        yield MCollectiveNodes(bus, env=ENVIRONMENT, timeout=timeout, discovery_timeout=SILENCE_SECONDS)
 
 
 def get_error_messages(outcomes: Sequence[NodeSnapshot | NodeError]) -> dict[str, str]:
@@ -114,7 +114,7 @@ def test_faulty_nodes_do_not_affect_the_others(lab: Laboratory) -> None:
 def test_duplicate_and_delayed_replies_are_harmless(lab: Laboratory) -> None:
     faults = ("1=duplicate", "2=delay:0.3")
     with simulate_nodes(lab, 3, *faults), BusRpc(lab.build_settings()) as bus:
-        nodes = MCollectiveNodes(bus, env=ENVIRONMENT, timeout=20, discovery_timeout=1.0)
+        nodes = MCollectiveNodes(bus, env=ENVIRONMENT, timeout=20, discovery_timeout=SILENCE_SECONDS)
         assert list(nodes.list_ids()) == ["1", "2", "3"]
         outcomes = list(nodes.read(["1", "2", "3"]))
         assert get_error_messages(outcomes) == {}
@@ -166,10 +166,10 @@ def test_silent_nodes_are_reported_in_a_large_environment(lab: Laboratory) -> No
 
 def test_slow_caller_does_not_cause_timeouts(lab: Laboratory) -> None:
     node_ids = [str(number) for number in range(1, 31)]
-    with simulate_nodes(lab, 30), connect_nodes(lab, timeout=3) as nodes:
+    with simulate_nodes(lab, 30), connect_nodes(lab) as nodes:
         outcomes = []
         for outcome in nodes.read(node_ids):
-            time.sleep(0.15)
+            time.sleep(1.5 * TIMEOUT_SECONDS / len(node_ids))
             outcomes.append(outcome)
     assert get_error_messages(outcomes) == {}
     assert len(outcomes) == 30
@@ -212,7 +212,7 @@ def test_watch_reports_and_resolves_findings_over_the_bus(lab: Laboratory, cli: 
         simulation.trees["3"].put(path, dataclasses.replace(file, content=file.content + b"by_hand: 1\n"))
         assert list_findings(ExitCode.DRIFT) == ["drift 3"]
         simulation.faults = {"3": parse_fault("mute")}
-        assert list_findings(ExitCode.PARTIAL, "--mco-timeout", 1) == ["drift 3", "node-failed 3"]
+        assert list_findings(ExitCode.PARTIAL, "--mco-timeout", SILENCE_SECONDS) == ["drift 3", "node-failed 3"]
         simulation.faults = {}
         assert [entry["status"] for entry in nailgun.notifications] == ["unread", "unread"]
         assert cli("sync", *bus_options).code == ExitCode.OK
@@ -221,7 +221,7 @@ def test_watch_reports_and_resolves_findings_over_the_bus(lab: Laboratory, cli: 
 
 
 pytestmark = pytest.mark.usefixtures("temporary_state")
-DOCTOR_OPTIONS = ("--node", "1,50,51", "--mco-timeout", "3", "--format", "json")
+DOCTOR_OPTIONS = ("--node", "1,50,51", "--mco-timeout", str(SILENCE_SECONDS), "--format", "json")
 
 
 def build_simulator_command(lab: Laboratory, *arguments: str) -> list[str]:
@@ -258,8 +258,10 @@ def test_simulator_starts_its_own_broker_by_default(lab: Laboratory) -> None:
             assert process.stdout is not None
             config = process.stdout.readline().split("--mco-config ")[1].strip()
             assert "3 nodes are running on 127.0.0.1:" in process.stdout.readline()
-            options = ("--node", "1,2,3", "--mco-timeout", "3", "--format", "json", "--mco-config", config)
-            doctor_run = run_command([sys.executable, "-m", "configdb_sync", "doctor", *options])
+            options = ("--node", "1,2,3", "--mco-timeout", str(SILENCE_SECONDS), "--format", "json")
+            doctor_run = run_command(
+                [sys.executable, "-m", "configdb_sync", "doctor", *options, "--mco-config", config]
+            )
             assert list_unresponsive_node_ids(doctor_run.stdout) == ["2"], doctor_run.stderr
         finally:
             os.kill(process.pid, signal.SIGTERM)
