@@ -32,7 +32,9 @@ class BlockReader(Generic[T]):
     """Parses series of similar JSON objects, and calls ``convert(key, block)`` only for the blocks that have changed.
 
     The latest object of each series is cached, up to ``max_cache_bytes`` of text in total. Results depend only on the
-    text, so they never go stale. Thread-safe.
+    text, so they never go stale.
+
+    Threads must take turns, with a lock. If they did not, each would parse a new large block, and hold a copy of it.
     """
 
     def __init__(self, convert: Callable[[str, Json], T], max_cache_bytes: int = _MAX_CACHE_BYTES) -> None:
@@ -40,12 +42,10 @@ class BlockReader(Generic[T]):
         self._cache: LRUCache[Hashable, tuple[dict[str, tuple[T, str]], int]] = LRUCache(
             max_cache_bytes, getsizeof=itemgetter(1)
         )
-        self._lock = threading.Lock()
 
     def iter_blocks(self, series: Hashable, text: str) -> Iterator[tuple[str, T]]:
         """Yield each key of an object with its converted block. Raises ``ValueError`` like ``jsonvalues.loads``."""
-        with self._lock:
-            previous_blocks, _ = self._cache.get(series, ({}, 0))
+        previous_blocks, _ = self._cache.get(series, ({}, 0))
         blocks: dict[str, tuple[T, str]] = {}
         for key, block, block_text in jsonvalues.iter_members(text, previous_blocks):
             if key in previous_blocks and block_text is previous_blocks[key][1]:
@@ -56,8 +56,7 @@ class BlockReader(Generic[T]):
             yield key, blocks[key][0]
         size = sys.getsizeof(series) + sys.getsizeof(text) + _BYTES_PER_KEY * (len(blocks) + 1)
         if size <= self._cache.maxsize:
-            with self._lock:
-                self._cache[series] = blocks, size
+            self._cache[series] = blocks, size
 
 
 class BlockMemo(Generic[T]):
@@ -109,7 +108,6 @@ class SharedDocuments:
         text = body.decode("utf-8-sig")
         if not jsonvalues.is_object_text(text):
             return jsonvalues.loads(text)
-        # Otherwise concurrent threads would each parse, and keep, a copy of a new block.
         with self._lock:
             return dict(self._reader.iter_blocks(series, text))
 

@@ -13,6 +13,7 @@ from __future__ import annotations
 import hashlib
 import json
 import re
+import threading
 import zlib
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
@@ -95,6 +96,7 @@ class ContentReader:
 
     def __init__(self) -> None:
         self._reader = BlockReader(_build_member)
+        self._lock = threading.Lock()
 
     def read(self, data_source: str | int, text: str) -> DocumentContent:
         """Parse a document of a data source, which is given by name or ID.
@@ -103,7 +105,8 @@ class ContentReader:
         """
         if not is_object_text(text):
             return build_content(loads(text))
-        return _collect_members(self._reader.iter_blocks(data_source, text))
+        with self._lock:
+            return _collect_members(self._reader.iter_blocks(data_source, text))
 
 
 def build_content(document: Json) -> DocumentContent:

@@ -58,16 +58,21 @@ class ServiceOption(NamedTuple):
         return f"{self.resource_type}[{self.title}]"
 
 
+_NO_OPTIONS: frozenset[ServiceOption] = frozenset()
+"""Shared, because a run keeps the options of every overridden key on every node, and most keys have none."""
+
+
 def list_options(documents: Documents, key: KeyPath) -> frozenset[ServiceOption]:
     """Return the options at, above or below a key in a node's documents, with Puppet's names for their types."""
     types_by_old_name = {old_name: resource_type for resource_type, old_name in FUEL_9_0_NAMES.items()}
     prefix = key[: _PARAMETER_DEPTH - 1]
-    return frozenset(
+    options = frozenset(
         ServiceOption(types_by_old_name.get(path[1], path[1]), path[2])
         for document in documents.values()
         for path, _ in iter_option_leaves(prefix, get_value(document, prefix))
         if len(path) >= _PARAMETER_DEPTH
     )
+    return options or _NO_OPTIONS
 
 
 def iter_option_leaves(key: KeyPath, value: JsonOrAbsent) -> Iterator[tuple[KeyPath, Json]]:

@@ -59,8 +59,7 @@ def test_added_node_costs_one_pass_over_each_changed_block(
 
     for owner, name in STEPS:
         monkeypatch.setattr(owner, name, count_calls(owner, name, getattr(owner, name)))
-    # Threads of the server may each parse a new block once.
-    assert cli("sync", "--from", nodes_dir, "--stage", "main", "--parallel", 1, *OPTIONS).code == 0
+    assert cli("sync", "--from", nodes_dir, "--stage", "main", *OPTIONS).code == 0
 
     # At most once for the old block and once for the new one.
     assert all(1 <= calls[step] <= 2 for step in STEPS), calls
