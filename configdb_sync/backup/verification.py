@@ -21,7 +21,7 @@ from sqlalchemy import Connection
 
 from configdb_sync.common.jsonvalues import EMPTY_DIGEST, combine_digests, decompress
 from configdb_sync.configdb_server import schema as configdb_schema
-from configdb_sync.configdb_server.contents import find_block_positions, unpack_body, unpack_digests
+from configdb_sync.configdb_server.contents import find_block_hashes, unpack_body, unpack_digests
 from configdb_sync.errors import DamagedStateError, StateError
 from configdb_sync.store import schema, tenant_schema
 from configdb_sync.store.bootstrap import STORE_TABLES, TableSet, open_and_migrate
@@ -65,29 +65,27 @@ class _ConfigDBRowCheck:
     """Compares each version with its digests and its blocks, and then each document with its versions."""
 
     def __init__(self) -> None:
-        self._block_positions: dict[int, set[int]] = defaultdict(set)
+        self._hashes_by_address: dict[str, str] = {}
+        self._hashes_by_version: dict[int, set[str | None]] = defaultdict(set)
         self._digests_by_version: dict[int | None, str] = {None: EMPTY_DIGEST}
 
     def __call__(self, table: sa.Table, row: _Row) -> bool:
         if table is configdb_schema.resource_definitions:
             json.loads(row["content"])
         elif table is configdb_schema.blocks:
-            return _has_address(row["body"], row["address"])
+            text_hash = self._hashes_by_address[row["address"]] = hashlib.sha256(decompress(row["body"])).hexdigest()
+            # A keyed address is not compared, because its key may be gone.
+            return text_hash == row["address"] or is_keyed(row["address"])
         elif table is configdb_schema.version_blocks:
-            self._block_positions[row["version_id"]].add(row["position"])
+            self._hashes_by_version[row["version_id"]].add(self._hashes_by_address.get(row["address"]))
         elif table is configdb_schema.versions:
             self._digests_by_version[row["id"]] = row["digest"]
-            has_blocks = find_block_positions(unpack_body(row["body"])) == self._block_positions.pop(row["id"], set())
+            has_blocks = find_block_hashes(unpack_body(row["body"])) == self._hashes_by_version.pop(row["id"], set())
             return has_blocks and combine_digests(unpack_digests(row["key_digests"]).items()) == row["digest"]
         return table is not configdb_schema.documents or all(
             self._digests_by_version.get(row[f"{kind}_version_id"]) == row[f"{kind}_digest"]
             for kind in ("values", "overrides")
         )
-
-
-def _has_address(body: bytes, address: str) -> bool:
-    """Return whether a blob matches its address. A keyed address is not compared, because its key may be gone."""
-    return hashlib.sha256(decompress(body)).hexdigest() == address or is_keyed(address)
 
 
 STATE_DATABASE = DatabaseKind("the state database", STORE_TABLES, schema.metadata, lambda: _is_state_row_intact)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import functools
+from collections.abc import Sequence
 from typing import Any
 
 import sqlalchemy as sa
@@ -17,13 +18,16 @@ from configdb_sync.store.encryption import get_cipher
 
 _SELECT_ADDRESSES = sa.select(blocks.c.address).where(blocks.c.address.in_(sa.bindparam("addresses")))
 _SELECT_BODIES = (
-    sa.select(version_blocks.c.position, blocks.c.body)
+    sa.select(blocks.c.body)
     .join_from(version_blocks, blocks)
     .where(version_blocks.c.version_id == sa.bindparam("version", type_=sa.BigInteger))
 )
 _INSERT_REFERENCE = sa.insert(version_blocks)
 _DELETE_ALL_UNUSED = sa.delete(blocks).where(~sa.exists().where(version_blocks.c.address == blocks.c.address))
-_DELETE_UNUSED = _DELETE_ALL_UNUSED.where(blocks.c.address == sa.bindparam("unused"))
+_IS_RELEASED = blocks.c.address == sa.bindparam("released")
+_DELETE_UNUSED = _DELETE_ALL_UNUSED.where(_IS_RELEASED)
+_LOCK_BLOCK = sa.select(blocks.c.address).where(_IS_RELEASED).with_for_update(key_share=True)
+"""FOR NO KEY UPDATE, which does not wait for transactions that only add a reference."""
 
 
 def write_blocks(connection: Connection, version_id: int, content: DocumentContent) -> None:
@@ -32,20 +36,16 @@ def write_blocks(connection: Connection, version_id: int, content: DocumentConte
     Raises ``IntegrityError`` if a concurrent transaction deletes one of them as unused. The caller must then retry.
     """
     cipher = get_cipher(connection.dialect)
-    members = {position: member for position, member in enumerate(content.members.values()) if member.is_block}
-    if not members:
+    members = (member for member in content.members.values() if member.is_block)
+    texts = {cipher.derive_address(member.text_hash): member.text for member in members}
+    if not texts:
         return
-    addresses = {position: cipher.derive_address(member.text_hash) for position, member in members.items()}
-    texts = {addresses[position]: member.text for position, member in members.items()}
     stored_addresses = set(connection.scalars(_SELECT_ADDRESSES, {"addresses": list(texts)}))
     insert = _build_insert(connection.dialect.name)
     # Sorted, so that two writers of the same blocks cannot deadlock.
     for address in sorted(texts.keys() - stored_addresses):
         connection.execute(insert, {"address": address, "body": compress_text(texts[address])})
-    connection.execute(
-        _INSERT_REFERENCE,
-        [{"version_id": version_id, "position": index, "address": address} for index, address in addresses.items()],
-    )
+    connection.execute(_INSERT_REFERENCE, [{"version_id": version_id, "address": address} for address in texts])
 
 
 @functools.cache
@@ -53,16 +53,18 @@ def _build_insert(dialect: str) -> Any:
     return get_dialect_insert(dialect)(blocks).on_conflict_do_nothing()
 
 
-def read_blocks(connection: Connection, version_id: int) -> dict[int, bytes]:
-    """Return the compressed blocks of a version, by their position among its members."""
-    return {row.position: row.body for row in connection.execute(_SELECT_BODIES, {"version": version_id})}
+def read_blocks(connection: Connection, version_id: int) -> Sequence[bytes]:
+    """Return the compressed blocks of a version."""
+    return connection.scalars(_SELECT_BODIES, {"version": version_id}).all()
 
 
 def release_blocks(connection: Connection, version_ids: sa.Select[Any]) -> None:
     """Remove the references of the selected versions, and delete the blocks that only they used."""
     statement = sa.delete(version_blocks).where(version_blocks.c.version_id.in_(version_ids))
     for address in sorted(set(connection.scalars(statement.returning(version_blocks.c.address)))):
-        connection.execute(_DELETE_UNUSED, {"unused": address})
+        # Two transactions that remove the last two references would otherwise each see the other's, and keep the block.
+        connection.execute(_LOCK_BLOCK, {"released": address})
+        connection.execute(_DELETE_UNUSED, {"released": address})
 
 
 def delete_unused_blocks(database: Database) -> None:

@@ -2,7 +2,7 @@
 
 A document is stored as its *members*, the ``"key":value`` texts of its top-level keys. The large ones are the same on
 most nodes and in most versions, so they are stored once, as *blocks* that are addressed by their hash. The others are
-the lines of the version's ``body``, in which an empty line stands for a block.
+the lines of the version's ``body``, which has the hash of each block in its place.
 
 The digest of each key's value is stored next to the body. This is enough to compute the ETag of merged data and the
 effect of an override without loading any document.
@@ -166,7 +166,7 @@ def compress_text(text: str) -> bytes:
 
 def pack_content(content: DocumentContent) -> dict[str, Any]:
     """Return the columns ``digest``, ``key_digests`` and ``body`` of a version. They do not include its blocks."""
-    lines = (f"{'' if member.is_block else member.text}\n" for member in content.members.values())
+    lines = (f"{member.text_hash if member.is_block else member.text}\n" for member in content.members.values())
     return {
         "digest": content.digest,
         "key_digests": _pack_digests({key: member.digest for key, member in content.members.items()}),
@@ -175,29 +175,27 @@ def pack_content(content: DocumentContent) -> dict[str, Any]:
 
 
 def unpack_body(body: bytes) -> list[str]:
-    """Return the texts of the members in a version's ``body``, with an empty one for each block."""
+    """Return the lines of a version's ``body``: the text of each member, or its ``text_hash`` if it is a block."""
     return decompress(body).decode("ascii").split("\n")[:-1]
 
 
-def unpack_content(texts: list[str], key_digests: bytes, block_bodies: Mapping[int, bytes]) -> DocumentContent:
-    """Reverse ``pack_content``, given the result of ``unpack_body`` and the blocks by position.
+def find_block_hashes(lines: Iterable[str]) -> set[str]:
+    """Return those lines of a body that stand for a block. All others start with the quote of their key."""
+    return {line for line in lines if not line.startswith('"')}
 
-    Raises ``DamagedValueError`` if the parts do not fit together.
+
+def unpack_content(lines: list[str], key_digests: bytes, block_bodies: Iterable[bytes]) -> DocumentContent:
+    """Reverse ``pack_content``, given the result of ``unpack_body`` and the version's blocks.
+
+    Raises ``DamagedValueError`` if a block is missing, or is not the one that was stored.
     """
     digests = unpack_digests(key_digests)
-    if len(digests) != len(texts) or block_bodies.keys() != find_block_positions(texts):
+    blocks = {hashlib.sha256(text).hexdigest(): text.decode("ascii") for text in map(decompress, block_bodies)}
+    if len(digests) != len(lines) or blocks.keys() != find_block_hashes(lines):
         raise DamagedValueError
     return DocumentContent(
-        {
-            key: Member(digest, texts[position] or decompress(block_bodies[position]).decode("ascii"))
-            for position, (key, digest) in enumerate(digests.items())
-        }
+        {key: Member(digests[key], blocks.get(line, line)) for key, line in zip(digests, lines, strict=True)}
     )
-
-
-def find_block_positions(texts: list[str]) -> set[int]:
-    """Return the positions at which the result of ``unpack_body`` lacks a block."""
-    return {position for position, text in enumerate(texts) if not text}
 
 
 def _pack_digests(digests: Mapping[str, str]) -> bytes:

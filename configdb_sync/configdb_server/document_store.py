@@ -20,6 +20,7 @@ from configdb_sync.configdb_server import schema
 from configdb_sync.configdb_server.block_store import read_blocks, release_blocks, write_blocks
 from configdb_sync.configdb_server.contents import (
     DocumentContent,
+    find_block_hashes,
     pack_content,
     unpack_body,
     unpack_content,
@@ -168,8 +169,9 @@ def read_content(connection: Connection, document: StoredDocument) -> DocumentCo
     row = connection.execute(_SELECT_CONTENT, {"id": document.version_id}).first()
     if row is None or document.version_id is None:
         raise DamagedValueError
-    texts = unpack_body(row.body)
-    return unpack_content(texts, row.key_digests, {} if all(texts) else read_blocks(connection, document.version_id))
+    lines = unpack_body(row.body)
+    block_bodies = read_blocks(connection, document.version_id) if find_block_hashes(lines) else ()
+    return unpack_content(lines, row.key_digests, block_bodies)
 
 
 def write_document(

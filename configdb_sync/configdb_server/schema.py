@@ -82,8 +82,7 @@ version_blocks = sa.Table(
     "version_blocks",
     metadata,
     sa.Column("version_id", build_id_type(), sa.ForeignKey("versions.id", ondelete="CASCADE"), primary_key=True),
-    sa.Column("position", sa.Integer, primary_key=True, autoincrement=False),
-    sa.Column("address", sa.String(64), sa.ForeignKey("blocks.address"), nullable=False, index=True),
+    sa.Column("address", sa.String(64), sa.ForeignKey("blocks.address"), primary_key=True, index=True),
 )
 
 versions = sa.Table(
@@ -140,11 +139,12 @@ SCHEMA = TableSet(
     migrations_directory=Path(__file__).parent / "migrations",
     head="v0001",
     version_table="configdb_schema",
+    # In the order in which requests lock them, because a conversion locks them all and would otherwise deadlock.
     encrypted_tables=(
-        EncryptedTable(blocks, _update_block_references, (version_blocks.c.address,)),
-        EncryptedTable(versions),
-        EncryptedTable(documents),
         EncryptedTable(resource_definitions),
+        EncryptedTable(documents),
+        EncryptedTable(versions),
+        EncryptedTable(blocks, _update_block_references, (version_blocks.c.address,)),
     ),
 )
 

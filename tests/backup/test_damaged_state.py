@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shutil
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from pathlib import Path
@@ -21,6 +22,7 @@ from tests.backup.installation import Installation
 from tests.peers import postgresql
 from tests.support.command_line import Result, snapshot_contents
 from tests.support.service import run_configdb_server
+from tests.support.trees import add_large_block
 
 Install = Callable[..., Installation]
 
@@ -158,12 +160,17 @@ def test_error_names_the_table_with_a_flipped_bit(
     assert f"table {table} " in installation.run("admin backup ROOT/new.tgz").err
 
 
-def test_document_without_its_block_counts_as_damage(installation: Installation) -> None:
-    damages.execute(installation.state / CONFIGDB_DATABASE_NAME, "DELETE FROM version_blocks")
+@pytest.mark.parametrize(
+    "statement", ["DELETE FROM version_blocks", "UPDATE version_blocks SET address = (SELECT max(address) FROM blocks)"]
+)
+def test_missing_or_foreign_block_counts_as_damage(installation: Installation, statement: str) -> None:
+    """A foreign block may hold another node's passwords."""
+    add_large_block(installation.root / "nodes/node-2/etc/hiera/globals.yaml", first_item=1)
+    installation.run_ok("sync")
+    damages.execute(installation.state / CONFIGDB_DATABASE_NAME, statement)
     assert "table versions " in installation.run("admin backup ROOT/new.tgz").err
-    result = installation.run("config get --level nodes=1 --resource globals")
-    assert result.code != ExitCode.OK
-    assert "damaged" in result.err
+    results = [installation.run(f"config get --level nodes={node_id} --resource globals") for node_id in (1, 2)]
+    assert any(result.code != ExitCode.OK and "damaged" in result.err for result in results)
 
 
 def test_backup_with_a_record_of_an_unknown_shape_can_be_restored(installation: Installation) -> None:
@@ -195,7 +202,7 @@ def test_restore_keeps_the_journals_of_a_damaged_database(installation: Installa
 
 @pytest.mark.slow
 def test_backup_in_clear_text_replaces_a_state_whose_key_is_lost(install: Install, tmp_path: Path) -> None:
-    (install().root / "good.tgz").replace(tmp_path / "clear.tgz")
+    shutil.move(install().root / "good.tgz", tmp_path / "clear.tgz")
     installation = apply_damage(install, "keys wrong")
     installation.run_ok(f"admin restore {tmp_path}/clear.tgz --replace")
     assert {path.name for path in installation.state.glob("replaced-*/*.sqlite")} == DATABASES.keys()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 import pytest
@@ -11,6 +12,7 @@ import pytest
 from configdb_sync.configdb_server.contents import MIN_BLOCK_CHARS
 from configdb_sync.configdb_server.messages import ServerLimits
 from tests.configdb_server.helpers import run_in_threads
+from tests.configdb_server.test_history import count_rows
 from tests.support.configdb_server import NODE, ROOT, Api
 
 WRITER_COUNT = 20
@@ -104,6 +106,22 @@ def test_cleanup_never_deletes_a_block_that_another_writer_reuses(make_server: C
 
 
 @pytest.mark.slow
+def test_block_is_deleted_when_concurrent_writers_remove_its_last_references(
+    make_server: Callable[..., Api], database_url: str
+) -> None:
+    """A sync prunes the same version of every node at the same time."""
+    api = make_server(limits=ServerLimits(max_versions=1))
+    api.create_sample_environment()
+
+    def write(version: int, node_number: int) -> int:
+        url = NODE.replace("n1", f"n{node_number}") + "/values"
+        return api.put(url, {"a": [version, "x" * MIN_BLOCK_CHARS]}).status_code
+
+    for version in range(32):
+        assert run_in_threads(partial(write, version), 4) == [204] * 4
+    assert count_rows(database_url, "blocks") == 1
+
+
 def test_writes_during_environment_deletion_succeed_or_return_404(server: Api) -> None:
     def delete_or_write(number: int) -> int:
         if number == 0:

@@ -48,8 +48,7 @@ def test_content_round_trips(document: dict[str, Any], indent: int | None, only_
         assert contents.unpack_digests(row["key_digests"]) == {
             key: hash_value(value) for key, value in document.items()
         }
-        members = enumerate(content.members.values())
-        blocks = {position: contents.compress_text(member.text) for position, member in members if member.is_block}
+        blocks = [contents.compress_text(member.text) for member in content.members.values() if member.is_block]
         stored_content = contents.unpack_content(contents.unpack_body(row["body"]), row["key_digests"], blocks)
         assert stored_content.to_text() == dumps(document)
         assert is_json_equal(stored_content.to_json(), document)

@@ -52,7 +52,7 @@ def create_node_trees(root: Path, *node_ids: str, env: int = 5) -> Path:
     return root
 
 
-def add_large_block(path: Path) -> None:
+def add_large_block(path: Path, first_item: int = 0) -> None:
     """Append a key that the embedded ConfigDB stores apart from its document."""
     with path.open("a") as file:
-        file.write(f"large_block: {list(range(2000))}\n")
+        file.write(f"large_block: {list(range(first_item, 2000))}\n")

@@ -107,8 +107,7 @@ def _create_document_tables() -> None:
     op.create_table(
         "version_blocks",
         sa.Column("version_id", _build_id_type(), _build_foreign_key("versions.id"), primary_key=True),
-        sa.Column("position", sa.Integer, primary_key=True, autoincrement=False),
-        sa.Column("address", sa.String(64), sa.ForeignKey("blocks.address"), nullable=False, index=True),
+        sa.Column("address", sa.String(64), sa.ForeignKey("blocks.address"), primary_key=True, index=True),
     )
     if op.get_bind().dialect.name == "postgresql":
         # These columns are already compressed, so stop PostgreSQL from trying again on every write.
