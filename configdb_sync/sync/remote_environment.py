@@ -17,7 +17,6 @@ from configdb_sync.common.names import (
 )
 from configdb_sync.configdb import addresses, changes
 from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.configdb.document_cache import DocumentCache
 from configdb_sync.configdb.model import Component, Definition, DocumentAddress, Etags, StoredEnvironment
 from configdb_sync.errors import ConfigDBError, ConfigDBSyncError, EnvironmentMismatchError, NodeError, UnsupportedError
 from configdb_sync.inventory.nodes import Node
@@ -46,8 +45,6 @@ class RemoteEnvironment:
     ) -> None:
         self._client = client
         self._environment_id = options.environment
-        self.documents = DocumentCache(client, options.environment)
-        """Reads the nodes' documents. Those that an earlier node had too cost no request."""
         self._addresses = options.addresses
         self._level_names = tuple(name for name, _ in options.levels)
         self._recorded_levels: Levels | None = None

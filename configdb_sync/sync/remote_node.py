@@ -62,7 +62,8 @@ class RemoteNode:
         """
         node_etags = self._etags if etags is None else etags
         outer_etags = self._remote.get_outer_etags(self.levels) if node_etags is not None else None
-        if node_etags is None or outer_etags is None:
+        # A plan that rests on a stale document must not make later runs skip the node.
+        if node_etags is None or outer_etags is None or self._find_stale_source("overrides") is not None:
             return None
         return compute_state_digest(
             files_digest, [*outer_etags, self._remote.omit_shared_bookkeeping_etags(self.levels, node_etags)]
@@ -111,8 +112,8 @@ class RemoteNode:
             if definition_id is None or (etags and getattr(etags, kind) == EMPTY_DIGEST):
                 self._cache[data_source, kind] = {}
             else:
-                document = self._remote.documents.read(self.levels, definition_id, kind, self._etags)
-                self._cache[data_source, kind] = dict(document)
+                fetch = self._client.get_values if kind == "values" else self._client.get_overrides
+                self._cache[data_source, kind] = fetch(self._environment_id, self.levels, definition_id)
         return self._cache[data_source, kind]
 
     def get_records(self) -> dict[str, Json]:
@@ -217,13 +218,19 @@ class RemoteNode:
         bookkeeping_id = self._remote.bookkeeping_id
         if self._is_confirmed or not self._remote.may_have_documents(self.levels):
             return
-        for (data_source, kind), document in self._cache.items():
-            etags = self._get_etags(data_source) if kind == "values" else None
-            if etags is not None and etags.values != self._client.hash_document(document):
-                raise StaleResponseError(f"ConfigDB's values of {data_source} do not match their digest")
+        if (data_source := self._find_stale_source("values")) is not None:
+            raise StaleResponseError(f"ConfigDB's values of {data_source} do not match their digest")
         if bookkeeping_id is not None and not self._are_records_current(bookkeeping_id):
             raise StaleResponseError("ConfigDB's responses disagree about the node's records")
         self._is_confirmed = True
+
+    def _find_stale_source(self, kind: Literal["values", "overrides"]) -> str | None:
+        """Return a data source whose fetched document of this kind does not match the digest that was listed for it."""
+        for (data_source, cached_kind), document in self._cache.items():
+            etags = self._get_etags(data_source) if cached_kind == kind else None
+            if etags is not None and getattr(etags, kind) != self._client.hash_document(document):
+                return data_source
+        return None
 
     def _are_records_current(self, bookkeeping_id: int) -> bool:
         """Compare the records with their ETag or, without one, with their effective data."""

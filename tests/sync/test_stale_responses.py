@@ -12,6 +12,7 @@ import pytest
 import requests
 from werkzeug.wrappers import Request, Response
 
+from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb_server.app import create_app
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.http.transport import HttpRequest, HttpResponse, InProcessTransport
@@ -173,3 +174,22 @@ def test_sync_works_through_a_proxy_that_caches_everything(cloud: Cloud, tmp_pat
         assert cloud.path(1).read_bytes() == cloud.read_original(1)
         for path in ("/components", "/environments/5/nodes/1/etags", "/environments/6", "/unknown"):
             assert requests.get(url + path, timeout=20).headers["Cache-Control"] == "no-store"
+
+
+def test_next_sync_repairs_what_a_stale_override_document_hid(cloud: Cloud, monkeypatch: pytest.MonkeyPatch) -> None:
+    cloud.sync()
+    cloud.env.config.override({"workers": 4}, node=1)
+    cloud.sync()
+    cloud.env.config.override({"workers": 5}, node=1)
+    get_overrides = ConfigDBClient.get_overrides
+
+    def get_stale_overrides(client: ConfigDBClient, *address: Any) -> dict[str, Any]:
+        overrides = get_overrides(client, *address)
+        return {"workers": 4} if overrides == {"workers": 5} else overrides
+
+    with monkeypatch.context() as patch:
+        patch.setattr(ConfigDBClient, "get_overrides", get_stale_overrides)
+        cloud.env.sync()
+    assert cloud.read(1)["workers"] == 4
+    cloud.sync()
+    assert cloud.read(1)["workers"] == 5
