@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from typing import ClassVar
 
-from click.shell_completion import BashComplete, CompletionItem, add_completion_class, split_arg_string
+from click.shell_completion import BashComplete, add_completion_class, split_arg_string
 
 COMPLETION_VARIABLE = "_CONFIGDB_SYNC_COMPLETE"
 """The environment variable that a shell sets to request completion."""
@@ -29,7 +29,6 @@ class PortableBashComplete(BashComplete):
 }
 complete -F %(complete_func)s %(prog_name)s
 """
-    _prefix_length = 0
 
     def source(self) -> str:
         """Return the completion script, without click's check of the bash version."""
@@ -40,10 +39,4 @@ complete -F %(complete_func)s %(prog_name)s
         line = os.environ.get("COMP_LINE", "")
         words = split_arg_string(line)[1:]
         incomplete = "" if not words or line[-1:].isspace() else words.pop()
-        # Bash only replaces the part of the word after the last "=" or ":".
-        self._prefix_length = max(incomplete.rfind("="), incomplete.rfind(":")) + 1
         return words, incomplete
-
-    def format_completion(self, item: CompletionItem) -> str:
-        """Format a candidate as a line for the script."""
-        return f"{item.type},{str(item.value)[self._prefix_length :]}"

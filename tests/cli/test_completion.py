@@ -7,7 +7,6 @@ import shutil
 import subprocess
 from pathlib import Path
 
-import click
 import pytest
 from click.shell_completion import ShellComplete
 
@@ -38,20 +37,14 @@ def test_completion_needs_no_state(
 
 
 @pytest.mark.parametrize(
-    ("line", "words", "incomplete", "candidate"),
-    [
-        ("configdb-sync config get --level nodes=1", ["config", "get", "--level"], "nodes=1", "10"),
-        ("configdb-sync config get --level ", ["config", "get", "--level"], "", "nodes=10"),
-        ("configdb-sync 'a b", [], "a b", "nodes=10"),
-    ],
+    ("line", "candidates"),
+    [("sync --format=j", "plain,json"), ("sync --format j", "plain,json"), ("syn", "plain,sync"), ("'a b", "")],
 )
-def test_bash_candidate_omits_the_typed_text_up_to_an_equals_sign(
-    monkeypatch: pytest.MonkeyPatch, line: str, words: list[str], incomplete: str, candidate: str
+def test_bash_gets_the_part_of_the_word_that_it_replaces(
+    monkeypatch: pytest.MonkeyPatch, line: str, candidates: str
 ) -> None:
-    monkeypatch.setenv("COMP_LINE", line)
-    bash = PortableBashComplete(root_command, {}, "configdb-sync", COMPLETION_VARIABLE)
-    assert bash.get_completion_args() == (words, incomplete)
-    assert bash.format_completion(click.shell_completion.CompletionItem("nodes=10")) == f"plain,{candidate}"
+    monkeypatch.setenv("COMP_LINE", f"configdb-sync {line}")
+    assert PortableBashComplete(root_command, {}, "configdb-sync", COMPLETION_VARIABLE).complete() == candidates
 
 
 @pytest.mark.slow
