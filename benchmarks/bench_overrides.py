@@ -35,7 +35,7 @@ def _measure_rule_overhead(directory: Path, node_count: int) -> Iterator[Measure
     for path in (baseline_dir, cloud_dir):
         write_environment(path / "trees", node_count, ENVIRONMENT_ID, listed_nodes=LISTED_NODES_400_KB)
         _measure_sync(path)
-    assignments = _choose_assignments(cloud_dir / "trees/node-1/etc/hiera")
+    assignments = choose_assignments(cloud_dir / "trees/node-1/etc/hiera")
     usages = {"setting 60 rules": _measure_cli(cloud_dir, "override", "set", *assignments[:60], "--all")}
     _measure_cli(cloud_dir, "override", "set", *assignments[60:90], "--role", "compute")
     _measure_cli(cloud_dir, "override", "set", *assignments[90:], "--node", "1")
@@ -73,7 +73,7 @@ def _measure_rule_overhead(directory: Path, node_count: int) -> Iterator[Measure
         yield Measurement(f"peak memory of {name}", usage.peak_mb, "MB", maximum=200, detail=str(usage))
 
 
-def _choose_assignments(hiera_dir: Path) -> list[str]:
+def choose_assignments(hiera_dir: Path) -> list[str]:
     """Return ``KEY=VALUE`` for nested keys, taking them from as many different blocks as possible."""
     position_by_key: dict[tuple[str, ...], int] = {}
     for name in ("astute", "globals"):

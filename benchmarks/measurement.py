@@ -21,6 +21,7 @@ class Summary(Enum):
     FIRST_SYNC = "first sync / bare client"
     IDLE_SYNC = "idle sync / first sync"
     RULES = "idle sync with 100 rules / without"
+    SCALE_OUT = "stage after an added node / floor"
     PARSING = "parsing / PyYAML's C loader"
     BUS = "read over MCollective / bare transfer"
     HIERA = "Hiera lookups in ConfigDB / in files"
