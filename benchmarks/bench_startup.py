@@ -13,7 +13,7 @@ from benchmarks.processes import CLI, measure_command
 from benchmarks.trees import ENVIRONMENT_ID, write_environment
 
 IMPORT_LIBRARIES = "import click, os, sqlalchemy.dialects.sqlite, werkzeug, yaml; os._exit(0)"
-LIMITS = {"--help": 0.6, "config get": 3.5, "config override": 3.5, "lookup": 3.5, "idle sync of 20 nodes": 5}
+LIMITS = {"--help": 0.6, "config get": 3.5, "config override": 3.5, "lookup": 2.6, "idle sync of 20 nodes": 5}
 
 
 def measure(full: bool) -> Iterator[Measurement]:

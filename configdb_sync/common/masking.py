@@ -99,11 +99,15 @@ class Masker:
             return self
         paths: set[Path] = set()
         values: set[str] = set()
+        latest_blocks: dict[str, Json] = {}
         for document in documents:
             for key, block in document.items():
-                scanned_block = self._scanned_blocks.compute(key, functools.partial(self._scan_block, key), block)
-                paths |= scanned_block.paths
-                values |= scanned_block.values
+                # The versions of a document share most of their blocks.
+                if latest_blocks.get(key, ABSENT) is not block:
+                    latest_blocks[key] = block
+                    scanned_block = self._scanned_blocks.compute(key, functools.partial(self._scan_block, key), block)
+                    paths |= scanned_block.paths
+                    values |= scanned_block.values
         if paths <= self.secret_keys and values <= self.secret_values:
             return self
         return replace(self, secret_keys=self.secret_keys | paths, secret_values=self.secret_values | values)

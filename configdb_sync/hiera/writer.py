@@ -93,11 +93,12 @@ def rewrite_document(
     """
     reader = current.reader
     check_serializable({key: value for key, value in target.items() if current.values.get(key, ABSENT) is not value})
-    original = _restore_original(reader, current, original_texts or {})
+    current_text = reader.parse_file_text(current.raw)
+    original = _restore_original(reader, current, current_text, original_texts or {})
     if _has_same_values(original, target):
         return Rewrite(original.raw, {})
     renderer = _KeyRenderer(reader, target, original, (current.get_type_marks(), marks or {}))
-    file_text = reader.parse_file_text(original.raw)
+    file_text = current_text if original is current else reader.parse_file_text(original.raw)
     rewrite = None if file_text is None else _rewrite_by_key(renderer, original, file_text)
     original_text = original.raw.decode("utf-8")
     if rewrite is not None and ENTIRE_FILE not in rewrite.original_texts:
@@ -114,14 +115,13 @@ def rewrite_document(
 
 
 def _restore_original(
-    reader: HieraReader, current: HieraDocument, original_texts: Mapping[str, OriginalText]
+    reader: HieraReader, current: HieraDocument, file_text: FileText | None, original_texts: Mapping[str, OriginalText]
 ) -> HieraDocument:
     """Return the document as the node wrote it, by reverting the replacements that are still in the file."""
     if ENTIRE_FILE in original_texts and original_texts[ENTIRE_FILE].is_replaced_by(current.raw.decode("utf-8")):
         document = _parse_or_none(reader, original_texts[ENTIRE_FILE].text)
         if document is not None:
             return document
-    file_text = reader.parse_file_text(current.raw) if original_texts else None
     if file_text is None:
         return current
     texts_by_key = {
