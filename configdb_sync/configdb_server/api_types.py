@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Annotated, Literal
+from typing import Annotated
 
 import msgspec
 from msgspec import UNSET, Meta, Struct, UnsetType
@@ -217,14 +217,6 @@ class ETagsResponse(Struct):
     effective: str
 
 
-class KeyEffect(Struct):
-    """Whether an overridden key takes effect. ``hidden_by`` counts the deeper documents that also set it."""
-
-    effect: Literal["full", "partial", "none"]
-    reason: Literal["equal", "hidden"] | None
-    hidden_by: int
-
-
 class DefinitionSummary(Struct):
     """The ID and name of a resource definition."""
 
@@ -245,7 +237,6 @@ class OverridesResponse(Struct):
     run: str | None
     comment: str | None
     time: str | None
-    keys: dict[str, KeyEffect]
 
 
 class ErrorResponse(Struct):

@@ -85,7 +85,7 @@ def test_effective_etag_is_the_digest_of_the_merged_data(
     )
 
 
-def test_overrides_are_listed_with_their_effects(server: Api) -> None:
+def test_overrides_are_listed_with_their_latest_change(server: Api) -> None:
     server.request_ok("PUT", NODE + "/values", {"a": 1, "b": 2})
     server.request_ok("PUT", NODE.replace("n1", "n2") + "/values", {"a": 1})
     server.request_ok("PUT", NODE + "/overrides", {"a": 5, "b": 2}, headers={"X-Configdb-Run": "req-2"})
@@ -95,12 +95,6 @@ def test_overrides_are_listed_with_their_effects(server: Api) -> None:
     root, node = server.request_ok("GET", "/environments/5/overrides")
     assert root["resource_definition"] == {"id": 1, "name": "globals"}
     assert (root["level"], root["level_value"], root["place"]) == (None, None, "/")
-    assert root["keys"] == {
-        "a": {"effect": "none", "reason": "hidden", "hidden_by": 2},
-        "b": {"effect": "partial", "reason": "hidden", "hidden_by": 1},
-        "c": {"effect": "full", "reason": None, "hidden_by": 0},
-    }
-    keys = node.pop("keys")
     assert node == {
         "resource_definition": {"id": 1, "name": "globals"},
         "level": "nodes",
@@ -112,9 +106,5 @@ def test_overrides_are_listed_with_their_effects(server: Api) -> None:
         "run": "req-2",
         "comment": None,
         "time": node["time"],
-    }
-    assert keys == {
-        "a": {"effect": "full", "reason": None, "hidden_by": 0},
-        "b": {"effect": "none", "reason": "equal", "hidden_by": 0},
     }
     assert server.get("/environments/9/overrides").status_code == 404
