@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any
 from configdb_sync.api.embedded import EMBEDDED, connect_embedded
 from configdb_sync.common.clock import Clock, SystemClock, generate_run_id
 from configdb_sync.common.masking import Masker
+from configdb_sync.common.names import NAILGUN_CONFIGDB_PATH
 from configdb_sync.common.package import PACKAGE_DIRECTORY
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.connect import CATALOG, connect
@@ -254,7 +255,7 @@ class Session:
         if nailgun is None:
             return None
         with nailgun:
-            return f"{nailgun.resolved_url}/api/v1/config"
+            return f"{nailgun.resolved_url}{NAILGUN_CONFIGDB_PATH}"
 
 
 def open_session(

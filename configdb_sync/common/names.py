@@ -18,6 +18,12 @@ MAX_TENANT_ID_LENGTH = 255
 BOOKKEEPING_DATA_SOURCE = "bookkeeping"
 """The data source for rules, ledgers, the node index and the records' digests (U18). It has no file and no tenant."""
 
+NAILGUN_CONFIGDB_PATH = "/api/v1/config"
+"""Where Nailgun serves tuning-box."""
+
+RENDERED_HEADER = "X-Configdb-Rendered"
+"""With the value ``include``, a request to the embedded server covers a node's rendered blocks too."""
+
 PURGE_COMMENT = "rules of a purged tenant erased"
 """A write to ``BOOKKEEPING_DATA_SOURCE`` with this comment makes the embedded server delete earlier versions (T5)."""
 

@@ -6,9 +6,12 @@ import re
 from collections.abc import Mapping
 from urllib.parse import quote, unquote, urlsplit, urlunsplit
 
-from configdb_sync.common.names import MAX_NAME_LENGTH, LevelPath
+from configdb_sync.common.names import MAX_NAME_LENGTH, RENDERED_HEADER, LevelPath
 from configdb_sync.configdb.model import ChangeAuthor
 from configdb_sync.errors import SettingsError
+
+WHOLE_DOCUMENT_HEADERS = {RENDERED_HEADER: "include"}
+"""Without these, the embedded server hides and protects the rendered blocks in a node's overrides."""
 
 _NAME_HINT = f"use 1 to {MAX_NAME_LENGTH} characters, excluding / and NUL"
 

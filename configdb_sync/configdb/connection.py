@@ -103,7 +103,7 @@ class ServerConnection:
 
     def get_document(self, path: str, loads: Callable[[bytes], Json]) -> tuple[dict[str, Json], str | None]:
         """GET a document, parse it with ``loads`` and return it with its ETag, if it has one."""
-        call = ApiCall("GET", path, idempotent=True, retry_on_conflict=True)
+        call = ApiCall("GET", path, headers=api_paths.WHOLE_DOCUMENT_HEADERS, idempotent=True, retry_on_conflict=True)
         response = self.call(call)
         document = self._session.parse_response(call, response, parse_document, loads)
         etag = response.headers.get("etag")

@@ -34,7 +34,7 @@ from configdb_sync.configdb_server.messages import (
     decode_header,
     render_error,
 )
-from configdb_sync.configdb_server.routes import OPEN_PATHS, match_route
+from configdb_sync.configdb_server.routes import OPEN_PATHS, match_route, remove_prefix
 from configdb_sync.configdb_server.schema import open_configdb
 from configdb_sync.errors import DamagedStateError, StateError
 from configdb_sync.policy.rules import build_default_rules
@@ -113,7 +113,7 @@ class ConfigDBApplication:
         return route.handler(request, **arguments)
 
     def _authenticate(self, request: Request) -> Caller:
-        if request.environ.get("PATH_INFO") in OPEN_PATHS:
+        if remove_prefix(request.environ.get("PATH_INFO", "")) in OPEN_PATHS:
             return ANONYMOUS
         caller = self.access.authenticate(request.environ)
         request.environ["REMOTE_USER"] = caller.name  # for the web server
@@ -150,7 +150,7 @@ def _decode_path(request: Request) -> str:
         raise http_error(400, "the path is not valid percent-encoded UTF-8") from None
     if "\0" in path:
         raise http_error(400, "the path must not contain NUL")
-    return path or "/"
+    return remove_prefix(path) or "/"
 
 
 def _get_current_time() -> datetime:

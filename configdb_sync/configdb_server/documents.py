@@ -53,6 +53,7 @@ from configdb_sync.configdb_server.messages import (
     no_content_response,
     not_modified_response,
 )
+from configdb_sync.configdb_server.rendered_blocks import check_revertible, hides_rendered_blocks, split_content
 from configdb_sync.web.errors import http_error
 from configdb_sync.web.requests import is_conditional
 from configdb_sync.web.responses import ApiResponse, json_response
@@ -81,7 +82,10 @@ def get_document(request: ConfigDBRequest, environment_id: int, path: DocumentPa
             document = _fetch_version(connection, location, path.kind, args["version"], request.limits)
         else:
             document = read_pair(connection, location).get(path.kind)
-        return _render_document(request, connection, document)
+        if (not_modified := _build_304_if_unchanged(request, document.digest)) is not None:
+            return not_modified
+        content, _ = split_content(request, connection, environment_id, path, read_content(connection, document))
+        return _render_content(request, content, document.digest, document.version)
 
     return request.query(build_response)
 
@@ -90,7 +94,7 @@ def put_document(request: ConfigDBRequest, environment_id: int, path: DocumentPa
     """Replace values or overrides."""
     with request.prefer_not_found(lambda connection: locate_document(connection, environment_id, path)):
         content = request.read_document(path.resource)
-    return _update_document(request, environment_id, path, lambda _connection, _current: content)
+    return _update_document(request, environment_id, path, lambda _read_stored: content)
 
 
 def run_key_operation(request: ConfigDBRequest, environment_id: int, path: DocumentPath, operation: str) -> ApiResponse:
@@ -100,13 +104,16 @@ def run_key_operation(request: ConfigDBRequest, environment_id: int, path: Docum
 
     def read_current(connection: Connection) -> DocumentContent:
         pair = read_pair(connection, locate_document(connection, environment_id, path))
-        return read_content(connection, pair.get(path.kind))
+        content, _ = split_content(
+            request, connection, environment_id, path, read_content(connection, pair.get(path.kind))
+        )
+        return content
 
     if operation == "get":
         return json_response(get_keys(request.query(read_current).to_json(), key_paths))
 
-    def apply_operation(connection: Connection, current_document: StoredDocument) -> DocumentContent:
-        document = KEY_OPERATIONS[operation](read_content(connection, current_document).to_json(), key_paths)
+    def apply_operation(read_stored: Callable[[], DocumentContent]) -> DocumentContent:
+        document = KEY_OPERATIONS[operation](read_stored().to_json(), key_paths)
         serialize_within_limits(document, request.limits.max_body_bytes)  # enforces the limits
         return build_content(document)
 
@@ -117,12 +124,21 @@ def _update_document(
     request: ConfigDBRequest,
     environment_id: int,
     path: DocumentPath,
-    transform: Callable[[Connection, StoredDocument], DocumentContent],
+    transform: Callable[[Callable[[], DocumentContent]], DocumentContent],
     *,
     must_exist: bool = False,
 ) -> ApiResponse:
-    """Replace a document with the result of ``transform``, and return a 204 with its new ETag and version."""
+    """Replace a document with the result of ``transform``, and return a 204 with its new ETag and version.
+
+    ``transform`` gets a function that reads the stored content. A plain PUT of values is faster without calling it.
+    """
     preconditions, authorship = request.read_preconditions(), request.read_authorship()
+
+    def build_new_content(connection: Connection, current: StoredDocument) -> DocumentContent:
+        if not hides_rendered_blocks(request, path):
+            return transform(lambda: read_content(connection, current))
+        raw, rendered = split_content(request, connection, environment_id, path, read_content(connection, current))
+        return DocumentContent({**rendered.members, **transform(lambda: raw).members})
 
     def write(connection: Connection) -> StoredDocument:
         return write_document(
@@ -132,7 +148,7 @@ def _update_document(
             path,
             preconditions=preconditions,
             authorship=authorship,
-            transform=functools.partial(transform, connection),
+            transform=functools.partial(build_new_content, connection),
             must_exist=must_exist,
         )
 
@@ -140,16 +156,12 @@ def _update_document(
     return no_content_response(document.digest, document.version)
 
 
-def _render_document(request: ConfigDBRequest, connection: Connection, document: StoredDocument) -> ApiResponse:
-    if (not_modified := _build_304_if_unchanged(request, document.digest)) is not None:
-        return not_modified
-    return _render_content(request, read_content(connection, document), document.version)
-
-
-def _render_content(request: ConfigDBRequest, content: DocumentContent, version: int | None = None) -> ApiResponse:
+def _render_content(
+    request: ConfigDBRequest, content: DocumentContent, etag: str, version: int | None = None
+) -> ApiResponse:
     if "key" in request.args:
         return json_response(_get_requested_key(request, content.to_json()))
-    return document_response(content.to_text(), content.digest, version)
+    return document_response(content.to_text(), etag, version)
 
 
 def _render_effective_values(
@@ -166,7 +178,8 @@ def _render_effective_values(
         return _render_lookup(request, location, contents)
     # Merging replaces whole members, so none has to be parsed.
     members = level_merge.merge_levels((values.members, overrides.members) for values, overrides in contents)
-    return _render_content(request, DocumentContent(members))
+    content = DocumentContent(members)
+    return _render_content(request, content, content.digest)
 
 
 def _render_lookup(
@@ -224,6 +237,7 @@ def revert_document(request: ConfigDBRequest, environment_id: int, path: Documen
 
     def revert(connection: Connection) -> StoredDocument:
         location = locate_document(connection, environment_id, path)
+        check_revertible(request, connection, environment_id, path)
         old_document = _fetch_version(connection, location, path.kind, version, request.limits)
         content = read_content(connection, old_document)
         comment = authorship.comment or f"revert to version {old_document.version}"

@@ -10,7 +10,7 @@ from werkzeug.exceptions import MethodNotAllowed, NotFound
 from werkzeug.routing import BaseConverter, Map, Rule
 from werkzeug.wrappers import Response
 
-from configdb_sync.common.names import LevelPath
+from configdb_sync.common.names import NAILGUN_CONFIGDB_PATH, LevelPath
 from configdb_sync.configdb_server import components, documents, environments, monitoring, overrides
 from configdb_sync.configdb_server.document_paths import (
     DocumentPath,
@@ -164,6 +164,11 @@ _URL_MAP = Map(
         "document": _DocumentConverter,
     },
 ).bind("")
+
+
+def remove_prefix(path: str) -> str:
+    """Return a path without the prefix that ConfigDB has inside Nailgun. Every route is served with and without it."""
+    return path.removeprefix(NAILGUN_CONFIGDB_PATH) if path.startswith(f"{NAILGUN_CONFIGDB_PATH}/") else path
 
 
 def match_route(method: str, path: str) -> tuple[ConfigDBRoute, Mapping[str, Any]]:

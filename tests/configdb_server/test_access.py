@@ -51,6 +51,17 @@ def test_token_is_accepted_in_either_header(server: Api, make_server: MakeServer
     assert write_and_get_author(api, {"X-Auth-Token": TOKEN, "X-Configdb-Author": "Zo%C3%AB"}) == "Zo\u00eb"
 
 
+@pytest.mark.parametrize("prefix", ["", "/api/v1/config"])
+def test_both_prefixes_have_the_same_data_and_access(server: Api, make_server: MakeServer, prefix: str) -> None:
+    api, headers = make_server(access=TokenAccess(TOKEN)), {"X-Auth-Token": TOKEN}
+    assert api.put(f"{prefix}{ROOT}/values", {"a": 1}).status_code == 401
+    assert api.put(f"{prefix}{ROOT}/values", {"a": 1}, headers=headers).status_code == 204
+    assert server.request_ok("GET", f"{ROOT}/values") == {"a": 1}
+    assert api.get(f"{prefix}/healthz").status_code == 200
+    for path in ("/api/v1/confighealthz", "/api/v1/config/api/v1/config/healthz", "/api/v1/config"):
+        assert [api.get(path).status_code, api.get(path, headers=headers).status_code] == [401, 404]
+
+
 def test_open_access_records_the_author_header(server: Api) -> None:
     assert write_and_get_author(server, {}) == "anonymous"
     assert write_and_get_author(server, {"X-Configdb-Author": "admin"}) == "admin"

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
+from configdb_sync.common.names import RENDERED_HEADER
 from configdb_sync.configdb_server import messages, routes
 
 DOCS = Path(__file__).resolve().parents[2] / "docs/reference"
@@ -31,6 +32,7 @@ def test_every_header_is_documented() -> None:
         messages.AUTHOR_HEADER,
         messages.RUN_HEADER,
         messages.COMMENT_HEADER,
+        RENDERED_HEADER,
         "X-Configdb-Version",
         "Server-Product",
     ):

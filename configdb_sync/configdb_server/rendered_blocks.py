@@ -1,0 +1,73 @@
+"""Keep the blocks that configdb-sync renders into a node's overrides out of the reach of other clients (U32).
+
+Such a client sees and replaces only the raw overrides. So its PUT can neither drop a rule's value, nor write back a
+copy that has become outdated since its GET. The node's ledger (``overrides/ledger.py``) says which blocks are rendered.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from typing import Annotated
+
+import msgspec
+from sqlalchemy import Connection, select
+
+from configdb_sync.common.names import BOOKKEEPING_DATA_SOURCE, RENDERED_HEADER
+from configdb_sync.configdb_server import schema
+from configdb_sync.configdb_server.contents import DocumentContent
+from configdb_sync.configdb_server.document_paths import DocumentPath, locate_document
+from configdb_sync.configdb_server.document_store import StoredDocument, read_content, read_pair
+from configdb_sync.configdb_server.errors import DataConflictError, MissingObjectError
+from configdb_sync.configdb_server.messages import ConfigDBRequest
+
+_LedgerEntries = list[tuple[str, str, Annotated[str, msgspec.Meta(min_length=1)]]]
+"""The data source, the top-level key and the start of the value's digest."""
+
+
+def hides_rendered_blocks(request: ConfigDBRequest, path: DocumentPath) -> bool:
+    """Return whether a document may have rendered blocks, and the client has not asked for them."""
+    return path.kind == "overrides" and bool(path.levels) and request.http.headers.get(RENDERED_HEADER) != "include"
+
+
+def split_content(
+    request: ConfigDBRequest, connection: Connection, environment_id: int, path: DocumentPath, content: DocumentContent
+) -> tuple[DocumentContent, DocumentContent]:
+    """Return the part of a stored document that the client sees and may change, and the part that it does not."""
+    if not content.members or not hides_rendered_blocks(request, path):
+        return content, DocumentContent()
+    data_source, stored_ledger = _locate_ledger(connection, environment_id, path)
+    ledger = read_content(connection, stored_ledger).to_json()
+    entries: _LedgerEntries = []
+    for name in ("rendered", "pending"):
+        with suppress(msgspec.ValidationError):  # As in a sync, a damaged field counts as lost.
+            entries += msgspec.convert(ledger.get(name, []), _LedgerEntries)
+    rendered = {
+        key: content.members[key]
+        for source, key, digest in entries
+        if source == data_source and key in content.members and content.members[key].digest.startswith(digest)
+    }
+    raw = {key: member for key, member in content.members.items() if key not in rendered}
+    return DocumentContent(raw), DocumentContent(rendered)
+
+
+def check_revertible(request: ConfigDBRequest, connection: Connection, environment_id: int, path: DocumentPath) -> None:
+    """Raise ``DataConflictError`` if old versions may have rendered blocks, which would return as raw overrides."""
+    if hides_rendered_blocks(request, path):
+        data_source, ledger = _locate_ledger(connection, environment_id, path)
+        if ledger.version and data_source != BOOKKEEPING_DATA_SOURCE:
+            raise DataConflictError(
+                "earlier versions of this node's overrides may hold the values of earlier rules, so they cannot be"
+                " restored; PUT the keys that you need instead"
+            )
+
+
+def _locate_ledger(connection: Connection, environment_id: int, path: DocumentPath) -> tuple[str, StoredDocument]:
+    """Return the name of a document's data source, and the ledger at its level."""
+    definitions = schema.resource_definitions
+    definition_id = locate_document(connection, environment_id, path).definition_id
+    data_source = connection.execute(select(definitions.c.name).where(definitions.c.id == definition_id)).scalar_one()
+    ledger_path = DocumentPath(path.levels, BOOKKEEPING_DATA_SOURCE, "overrides")
+    try:
+        return data_source, read_pair(connection, locate_document(connection, environment_id, ledger_path)).overrides
+    except MissingObjectError:
+        return data_source, StoredDocument()
