@@ -170,8 +170,8 @@ def override(
 ) -> ExitCode:
     """Write a raw override.
 
-    It replaces a whole top-level key, which then follows neither Fuel nor the rules. A node's own value beats an
-    override at an outer level. To change only the key that you name, use `configdb-sync override set`.
+    It replaces a whole top-level key on all nodes at or below the level, and that key no longer follows Fuel. At a
+    node's level, it also blocks the rules. To change only the key that you name, use `configdb-sync override set`.
     """
     values: list[tuple[str | KeyPath | None, Json]] = [
         parse_non_secret_assignment(text, _USE_FILE_HINT) for text in assignments

@@ -61,7 +61,7 @@ class Ledger:
 
     Attributes:
         revision: The revision of the rules that was last rendered.
-        rendered: The blocks that were rendered from rules. Every other block is a raw override.
+        rendered: The blocks that were rendered from rules or inherited overrides. Every other block is a raw override.
         pending: Blocks that are about to be written, so that they are recognized after a crash.
         synced: The digest of each overridden key in the node's files at the end of the last sync.
     """
@@ -102,12 +102,17 @@ class Ledger:
         """All blocks that count as rendered."""
         return self.rendered | self.pending
 
+    @property
+    def needs_rules(self) -> bool:
+        """Whether blocks were rendered while a rules document existed. Inherited overrides need none."""
+        return bool(self.revision and self.blocks)
+
     def without_blocks(self, data_source: str, keys: Collection[str]) -> Ledger:
         """Return the ledger without these blocks, so that they count as raw overrides regardless of their values."""
         released_blocks = {block for block in self.blocks if block.data_source == data_source and block.key in keys}
         return replace(self, rendered=self.rendered - released_blocks, pending=self.pending - released_blocks)
 
     def is_rendered(self, data_source: str, key: str, block: Json) -> bool:
-        """Return whether a block at the node's level was rendered from rules."""
+        """Return whether a block at the node's level was rendered, rather than written as a raw override."""
         block_digest = BlockDigest(data_source, key, compute_digest(block))
         return block_digest in self.rendered or block_digest in self.pending

@@ -244,7 +244,7 @@ class OverrideManager:
         if rule_set.revision == 0:
             for node in self.inventory.nodes:
                 ledger = self.storage.read_ledger(node.levels)
-                if ledger.blocks:
+                if ledger.needs_rules:
                     # Read again: another master may have just set the first rule.
                     check_rules_exist(self.storage.read_rules(), ledger)
                     break
@@ -355,6 +355,8 @@ class OverrideManager:
         for data, new_data in chain(first_node_data, node_data):
             rendering = render(new_data, rule_set.rules, self.now)
             self._check_changed_sources_writable(rendering)
+            # The states are those after the blocks have been stored.
+            rendering = replace(rendering, data=replace(new_data, rendered=rendering.overrides))
             for override in new_data.raw:
                 if override.address in raw_overrides:
                     raw_states[override.address][data.node.id] = self._compute_state(rendering, override)

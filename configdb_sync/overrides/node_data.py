@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 from typing import NamedTuple, TypeAlias
 
 from configdb_sync.common.jsonvalues import Document, Json
@@ -38,12 +39,15 @@ class RawAddress(NamedTuple):
 class RawOverride:
     """An override that was written to ConfigDB directly. It replaces an entire top-level key.
 
-    ``hidden_by`` is the deeper level that has the same key for this node, if any. ConfigDB prefers that level.
+    Attributes:
+        hidden_by: The deeper level that wins on this node, if any.
+        needs_rendering: ConfigDB would prefer a value at a deeper level, so the node needs a copy of the override.
     """
 
     address: RawAddress
     value: Json = field(repr=False)
     hidden_by: LevelPath | None = None
+    needs_rendering: bool = False
 
     @property
     def key(self) -> KeyPath:
@@ -58,7 +62,7 @@ class NodeData:
     Attributes:
         hierarchy: The data sources that every lookup reads, the highest priority first.
         values: The values without any override, for every data source that the node may have.
-        rendered: The blocks that were last rendered from rules.
+        rendered: The blocks that were last rendered from rules and inherited overrides.
         raw: The raw overrides at the node's level and above it.
         keys: The top-level keys that the data is restricted to, or None if it is complete.
         gaps: What else Hiera may read. Their positions refer to ``hierarchy``.
@@ -83,10 +87,12 @@ class NodeData:
         keys: Collection[str] | None = None,
         *,
         gaps: tuple[HierarchyGap, ...] = (),
+        can_render: bool = True,
     ) -> NodeData:
         """Separate a node's stored documents into values, rendered blocks and raw overrides.
 
         Rules on different top-level keys are independent, so ``keys`` may restrict the data to some of them.
+        Without ``can_render``, a value hides the overrides above its level, as it does in ConfigDB.
         """
         values: dict[str, dict[str, Json]] = {source: {} for source in documents}
         rendered: dict[str, dict[str, Json]] = {}
@@ -100,11 +106,14 @@ class NodeData:
                         rendered.setdefault(source, {})[key] = block
                     else:
                         address = RawAddress(source, levels, key)
-                        raw_overrides.append(RawOverride(address, block, deepest_levels.get(key)))
+                        raw_overrides.append(
+                            RawOverride(address, block, deepest_levels.get(key), key in values[source])
+                        )
                         deepest_levels.setdefault(key, levels)
                 for key, block in _filter_keys(level_values, keys).items():
                     values[source].setdefault(key, block)
-                    deepest_levels.setdefault(key, levels)
+                    if not can_render:
+                        deepest_levels.setdefault(key, levels)
         if keys is not None:
             ledger = replace(
                 ledger,
@@ -113,6 +122,24 @@ class NodeData:
                 synced=frozenset(entry for entry in ledger.synced if entry.key[0] in keys),
             )
         return cls(node, tuple(hierarchy), values, rendered, tuple(raw_overrides), ledger, keys, gaps)
+
+    @cached_property
+    def inherited(self) -> Documents:
+        """The raw overrides above the node's level that apply to the node."""
+        documents: dict[str, dict[str, Json]] = {}
+        for override in self.raw:
+            data_source, levels, key = override.address
+            if override.hidden_by is None and levels != self.node.levels:
+                documents.setdefault(data_source, {})[key] = override.value
+        return documents
+
+    @cached_property
+    def base(self) -> Documents:
+        """What rules are applied to: the node's own values with the inherited overrides."""
+        return {
+            **self.values,
+            **{source: {**self.values[source], **blocks} for source, blocks in self.inherited.items()},
+        }
 
     def is_read_conditionally(self, source: str) -> bool:
         """Return whether Hiera reads a data source only for some callers, or depending on an unknown variable."""
@@ -125,11 +152,13 @@ class NodeData:
         return [gap for gap in self.gaps if gap.data_source is None and gap.may_affect(search_depths)]
 
     def compute_effective(self, rendered: Documents) -> Documents:
-        """Return the node's effective data with these rendered blocks. Empty data sources are omitted."""
-        effective = {source: {**values, **rendered.get(source, {})} for source, values in self.values.items()}
+        """Return the effective data that ConfigDB gives with these rendered blocks. Empty data sources are omitted."""
+        effective = {source: dict(values) for source, values in self.values.items()}
         for override in self.raw:
-            if override.hidden_by is None:
+            if override.hidden_by is None and not override.needs_rendering:
                 effective[override.address.data_source][override.address.key] = override.value
+        for source in effective.keys() & rendered.keys():
+            effective[source] |= rendered[source]
         return {source: document for source, document in effective.items() if document}
 
 

@@ -149,7 +149,8 @@ class RawDocuments:
             raise
         recorded_result = self._change_rules_and_log_edits(written_edits, request)
         nodes = self.find_nodes(edit.address.levels for edit in edits)
-        errors = manager.render_nodes(nodes, _collect_top_level_keys(edits, written_edits))
+        keys = _collect_top_level_keys(edits, written_edits)
+        errors = manager.render_nodes(nodes, keys) if BOOKKEEPING_DATA_SOURCE in self._definitions else ()
         return replace(
             result,
             change=recorded_result.change,
@@ -267,8 +268,6 @@ class RawDocuments:
             or any(node_state.state is State.BLOCKED for node_state in status.nodes.values())
         )
         notes = []
-        if raw_overrides and not nodes and not all(edit.address.innermost for edit in edits):
-            notes.append("A value or override of the same key at a deeper level takes precedence.")
         if any(edit.kind == VALUES and edit.address.innermost for edit in edits):
             notes.append(
                 "The next sync overwrites a node's values."

@@ -126,7 +126,10 @@ def set_keys(
 
     def update(address: DocumentAddress, document: dict[str, Json]) -> dict[str, Json]:
         for key, value in new_values[address].items():
-            document = edits.set_value(document, _read_base_document(documents, address, key), key, value)
+            base = _read_base_document(documents, address, key)
+            if kind == OVERRIDES and len(key) > 1 and key[0] not in {*document, *base}:
+                _check_nothing_is_dropped(node_data, address, key)
+            document = edits.set_value(document, base, key, value)
         return document
 
     raw_edits = [
@@ -227,16 +230,29 @@ def _read_base_document(documents: RawDocuments, address: DocumentAddress, key: 
     """Return the data that supplies the rest of a nested key's block. It includes nothing that a rule rendered."""
     if len(key) == 1:
         return {}
-    base = changes.read_without_overrides(documents.manager.storage.client, address)
-    if key[0] not in base and address.innermost:
-        # A partial mapping must not hide the complete one of another data source.
+    if address.innermost:
         for data in documents.manager.read_nodes(documents.find_nodes([address.levels]), key[:1]):
-            blocks = get_blocks(data.compute_effective({}), key[0])
+            if key[0] in data.base.get(address.data_source, {}):
+                return data.base[address.data_source]
+            # A partial mapping must not hide the complete one of another data source.
+            blocks = get_blocks(data.compute_effective(data.inherited), key[0])
             blocks.pop(address.data_source, None)
             block = find_base_block(data, blocks, address.data_source, key[0])
             if block is not ABSENT:
                 return {key[0]: block}
-    return base
+    return changes.read_without_overrides(documents.manager.storage.client, address)
+
+
+def _check_nothing_is_dropped(node_data: Iterable[NodeData], address: DocumentAddress, key: KeyPath) -> None:
+    """Raise ``SettingsError`` if a block that has only ``key`` would replace the blocks of the nodes below a level."""
+    for data in node_data:
+        is_below = data.node.levels[: len(address.levels)] == address.levels
+        if is_below and key[0] in data.values.get(address.data_source, {}):
+            raise SettingsError(
+                f"a raw override of {format_key(key)} at {address.level_text} would remove the rest of"
+                f" {format_key(key[:1])} from the nodes",
+                hint="give the whole top-level key, or use `configdb-sync override set KEY=VALUE --all`",
+            )
 
 
 def _check_keys_do_not_overlap(keys: Iterable[KeyPath]) -> None:

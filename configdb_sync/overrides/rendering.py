@@ -1,7 +1,8 @@
 """Render rules into a node's override documents (U32). This module does no I/O.
 
 ConfigDB replaces whole top-level keys, called blocks here. A rendered block is the node's current block with the rules
-applied, so everything that no rule names keeps following Fuel.
+applied, so everything that no rule names keeps following Fuel. A raw override above the node's level is rendered too,
+because ConfigDB would prefer the node's own value to it.
 """
 
 from __future__ import annotations
@@ -39,7 +40,7 @@ class Rendering:
 
     Attributes:
         rules: The rules in force on the node, in the order of application.
-        overrides: The blocks to store at the node's level. A block that equals the node's own is omitted.
+        overrides: The blocks to store at the node's level. A block that would change nothing is omitted.
         blocked: The rules that could not be applied, each with the reason.
     """
 
@@ -52,6 +53,11 @@ class Rendering:
     def effective(self) -> Documents:
         """The data that the node's files should contain."""
         return self.data.compute_effective(self.overrides)
+
+    @cached_property
+    def stored(self) -> Documents:
+        """The effective data that ConfigDB gives until this rendering is stored."""
+        return self.data.compute_effective(self.data.rendered)
 
     @cached_property
     def applied(self) -> Mapping[str, Sequence[Rule]]:
@@ -74,7 +80,7 @@ class Rendering:
                 # Of the blocked rules, only one that a conflict has left in place is in the files.
                 is_rendered = rule.key[0] in self.overrides.get(source, {})
                 if rule not in self.blocked or (
-                    is_rendered and not is_json_equal(value, get_value(self.data.values, (source, *rule.key)))
+                    is_rendered and not is_json_equal(value, get_value(self.data.base, (source, *rule.key)))
                 ):
                     parts[rule.key].add(f"{rule.data_source or ''}:{compute_digest(value)}")
         return {key: compute_digest(sorted(key_parts)) for key, key_parts in parts.items()}
@@ -106,12 +112,12 @@ class Rendering:
 
 
 def render(data: NodeData, rules: Iterable[Rule], now: datetime) -> Rendering:
-    """Apply the rules that are in force at ``now`` to a node's own values."""
+    """Apply the rules that are in force at ``now`` to a node's own values and inherited overrides."""
     active_rules = select_active_rules(
         (rule for rule in rules if data.keys is None or rule.key[0] in data.keys), data.node, now
     )
-    raw_addresses = {override.address.key: override.address for override in data.raw if override.hidden_by is None}
-    overrides: dict[str, dict[str, Json]] = defaultdict(dict)
+    raw_addresses = {raw.address.key: raw.address for raw in data.raw if raw.address.levels == data.node.levels}
+    new_blocks = {(source, key): block for source, blocks in data.inherited.items() for key, block in blocks.items()}
     block_reasons: dict[Rule, str] = {}
     for key, block_rules in _group_by_top_level_key(active_rules).items():
         if address := raw_addresses.get(key):
@@ -126,9 +132,12 @@ def render(data: NodeData, rules: Iterable[Rule], now: datetime) -> Rendering:
                     suspended_rules.add(rule)
         blocks, failures = apply_rules(data, key, [rule for rule in block_rules if rule not in suspended_rules])
         block_reasons |= failures
-        for source, block in blocks.items():
-            if not is_json_equal(block, data.values[source].get(key, ABSENT)):
-                overrides[source][key] = block
+        new_blocks |= {(source, key): block for source, block in blocks.items()}
+    unrendered = data.compute_effective({})
+    overrides: dict[str, dict[str, Json]] = defaultdict(dict)
+    for (source, key), block in new_blocks.items():
+        if not is_json_equal(block, get_value(unrendered, (source, key))):
+            overrides[source][key] = block
     return Rendering(data, tuple(active_rules), dict(overrides), block_reasons)
 
 
@@ -144,7 +153,7 @@ def get_block_value(block: JsonOrAbsent, key: KeyPath) -> JsonOrAbsent:
 
 def apply_rules(data: NodeData, key: str, rules: Iterable[Rule]) -> tuple[Blocks, dict[Rule, str]]:
     """Apply rules on one top-level key in order. Return the blocks, and the reason for each rule that failed."""
-    blocks = get_blocks(data.values, key)
+    blocks = get_blocks(data.base, key)
     failures = {}
     for rule in rules:
         if rule.remove and len(rule.key) == 1:
@@ -168,8 +177,8 @@ def _apply_rule(data: NodeData, blocks: Blocks, rule: Rule) -> Iterator[tuple[st
 
 
 def find_target_sources(data: NodeData, rule: Rule) -> list[str]:
-    """Return the data sources of a node that a rule applies to, regardless of other overrides."""
-    return _choose_sources(data, get_blocks(data.values, rule.key[0]), rule)
+    """Return the data sources of a node that a rule applies to, regardless of other rules."""
+    return _choose_sources(data, get_blocks(data.base, rule.key[0]), rule)
 
 
 def _choose_sources(data: NodeData, blocks: Blocks, rule: Rule) -> list[str]:
@@ -243,7 +252,7 @@ def _compute_value_from_rules(rules: Iterable[Rule], key: KeyPath) -> JsonOrAbse
 def _is_already_rendered(data: NodeData, rule: Rule, key: KeyPath) -> bool:
     """Return whether the node's stored blocks already give ``key`` the value that the rule asks for."""
     value = get_value(rule.target, key[len(rule.key) :])
-    blocks = get_blocks(data.values, key[0]) | get_blocks(data.rendered, key[0])
+    blocks = get_blocks(data.base, key[0]) | get_blocks(data.rendered, key[0])
     sources = _choose_sources(data, blocks, rule)
     return all(is_json_equal(get_block_value(blocks.get(source, ABSENT), key), value) for source in sources)
 

@@ -10,19 +10,15 @@ from functools import reduce
 import msgspec
 
 from configdb_sync.common.jsonvalues import ABSENT, Json, JsonOrAbsent, find_changed_paths, is_json_equal
-from configdb_sync.common.names import format_level_path
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.hiera.lookup import deep_merge
 from configdb_sync.inventory.keys import is_overlapping, is_prefix
 from configdb_sync.overrides.ledger import KeyDigest, compute_digest
-from configdb_sync.overrides.node_data import Documents, NodeData, RawOverride
+from configdb_sync.overrides.node_data import Documents, NodeData, RawAddress, RawOverride
 from configdb_sync.overrides.rendering import Blocks, Rendering, apply_rules, get_block_value, get_blocks
 from configdb_sync.overrides.rules import Rule
 from configdb_sync.overrides.service_options import ServiceOption
 from configdb_sync.readers.model import CONFIGURATION_KEY
-
-_OWN_LEVEL = "the node's own level"
-"""The cause for a raw override that is shadowed by the same key at the node's level."""
 
 NO_OVERRIDE = ""
 """The digest of a key whose override is gone from the files."""
@@ -89,14 +85,14 @@ class NodeState:
 
     Attributes:
         cause: What shadows or blocks the override, as a noun phrase.
-        winner: The rule that shadows it, if it is shadowed by a rule.
+        winner: The more specific rule or raw override that shadows it, if any.
         deployment: For a synced override, why it does not count as deployed. For a deployed one, ``quick`` or None.
         may_be_shadowed: It seems to have an effect, but a part of the hierarchy that was not read may hide it (U33).
     """
 
     state: State
     cause: str | None = None
-    winner: Rule | None = None
+    winner: Rule | RawAddress | None = None
     deployment: DeploymentState | None = None
     may_be_shadowed: bool = False
 
@@ -110,7 +106,7 @@ class NodeState:
 
     @property
     def is_problem(self) -> bool:
-        """Whether the override is blocked or shadowed, unless a more specific rule wins, which is normal."""
+        """Whether the override is blocked or shadowed, unless a more specific one wins, which is normal."""
         return self.state in {State.BLOCKED, State.SHADOWED} and self.winner is None
 
 
@@ -199,6 +195,9 @@ def _get_values_by_source(blocks: Blocks, key: KeyPath) -> dict[str, Json]:
 def _is_synced(rendering: Rendering, key: KeyPath) -> bool:
     """Return whether the last sync left ``key`` in the node's files with its current effective values."""
     expected_digest, synced_digests = digest_key(rendering.effective, key), rendering.data.ledger.synced
+    # Readers of ConfigDB must get the value too. On tuning-box, another tool's PUT drops the rendered blocks.
+    if expected_digest != digest_key(rendering.stored, key):
+        return False
     if expected_digest in synced_digests:
         return True
     # The key may have been synced as part of a larger override, such as a raw one that its rule has replaced.
@@ -250,8 +249,13 @@ def _get_raw_shadowed_state(rendering: Rendering, override: RawOverride) -> Node
     """Return the shadowed state of a raw override, or None if the override takes effect."""
     data, (source, _, top_key) = rendering.data, override.address
     if override.hidden_by is not None:
-        is_node_level = override.hidden_by == data.node.levels
-        return NodeState(State.SHADOWED, _OWN_LEVEL if is_node_level else format_level_path(override.hidden_by))
+        deeper_address = RawAddress(source, override.hidden_by, top_key)
+        if any(other.address == deeper_address for other in data.raw):
+            return NodeState(State.SHADOWED, f"the raw override {deeper_address.location}", deeper_address)
+        return NodeState(State.SHADOWED, f"the value {deeper_address.location}")
+    for rule in reversed(rendering.applied.get(top_key, ())):
+        if rule.key == override.key and rule.data_source in {None, source}:
+            return NodeState(State.SHADOWED, str(rule), rule)
     blocks = get_blocks(rendering.effective, top_key)
     keys = find_changed_paths(data.values[source].get(top_key, {}), override.value, (top_key,))
     hiding_sources = [_find_hiding_sources(data, blocks, source, key) for key in keys]

@@ -46,7 +46,7 @@ RENDER_COMMENT = "rendered from override rules"
 
 def check_rules_exist(rule_set: RuleSet, ledger: Ledger) -> None:
     """Raise ``DamagedRulesError`` if a node has rendered blocks but there is no rules document."""
-    if rule_set.revision == 0 and ledger.blocks:
+    if rule_set.revision == 0 and ledger.needs_rules:
         raise DamagedRulesError("the rules document is missing from ConfigDB, but overrides were rendered from it")
 
 
@@ -71,6 +71,11 @@ class OverrideStorage:
     def data_sources(self) -> list[str]:
         """The names of the data sources that correspond to files."""
         return [name for name in self.definitions if name != BOOKKEEPING_DATA_SOURCE]
+
+    @property
+    def can_render(self) -> bool:
+        """Whether the environment can hold ledgers, or a sync can add the data source for them."""
+        return BOOKKEEPING_DATA_SOURCE in self.definitions or self.client.get_capabilities().supports_updates
 
     def read_rules(self) -> RuleSet:
         """Return the rules. Raises ``DamagedRulesError`` if the document is unreadable."""
@@ -269,6 +274,7 @@ class OverrideStorage:
                 Ledger.from_document(ledger_document),
                 keys,
                 gaps=source_order.gaps,
+                can_render=self.can_render,
             )
 
     def has_overrides(self, levels: LevelPath) -> bool:

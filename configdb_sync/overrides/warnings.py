@@ -140,7 +140,8 @@ def find_stale_value_warnings(rendering: Rendering) -> Iterator[OverrideWarning]
     for source, key, _ in sorted(ledger.held_back):
         message = (
             f"a raw override in {source} still has the old value of {format_key(key)}, which Fuel has changed;"
-            " remove it with `configdb-sync config rm-override --node NODE --key KEY`, and set rules instead"
+            " remove it with `configdb-sync config rm-override --node NODE --key KEY` (without --node if it is the"
+            " environment's), and set rules instead"
         )
         yield OverrideWarning(WarningKind.HELD_BACK, key, message, data_source=source)
     for copy in find_stale_copies(ledger.copied, rendering.effective):

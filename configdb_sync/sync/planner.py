@@ -355,7 +355,10 @@ class NodePlanner:
         levels_by_source = {
             name: [*remote.get_outer_levels(name), (values[name], remote.get_overrides(name))] for name in data_sources
         }
-        data = NodeData.from_documents(inventory_node, order.hierarchy, levels_by_source, ledger, gaps=order.gaps)
+        can_render = self._context.remote.overrides.can_render
+        data = NodeData.from_documents(
+            inventory_node, order.hierarchy, levels_by_source, ledger, gaps=order.gaps, can_render=can_render
+        )
         replaced_values = {
             name: remote.get_values(name)
             for name, loaded in documents.items()

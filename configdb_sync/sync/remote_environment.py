@@ -17,7 +17,15 @@ from configdb_sync.common.names import (
 )
 from configdb_sync.configdb import addresses, changes
 from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.configdb.model import Component, Definition, DocumentAddress, Etags, StoredEnvironment
+from configdb_sync.configdb.model import (
+    OVERRIDES,
+    VALUES,
+    Component,
+    Definition,
+    DocumentAddress,
+    Etags,
+    StoredEnvironment,
+)
 from configdb_sync.errors import ConfigDBError, ConfigDBSyncError, EnvironmentMismatchError, NodeError, UnsupportedError
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.inventory.storage import add_to_index
@@ -63,7 +71,7 @@ class RemoteEnvironment:
         self._was_missing = False
         self._is_newly_created = False
         self._missing_sources: set[str] = set()
-        self._outer_levels: dict[tuple[LevelPath, int], LevelDocuments] = {}
+        self._outer_documents: dict[tuple[LevelPath, int, str], dict[str, Json]] = {}
         self._level_owners: dict[str, str] = {}
         self._etags: dict[LevelPath, dict[int, Etags] | None] = {}
 
@@ -403,25 +411,28 @@ class RemoteEnvironment:
 
     def get_outer_levels(self, definition_id: int, levels: LevelPath) -> tuple[LevelDocuments, ...]:
         """Return a data source's documents at the levels above the node's, root first. They are cached for the run."""
-        return tuple(self._read_outer_level(levels[:depth], definition_id) for depth in range(len(levels)))
+        read = partial(self._read_outer_document, definition_id)
+        return tuple((read(levels[:depth], VALUES), read(levels[:depth], OVERRIDES)) for depth in range(len(levels)))
 
-    def _read_outer_level(self, levels: LevelPath, definition_id: int) -> LevelDocuments:
-        """Return a data source's values and overrides at an outer level. Each document is fetched at most once."""
+    def has_outer_overrides(self, definition_id: int, levels: LevelPath) -> bool:
+        """Return whether a data source has overrides at a level above the node's."""
+        return any(self._read_outer_document(definition_id, levels[:depth], OVERRIDES) for depth in range(len(levels)))
+
+    def _read_outer_document(self, definition_id: int, levels: LevelPath, kind: str) -> dict[str, Json]:
+        """Return a data source's values or overrides at an outer level. Each document is fetched at most once."""
         if not self.may_have_documents(levels):
-            return {}, {}
+            return {}
         with self._lock:
             if levels not in self._etags:
                 self._etags[levels] = self._client.get_etags(self._environment_id, levels)
             etags = self._etags[levels]
             document_etags = None if etags is None else etags.get(definition_id)
             if document_etags is not None and document_etags.values == document_etags.overrides == EMPTY_DIGEST:
-                return {}, {}
-            if (levels, definition_id) not in self._outer_levels:
-                self._outer_levels[levels, definition_id] = (
-                    self._client.get_values(self._environment_id, levels, definition_id),
-                    self._client.get_overrides(self._environment_id, levels, definition_id),
-                )
-            return self._outer_levels[levels, definition_id]
+                return {}
+            if (levels, definition_id, kind) not in self._outer_documents:
+                fetch = self._client.get_values if kind == VALUES else self._client.get_overrides
+                self._outer_documents[levels, definition_id, kind] = fetch(self._environment_id, levels, definition_id)
+            return self._outer_documents[levels, definition_id, kind]
 
 
 def _format_level_names(level_names: tuple[str, ...]) -> str:

@@ -79,6 +79,9 @@ class RemoteNode:
         definition_id = self._remote.get_definition_id(data_source)
         if definition_id is None or not self._may_have_documents or self._etags is not None:
             return
+        # Until it is rendered, an override above the node's level does not show in the effective data.
+        if self._remote.has_outer_overrides(definition_id, self.levels):
+            return
         effective = self._client.get_effective(self._environment_id, self.levels, definition_id)
         digest = self._client.hash_document(effective)
         if digest in (EMPTY_DIGEST, synced_digest):

@@ -116,12 +116,8 @@ def test_set_at_a_node_suggests_override(run_command: ConfigDBCommands) -> None:
     }
 
 
-def test_override_at_the_environment_level_warns_that_node_values_take_precedence(
-    run_command: ConfigDBCommands,
-) -> None:
-    assert (
-        "takes precedence" in run_command("config override", "-k", "region", "-v", "x", "-t", "str", node=None).stderr
-    )
+def test_override_at_the_environment_level_reaches_a_node(run_command: ConfigDBCommands) -> None:
+    assert run_command("config override", "-k", "region", "-v", "x", "-t", "str", node=None).stderr == ""
     assert run_command("config get", "--key", "region").stdout == "x\n"
 
 

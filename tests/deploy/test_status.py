@@ -132,6 +132,17 @@ def test_key_is_no_longer_deployed_once_tasks_have_run_without_it(fuel: FuelClou
     assert (fuel.read_nova(2)["DEFAULT/workers"], list_progress(fuel)) == (2, [WAITING])
 
 
+@pytest.mark.slow
+def test_environment_override_and_its_removal_are_deployed(fuel: FuelCloud) -> None:
+    for overrides, workers in (({"workers": 9}, 9), ({}, 2)):
+        fuel.cloud.call_api("PUT", None, "overrides", overrides)
+        fuel.cloud.sync()
+        assert "not deployed" in list_progress(fuel)[0]
+        fuel.deploy()
+        assert fuel.read_nova(2)["DEFAULT/workers"] == workers
+        assert [progress.split()[0] for progress in list_progress(fuel)] == ["deployed"] * len(overrides)
+
+
 @pytest.mark.long
 def test_raw_override_and_undo_are_tracked(fuel: FuelCloud) -> None:
     fuel.cloud.put_overrides(2, "astute", {"quantum_settings": {"database": {"passwd": "raw-password"}}})

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from contextlib import closing
 from pathlib import Path
 from urllib.parse import quote
 
@@ -21,7 +22,9 @@ from tests.hiera_backend.lookup_node import (
     NODE_LEVEL,
     LookupNode,
 )
-from tests.hiera_backend.servers import ASTUTE, GLOBALS, Server
+from tests.hiera_backend.servers import ASTUTE, GLOBALS, Server, serve_configdb
+from tests.support.cloud import DEFAULT_SETTINGS, Cloud
+from tests.support.command_line import CommandLine
 
 
 @pytest.fixture
@@ -259,3 +262,17 @@ def test_duplicate_data_source_name_is_rejected(node: LookupNode, server: Server
     response = node.look_up()
     assert response["error"] == "UnavailableError"
     assert 'two data sources named "astute"' in response["message"]
+
+
+@pytest.mark.slow
+def test_environment_override_is_served_after_a_sync(ruby: Driver, cli: CommandLine, tmp_path: Path) -> None:
+    """U32. The server has Nailgun's prefix here."""
+    with closing(Cloud(tmp_path / "nodes", cli, dict(DEFAULT_SETTINGS))) as cloud:
+        cloud.add_node(1)
+        cloud.sync()
+        cloud.call_api("PUT", None, "overrides", {"workers": 9})
+        cloud.sync()
+    with serve_configdb(cli.state / "configdb.sqlite") as server:
+        node = LookupNode(ruby, tmp_path / "node", url=f"{server.url}/api/v1/config")
+        other_values = {key: value for key, value in cloud.read(1).items() if key != "workers"}
+        assert node.get_data(levels=["astute"]) == [encode_ruby_value({"workers": 9, **other_values})]

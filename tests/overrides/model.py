@@ -50,11 +50,12 @@ class Model:
         """Return what a node's files hold after a sync."""
         files = {source: deepcopy(self.fuel[node_id].get(source, {})) for source in HIERARCHY}
         blocked_keys = set()
-        for level in (node_id, None):
+        for level in (None, node_id):
             for (raw_level, source, key), value in self.raw.items():
-                if raw_level == level and (level == node_id or key not in files[source]):
-                    files[source][key] = value
-                    blocked_keys.add(key)
+                if raw_level == level:
+                    files[source][key] = deepcopy(value)
+                    if level == node_id:
+                        blocked_keys.add(key)
         scopes = ("all", files["astute"]["role"].removeprefix("primary-"), node_id)
         for rule in sorted(self.rules, key=lambda rule: rule.precedence):
             is_in_force = rule.scope in scopes and (rule.expiry is None or now < rule.expiry)

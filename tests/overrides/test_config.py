@@ -64,10 +64,20 @@ def test_rm_override_keeps_rendered_blocks(cloud: Cloud) -> None:
 
 @pytest.mark.slow
 @sqlite_only
-def test_environment_level_override_reports_that_no_node_gets_it(cloud: Cloud) -> None:
-    output = cloud.cli("config", "override", "--set", "workers=4").out
-    assert "no effect on any node" in output
-    assert "configdb-sync sync" not in output
+def test_environment_level_override_is_rendered_at_once(cloud: Cloud) -> None:
+    assert "configdb-sync sync" in cloud.cli("config", "override", "--set", "workers=4").out
+    assert cloud.read_effective(2)["workers"] == 4
+
+
+@sqlite_only
+def test_nested_key_is_overridden_for_the_environment_only_within_a_whole_block(cloud: Cloud) -> None:
+    result = cloud.cli("config", "override", "--set", "nova.port=4")
+    assert "would remove the rest of nova" in result.err
+    assert cloud.read_overrides(None) == {}
+    cloud.put_overrides(None, "astute", {"nova": {"port": 3, "host": "a"}})
+    assert cloud.cli("config", "override", "--set", "nova.port=4").code == ExitCode.OK
+    assert cloud.cli("config", "override", "--node", 2, "--set", "nova.port=5").code == ExitCode.OK
+    assert [cloud.read_effective(node)["nova"] for node in (1, 2)] == [{"port": port, "host": "a"} for port in (4, 5)]
 
 
 @pytest.mark.slow

@@ -45,6 +45,8 @@ VALUES: dict[str, list[Any]] = {
     "new.leaf": ["a", "b"],
 }
 RAW_VALUES = {"nova": {"port": -9, "db": {"host": "raw"}}, "workers": -9, "new": {"raw": True}}
+# These differ from the nodes' raw overrides, because a block that equals the rendered one does not become raw.
+ENVIRONMENT_VALUES = {"nova": {"port": -8, "db": {"host": "all"}}, "workers": -8, "new": {"all": True}}
 
 # An index picks one of the nodes or rules that exist when the step runs.
 INDEXES = st.integers(0, 5)
@@ -100,11 +102,13 @@ class OverridesMachine(RuleBasedStateMachine):
         self.cloud.close()
         self.resources.close()
 
-    @initialize(rules=st.lists(RULES, min_size=2, max_size=4))
-    def deploy(self, rules: list[Rule]) -> None:
+    @initialize(rules=st.lists(RULES, min_size=2, max_size=4), inherited_key=st.sampled_from([None, *RAW_VALUES]))
+    def deploy(self, rules: list[Rule], inherited_key: str | None) -> None:
         self.create_node("primary-controller")
         self.create_node("compute")
         self.run_globals(0, ["nova", "workers"], sync=True)
+        if inherited_key is not None:
+            self.put_raw_override(None, "astute", inherited_key, sync=False)
         for generated_rule in rules:
             self.set_rule(generated_rule, kill_after=None, sync=False)
         self.optionally_sync_and_check(sync=True)
@@ -224,17 +228,17 @@ class OverridesMachine(RuleBasedStateMachine):
     )
     def put_raw_override(self, index: int | None, source: str, key: str, sync: bool) -> None:
         node_id = None if index is None else pick_item(self.synced_node_ids, index)
-        self.cloud.put_overrides(node_id, source, self.cloud.read_overrides(node_id, source) | {key: RAW_VALUES[key]})
-        self.model.raw[node_id, source, key] = RAW_VALUES[key]
+        self.model.raw[node_id, source, key] = (ENVIRONMENT_VALUES if node_id is None else RAW_VALUES)[key]
+        self.put_raw_document(node_id, source, key)
         self.optionally_sync_and_check(sync)
 
     @precondition(lambda self: self.model.raw)
     @rule(index=INDEXES, sync=st.booleans())
     def delete_raw_override(self, index: int, sync: bool) -> None:
         node_id, source, key = pick_item(self.model.raw, index)
-        document = self.cloud.read_overrides(node_id, source)
-        assert document.pop(key) == self.model.raw.pop((node_id, source, key))
-        self.cloud.put_overrides(node_id, source, document)
+        value = self.model.raw.pop((node_id, source, key))
+        assert self.cloud.call_api("GET", node_id, "overrides", source=source)[key] == value
+        self.put_raw_document(node_id, source, key)
         self.optionally_sync_and_check(sync)
 
     # Fuel
@@ -305,6 +309,13 @@ class OverridesMachine(RuleBasedStateMachine):
         self.cloud.write(node_id, source, document)
         self.model.fuel[node_id][source] = document
         self.has_fuel_written = True
+
+    def put_raw_document(self, node_id: int | None, source: str, changed_key: str) -> None:
+        """Write the model's raw overrides as a tool that knows nothing of rules would. No other key may change."""
+        document = {key: value for (*address, key), value in self.model.raw.items() if address == [node_id, source]}
+        before = self.cloud.read_overrides(node_id, source)
+        self.cloud.call_api("PUT", node_id, "overrides", document, source)
+        assert self.cloud.read_overrides(node_id, source) | {changed_key: None} == before | {changed_key: None}
 
     def resolve_scope_and_expiry(self, generated_rule: Rule) -> Rule:
         """Turn a generated rule's node index into an ID, and its duration into a time."""

@@ -114,8 +114,11 @@ def test_rule_with_a_data_source_reports_what_shadows_it(rule: Rule, cause: str 
 def test_rules_on_the_same_block_have_separate_sync_states() -> None:
     port_rule, hosts_rule = build_rule("nova.port", 2), build_rule("nova.hosts", [])
     rendering = render(DATA, [port_rule], NOW)
-    synced_data = replace(DATA, ledger=Ledger(synced=digest_overridden_keys(rendering, rendering.effective)))
+    synced_data = replace(
+        DATA, rendered=rendering.overrides, ledger=Ledger(synced=digest_overridden_keys(rendering, rendering.effective))
+    )
     assert list_states(synced_data, port_rule, hosts_rule) == ["synced", "pending"]
+    assert list_states(replace(synced_data, rendered={}), port_rule) == ["pending"]
     assert list_states(synced_data, build_rule("nova.port", 1)) == ["pending"]
     assert list_states(DATA, build_rule("nova.port", 1)) == ["synced"]
 
@@ -129,11 +132,15 @@ def test_a_raw_override_in_any_data_source_blocks_the_rules_on_its_key() -> None
     assert compute_state(rendering, raw).cause == "globals"
 
 
-def test_environment_override_hidden_by_a_node_value_does_not_block_rules() -> None:
+def test_environment_override_is_rendered_where_configdb_would_prefer_the_nodes_value() -> None:
     environment_overrides, node_values = {"a": 1, "b": 1}, {"a": 2}
-    values_and_overrides_by_level: Any = [({}, environment_overrides), (node_values, {})]
-    data = NodeData.from_documents(NODE, ["astute"], {"astute": values_and_overrides_by_level}, Ledger())
-    assert list_states(data, build_rule("a", 3), build_rule("b", 3)) == ["pending", "blocked"]
+    documents: Any = {"astute": [({}, environment_overrides), (node_values, {})]}
+    data = NodeData.from_documents(NODE, ["astute"], documents, Ledger())
+    assert render(data, [], NOW).overrides == {"astute": {"a": 1}}
+    assert render(data, [build_rule("a", 2), build_rule("b", 3)], NOW).overrides == {"astute": {"b": 3}}
+
+    data = NodeData.from_documents(NODE, ["astute"], documents, Ledger(), can_render=False)
+    assert render(data, [], NOW).overrides == {}
     assert [compute_state(render(data, [], NOW), raw).state.value for raw in data.raw] == ["shadowed", "pending"]
 
 

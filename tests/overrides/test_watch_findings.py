@@ -72,8 +72,10 @@ def test_blocked_rule_and_outdated_value_are_still_reported_after_a_sync_or_a_re
 
 @sqlite_only
 def test_environment_level_raw_override_is_reported_only_if_it_reaches_no_node(cloud: Cloud) -> None:
-    cloud.rewrite(1, extra=0)
     cloud.add_node(3)
+    for node_id in (1, 2, 3):
+        cloud.write(node_id, "globals", {"workers": 2})
+    cloud.rewrite(1, "globals", extra=0)
     cloud.put_overrides(None, "astute", {"extra": 1, "workers": 9})
     cloud.sync()
     cloud.path(3).write_text("- broken\n")

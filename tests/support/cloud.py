@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import shutil
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
@@ -14,9 +15,11 @@ import yaml
 
 from configdb_sync.api import Environment, Workspace, session
 from configdb_sync.common.names import LevelPath
+from configdb_sync.configdb.api_paths import build_document_path
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.hiera.data_source_config import DEFAULT_DATA_SOURCES
 from configdb_sync.hiera.layouts import Layout
+from configdb_sync.http.session import ApiCall
 from configdb_sync.overrides.storage import OverrideStorage
 from configdb_sync.sync.report import Report
 from tests.support.clocks import ManualClock
@@ -152,9 +155,18 @@ class Cloud:
             return client.get_overrides(self.environment_id, levels, definition)
 
     def put_overrides(self, node_id: int | None, source: str, document: dict[str, Any]) -> None:
-        """Replace an override document through the ConfigDB API, as another tool would."""
+        """Replace an override document through the ConfigDB API, including its rendered blocks."""
         with self._open_document(node_id, source) as (client, levels, definition):
             client.put_overrides(self.environment_id, levels, definition, document)
+
+    def call_api(self, method: str, node_id: int | None, suffix: str, body: Any = None, source: str = "astute") -> Any:
+        """Send a request as another tool would, and return the response's body. ``suffix`` follows the data source."""
+        with self._open_document(node_id, source) as (client, levels, definition):
+            path = build_document_path(self.environment_id, levels, definition, suffix)
+            response = client._connection.call(
+                ApiCall(method, path, None if body is None else json.dumps(body).encode())
+            )
+            return json.loads(response.body or "null")
 
     @contextmanager
     def _open_document(self, node_id: int | None, source: str) -> Iterator[tuple[ConfigDBClient, LevelPath, int]]:

@@ -182,10 +182,12 @@ def test_rules_follow_their_node_to_another_level(cli: CommandLine, nodes_dir: P
 
 
 @pytest.mark.slow
-def test_override_without_effect_is_listed_as_shadowed(scenario: Scenario) -> None:
+def test_environment_override_passes_through_all_levels(scenario: Scenario) -> None:
     scenario("config", "override", *KEY_OPTIONS, *FALSE_OPTIONS)
+    scenario.sync()
     (override,) = scenario("override", "list", "--node", 2, "-f", "json").json["overrides"]
-    assert (override["level"], override["states"][0]["state"]) == ("/", "shadowed")
+    assert (override["level"], override["states"][0]["state"]) == ("/", "synced")
+    assert scenario("lookup", "use_syslog", "--node", 2).out == "false\n"
 
 
 @pytest.mark.slow

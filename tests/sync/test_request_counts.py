@@ -107,7 +107,7 @@ def test_idle_run_without_etags_reads_only_effective_data(cli: CommandLine, node
     assert count_requests(cli) == {
         "GET values?effective": (FILES_PER_NODE + EMPTY_DATA_SOURCES) * len(NODES),
         "GET values": len(NODES),  # the records
-        "other": 6,
+        "other": 6 + FILES_PER_NODE + EMPTY_DATA_SOURCES,  # with the root level's overrides, once for all nodes
     }
     assert snapshot_contents(nodes_dir) == before
 
@@ -133,7 +133,8 @@ def test_only_changed_documents_are_fetched(cli: CommandLine, nodes_dir: Path) -
     counts = count_requests(cli)
     assert counts["GET values"] == len(NODES) + 1  # Each node's records, and the changed document.
     assert counts["GET overrides"] == counts["PUT values"] == 1
-    assert counts["other"] == 6 + 2  # As in an idle run, plus the root level's values and overrides.
+    # As in an idle run, plus the root level's values.
+    assert counts["other"] == 6 + FILES_PER_NODE + EMPTY_DATA_SOURCES + 1
 
 
 def test_override_is_written_and_removed_without_etags(cli: CommandLine, nodes_dir: Path) -> None:

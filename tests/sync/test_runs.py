@@ -109,16 +109,14 @@ class TestPlan:
         assert snapshot_contents(nodes_dir) == before
 
     @pytest.mark.slow
-    def test_plan_warns_about_an_override_shadowed_by_a_level(self, cli: CommandLine, sync: Sync) -> None:
+    def test_plan_applies_an_environment_override_unless_the_node_has_one(self, cli: CommandLine, sync: Sync) -> None:
         assert sync().code == ExitCode.OK
         set_override(cli, "globals", None, "use_syslog", False)
         set_override(cli, "globals", "2", "use_syslog", True)
         plan = sync(command="plan")
-        assert "(nodes 1, 2, 3)" in next(line for line in plan.out.splitlines() if "is shadowed" in line)
-        # Node 2's override equals its own value. That pins the value, so it gets no warning.
-        (warning,) = sync("--format", "json", command="plan").json["nodes"][1]["warnings"]
-        assert (warning["kind"], warning["key"]) == ("shadowed", ["use_syslog"])
-        assert "the node's own level" in warning["message"]
+        assert "shadowed" not in plan.out
+        assert "2 files to write" in plan.out
+        assert "Nothing to do on 1 node: 2" in plan.out
 
     @pytest.mark.slow
     def test_plan_and_sync_warn_about_an_override_shadowed_by_a_data_source(self, cli: CommandLine, sync: Sync) -> None:
