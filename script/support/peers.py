@@ -60,6 +60,7 @@ NAMESPACE_PROGRAMS = (
 
 PEERS: dict[str, tuple[Program, ...]] = {
     "browser": (Program("chromium", "chromium"), Program("chromedriver", "chromium-driver")),
+    "curl": (Program("curl", "curl"),),
     "haproxy": (Program("haproxy", "haproxy", "usr/sbin"),),
     "logrotate": (Program("logrotate", "logrotate", "usr/sbin", relocatable=False),),
     # MCollective itself is in MCOLLECTIVE_FILES.

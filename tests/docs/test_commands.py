@@ -8,7 +8,8 @@ import shlex
 import shutil
 import subprocess
 import sys
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import ExitStack
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
@@ -19,9 +20,11 @@ from tests.support import packages, processes
 from tests.support.command_line import CommandLine, Result
 from tests.support.documents import Command, find_missing_line, parse_commands
 from tests.support.fixtures import ROOT
+from tests.support.service import run_configdb_server
 
 PAGES = [path for path in sorted((ROOT / "docs").rglob("*.md")) if parse_commands(path.read_text(encoding="utf-8"))]
 TIMEOUT_SECONDS = 600
+DEFAULT_SERVER_URL = "http://127.0.0.1:8082"
 
 
 def run_in_shell(command: str, environ: Mapping[str, str]) -> Result:
@@ -37,25 +40,44 @@ def assert_documented_output(command: Command, result: Result) -> None:
     assert find_missing_line(command.output, result.out) is None, f"{location}\n{result.out}"
 
 
+def build_page_parameter(page: Path) -> object:
+    marks = [pytest.mark.needs("curl")] if "$ curl " in page.read_text(encoding="utf-8") else []
+    return pytest.param(page, id=str(page.relative_to(ROOT)), marks=marks)
+
+
+@pytest.fixture
+def servers() -> Iterator[ExitStack]:
+    """Stops the servers that a page starts."""
+    with ExitStack() as stack:
+        yield stack
+
+
 @pytest.mark.slow
-@pytest.mark.parametrize("page", PAGES, ids=lambda path: str(path.relative_to(ROOT)))
+@pytest.mark.parametrize("page", list(map(build_page_parameter, PAGES)))
 def test_commands_on_a_page_print_the_documented_output(
-    page: Path, cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    page: Path, cli: CommandLine, servers: ExitStack, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Plain commands run in this process instead of a shell, so that a page can move the clock forward."""
+    """Plain commands run in this process instead of a shell, so that a page can move the clock forward.
+
+    A server that the page starts gets a free port, which replaces the default one in the page's variables.
+    """
     shutil.copytree(ROOT / "examples", tmp_path / "examples", symlinks=True)
     monkeypatch.chdir(tmp_path)
     environ = processes.build_environ(cli.state, PATH=f"{Path(sys.executable).parent}:{os.environ['PATH']}")
-    hours_ahead = 0
+    hours_ahead, server_url = 0, DEFAULT_SERVER_URL
     for command in parse_commands(page.read_text(encoding="utf-8")):
-        if not command.text.startswith("configdb-sync ") or re.search(r"[|&;<>()$`]", command.text):
+        if match := re.fullmatch(r"configdb-sync serve configdb (.*)&", command.text):
+            server_url, _ = servers.enter_context(run_configdb_server(*shlex.split(match[1]), environ=environ))
+        elif match := re.fullmatch(r"export (\w+)=(\S+)", command.text):
+            environ[match[1]] = match[2].replace(DEFAULT_SERVER_URL, server_url)
+        elif not command.text.startswith("configdb-sync ") or re.search(r"[|&;<>()$`]", command.text):
             assert_documented_output(command, run_in_shell(command.text, environ))
-            continue
-        with monkeypatch.context() as patch:
-            if hours_ahead := command.hours or hours_ahead:
-                now = datetime.now(UTC) + timedelta(hours=hours_ahead)
-                patch.setattr(SystemClock, "now", lambda _, now=now: now)
-            assert_documented_output(command, cli(*shlex.split(command.text)[1:]))
+        else:
+            with monkeypatch.context() as patch:
+                if hours_ahead := command.hours or hours_ahead:
+                    now = datetime.now(UTC) + timedelta(hours=hours_ahead)
+                    patch.setattr(SystemClock, "now", lambda _, now=now: now)
+                assert_documented_output(command, cli(*shlex.split(command.text)[1:]))
 
 
 @pytest.mark.needs("package-index")
