@@ -18,11 +18,13 @@ from typing import NamedTuple
 
 from configdb_sync.common.blocks import BlockMemo
 from configdb_sync.common.jsonvalues import ABSENT, Document, Json, dumps_canonical
+from configdb_sync.common.names import CONFIGURATION_KEY
 from configdb_sync.common.secret_patterns import (
     find_labeled_secrets,
     is_distinctive,
     is_generated_word,
     is_secret_name,
+    is_secret_option,
     iter_secrets_in_text,
 )
 
@@ -40,7 +42,15 @@ Path = tuple[str, ...]
 
 def is_secret_path(path: Sequence[str]) -> bool:
     """Return whether any key on the path has a secret-like name."""
-    return any(map(is_secret_name, path))
+    return any(_ends_with_secret_name(path[:length]) for length in range(1, len(path) + 1))
+
+
+def _ends_with_secret_name(path: Sequence[str]) -> bool:
+    """Return whether the last key of a path has a secret-like name. A service's option is judged by its own name."""
+    match path:
+        case [root, _resource_type, title] if root == CONFIGURATION_KEY and "/" in title:
+            return is_secret_option(title)
+    return bool(path) and is_secret_name(path[-1])
 
 
 def contains_mask(value: Json) -> bool:
@@ -162,7 +172,7 @@ class Masker:
             path in self.secret_keys
             or path[-2:] in self.secret_fields
             or path[-1:] in self.secret_fields
-            or is_secret_path(path[-1:])
+            or _ends_with_secret_name(path)
         )
 
     def _mask_leaves(self, path: Path, value: Json, *, secret: bool) -> Json:

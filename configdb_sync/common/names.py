@@ -15,6 +15,9 @@ MAX_NAME_LENGTH = 128
 MAX_TENANT_ID_LENGTH = 255
 """Counted in code points."""
 
+CONFIGURATION_KEY = "configuration"
+"""The key with the options of services: ``configuration.<resource type>.<title>.<parameter>``."""
+
 BOOKKEEPING_DATA_SOURCE = "bookkeeping"
 """The data source for rules, ledgers, the node index and the records' digests (U18). It has no file and no tenant."""
 

@@ -22,13 +22,24 @@ _SECRET_NAME = re.compile(
     r"|secret|token|credential|cookie|psk|cert(?:$|[_\W\d])|certificate|hmac|salt(?:$|[_\W\d])|seed(?:$|[_\W\d])"
     # An SNMP community is a password, and a BGP community is not.
     r"|snmp[_\W]?community|community[_\W]?(?:string|name)|(?<!bgp_)communit(?:y|ies)(?:$|_?r[ow]$|_?\d)"
-    r"|authorization$",
+    # As in Galera's `wsrep_sst_auth`, which holds `user:password`.
+    r"|authorization$|(?<=[^\W_])_auth(?:_blob)?$",
     re.IGNORECASE,
 )
 _METADATA_SUFFIX = re.compile(
     r"[_\W](?:provider|source|driver|backend|algorithm|format|expiration|expiry|lifetime|ttl|length)$", re.IGNORECASE
 )
 """Matches names that describe a secret but do not contain one, such as `token_provider` and `cert_source`."""
+_SECRET_OPTION = re.compile(
+    r"/(?:(?:slave_)?connection|transport_url|messaging_urls|backend_argument|replication_device|backup_gcs_proxy_url"
+    r"|swift_store_(?:user|config_file)|code)$|^DEFAULT/admin_(?:user|tenant_name)$"
+)
+"""The options that OpenStack's services declare with ``secret=True``, although their names do not suggest it."""
+_DESCRIPTIVE_OPTION = re.compile(
+    r"/(?:max|minimum|allow|enable|disable|use|inject)_"
+    r"|_(?:file|path|dir|time|duration|days|count|rounds|roles|required|type|subject|attribute|endpoint|auth_url)$"
+)
+"""Matches options that only mention a secret, such as ``ssl/cert_file`` and ``fernet_tokens/max_active_keys``."""
 _CAMEL_CASE_BOUNDARY = re.compile(r"(?<=[a-z0-9])(?=[A-Z])")
 
 _NAME_FIELDS = frozenset({"name", "key", "option", "param", "parameter", "setting", "variable", "type"})
@@ -86,6 +97,15 @@ def is_secret_name(name: str) -> bool:
     """Return whether everything below a key of this name is secret."""
     snake_case_name = _CAMEL_CASE_BOUNDARY.sub("_", name)  # apiKey is api_key
     return _SECRET_NAME.search(snake_case_name) is not None and _METADATA_SUFFIX.search(snake_case_name) is None
+
+
+def is_secret_option(title: str) -> bool:
+    """Return whether a service's option, written ``SECTION/name``, is secret.
+
+    The section does not count: ``keystone_authtoken/auth_uri`` is no token.
+    """
+    _, _, name = title.rpartition("/")
+    return _SECRET_OPTION.search(title) is not None or (is_secret_name(name) and not _DESCRIPTIVE_OPTION.search(title))
 
 
 def is_generated_word(text: str) -> bool:

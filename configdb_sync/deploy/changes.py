@@ -8,6 +8,7 @@ from functools import cache, cached_property
 
 from configdb_sync.common.jsonvalues import ABSENT
 from configdb_sync.common.masking import Masker, contains_mask
+from configdb_sync.common.names import CONFIGURATION_KEY
 from configdb_sync.deploy.planning import ChangedKey, NodeChanges, NodeCondition, SecretDigests
 from configdb_sync.deploy.tracker import DeploymentTracker
 from configdb_sync.deploy.tracking import NodeKeys, add_sync
@@ -25,7 +26,7 @@ from configdb_sync.overrides.rules import RuleSet, select_active_rules
 from configdb_sync.overrides.service_options import list_options
 from configdb_sync.overrides.states import has_pending_keys
 from configdb_sync.overrides.warnings import find_state_warnings
-from configdb_sync.readers.model import CONFIGURATION_KEY, ReaderMap
+from configdb_sync.readers.model import ReaderMap
 from configdb_sync.sync.observations import NodeObservation, observe_keys
 
 

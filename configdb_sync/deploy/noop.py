@@ -11,6 +11,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
 from configdb_sync.common.masking import Masker, is_secret_path
+from configdb_sync.common.names import CONFIGURATION_KEY
 from configdb_sync.common.secret_patterns import is_generated_word
 
 _MAX_SOURCE_LENGTH = 2000
@@ -41,7 +42,9 @@ def extract_changes(messages: Iterable[tuple[str, str]], masker: Masker) -> Iter
             continue
         match = _PROPERTY.search(source[-_MAX_SOURCE_LENGTH:])
         resource_type, title, name = match.groups() if match else ("Resource", source, "property")
-        is_secret = not match or is_secret_path([title, name])
+        # The title of a File has slashes too, but only that of an option starts with a section.
+        parent_key = () if title.startswith("/") else (CONFIGURATION_KEY, resource_type)
+        is_secret = not match or is_secret_path([*parent_key, title, name])
         yield PropertyChange(
             f"{resource_type}[{_mask_title(title, masker)}]",
             name,

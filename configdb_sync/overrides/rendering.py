@@ -17,6 +17,7 @@ from itertools import combinations
 from typing import TypeAlias
 
 from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, is_json_equal
+from configdb_sync.common.names import CONFIGURATION_KEY
 from configdb_sync.errors import ConcurrentChangeError
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.hiera.layers import BASE_SOURCES
@@ -25,7 +26,6 @@ from configdb_sync.overrides.derived_values import DERIVED_KEYS, OPTIONAL_INPUTS
 from configdb_sync.overrides.ledger import compute_digest
 from configdb_sync.overrides.node_data import Documents, NodeData
 from configdb_sync.overrides.rules import Rule, select_active_rules
-from configdb_sync.readers.model import CONFIGURATION_KEY
 
 NEW_KEY_SOURCE = "override/node"
 """The data source for service options, and for a top-level key that the node does not have."""

@@ -11,10 +11,10 @@ from difflib import get_close_matches
 from typing import NamedTuple
 
 from configdb_sync.common.jsonvalues import ABSENT, Json, JsonOrAbsent
+from configdb_sync.common.names import CONFIGURATION_KEY
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.inventory.keys import get_value, iter_leaves
 from configdb_sync.overrides.node_data import Documents
-from configdb_sync.readers.model import CONFIGURATION_KEY
 
 SYNTAX_HINT = (
     "write an option like configuration.nova_config.DEFAULT/debug.value,"

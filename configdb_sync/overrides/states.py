@@ -10,6 +10,7 @@ from functools import reduce
 import msgspec
 
 from configdb_sync.common.jsonvalues import ABSENT, Json, JsonOrAbsent, find_changed_paths, is_json_equal
+from configdb_sync.common.names import CONFIGURATION_KEY
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.hiera.lookup import deep_merge
 from configdb_sync.inventory.keys import is_overlapping, is_prefix
@@ -18,7 +19,6 @@ from configdb_sync.overrides.node_data import Documents, NodeData, RawAddress, R
 from configdb_sync.overrides.rendering import Blocks, Rendering, apply_rules, get_block_value, get_blocks
 from configdb_sync.overrides.rules import Rule
 from configdb_sync.overrides.service_options import ServiceOption
-from configdb_sync.readers.model import CONFIGURATION_KEY
 
 NO_OVERRIDE = ""
 """The digest of a key whose override is gone from the files."""

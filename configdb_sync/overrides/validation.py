@@ -11,7 +11,7 @@ from itertools import chain
 
 from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, dumps
 from configdb_sync.common.masking import contains_mask, is_secret_path
-from configdb_sync.common.names import suggest_names
+from configdb_sync.common.names import CONFIGURATION_KEY, suggest_names
 from configdb_sync.common.yaml_input import load_yaml, load_yaml_as_strings
 from configdb_sync.configdb import typed
 from configdb_sync.errors import SettingsError
@@ -24,7 +24,7 @@ from configdb_sync.overrides import service_options
 from configdb_sync.overrides.node_data import NodeData
 from configdb_sync.overrides.rendering import apply_rules, find_conflicts, get_block_value, get_blocks
 from configdb_sync.overrides.rules import Rule, select_active_rules
-from configdb_sync.readers.model import CONFIGURATION_KEY, LookupType, ReaderMap
+from configdb_sync.readers.model import LookupType, ReaderMap
 
 _IDENTITY_FACTS = ("uid", "deployment_id", "fqdn", "hostname")
 _NUMBER = re.compile(r"-?(?:0|[1-9][0-9]{0,99})(?P<fraction>\.[0-9]+)?")

@@ -6,12 +6,13 @@ from dataclasses import dataclass
 
 import msgspec
 
+from configdb_sync.common.names import CONFIGURATION_KEY
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.hiera.layers import NodeSettings
 from configdb_sync.hiera.lookup import HieraLookupError, MergeStrategy, lookup
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.overrides.derived_values import DERIVED_KEYS, GLOBALS_TASK, find_affected_tasks
-from configdb_sync.readers.model import CONFIGURATION_KEY, LookupType, ReaderMap
+from configdb_sync.readers.model import LookupType, ReaderMap
 
 
 class ExplainedReader(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

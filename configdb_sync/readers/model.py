@@ -12,10 +12,8 @@ from enum import StrEnum
 
 import msgspec
 
+from configdb_sync.common.names import CONFIGURATION_KEY
 from configdb_sync.hiera.keys import KeyPath
-
-CONFIGURATION_KEY = "configuration"
-"""The key with the options of services: ``configuration.<resource type>.<title>.<parameter>``."""
 
 ALL_ROLES = "*"
 

@@ -12,7 +12,8 @@ from pygments.lexer import inherit
 from pygments.lexers.dsls import PuppetLexer
 from pygments.token import Comment, Error, Name, Operator, String, Whitespace
 
-from configdb_sync.readers.model import CONFIGURATION_KEY, HieraCall, LookupType
+from configdb_sync.common.names import CONFIGURATION_KEY
+from configdb_sync.readers.model import HieraCall, LookupType
 
 _LOOKUP_TYPES = {
     "hiera": LookupType.FIRST,

@@ -24,7 +24,7 @@ SECRET_NAMES = [
     "configdb_pass", "ssh_key", "api_key", "apikey", "apiKey", "auth_key_2", "fernet_keys", "secret_key", "fixed_key",
     "radosgw_key", "swift_tempurl_key", "ssl/key_private", "tls-private", "mco_pskey", "db_pwd", "bindpw", "rootPw",
     "passwords", "DEFAULT/host_key", "snmp_community", "private_key_data", "secret_source_password", "admin.key",
-    "community", "read_community", "rocommunity", "communities", "community_ro", "Authorization",
+    "community", "read_community", "rocommunity", "communities", "community_ro", "Authorization", "wsrep_sst_auth",
 ]  # fmt: skip
 ORDINARY_NAMES = [
     "debug", "fqdn", "uid", "keystone", "keystone_roles", "user", "management_vip", "network_metadata", "passthrough",
