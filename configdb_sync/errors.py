@@ -7,6 +7,8 @@ them.
 from __future__ import annotations
 
 import dataclasses
+import errno
+import sys
 from dataclasses import dataclass, field
 from typing import Self
 
@@ -25,6 +27,25 @@ _PHASE_DESCRIPTIONS: dict[str | None, str] = {
 }
 """How a message names a phase. ``connect`` is left out, because those messages already start with "cannot connect"."""
 
+_FULL_DISK_HINT = "free space on the full disk, and try again"
+_SQLITE_FULL_DISK_ERRORS = frozenset({"SQLITE_FULL", "SQLITE_IOERR_SHMSIZE"})
+"""The second means that the index of the write-ahead log cannot grow, which happens even to a reader."""
+_POSTGRESQL_FULL_DISK_STATE = "53100"
+
+
+def is_handling_full_disk() -> bool:
+    """Return whether the exception that is being handled, or one that led to it, reports a full disk or quota."""
+    error = sys.exception()
+    while error is not None:
+        if (
+            (isinstance(error, OSError) and error.errno in {errno.ENOSPC, errno.EDQUOT})
+            or getattr(error, "sqlite_errorname", None) in _SQLITE_FULL_DISK_ERRORS
+            or getattr(error, "sqlstate", None) == _POSTGRESQL_FULL_DISK_STATE
+        ):
+            return True
+        error = error.__context__  # Unlike __cause__, this is always set and has no cycles.
+    return False
+
 
 @dataclass(eq=False)
 class ConfigDBSyncError(Exception):
@@ -33,6 +54,9 @@ class ConfigDBSyncError(Exception):
     ``message`` describes the problem and never contains a secret. ``hint`` suggests a fix. The other fields give the
     context: the node's ID, the file (below ``/etc/hiera``, or a full path), the data source, the phase of the run and
     the server's request ID.
+
+    A full disk can make almost any step fail, and the usual advice for that step would then mislead. So an error that
+    is created while a full disk is being handled always gets the same hint (R8).
     """
 
     message: str
@@ -42,6 +66,10 @@ class ConfigDBSyncError(Exception):
     data_source: str | None = None
     phase: str | None = None
     request_id: str | None = None
+
+    def __post_init__(self) -> None:
+        if is_handling_full_disk():
+            self.hint = _FULL_DISK_HINT
 
     def __str__(self) -> str:
         context_fields = {

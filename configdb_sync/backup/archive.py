@@ -139,8 +139,10 @@ def unpack(path: Path, directory: Path) -> BackupManifest:
     except (tarfile.TarError, gzip.BadGzipFile, EOFError, zlib.error):
         raise StateError(f"{path} is damaged or not a backup", hint=_BAD_BACKUP_HINT) from None
     except OSError as error:
+        # Both the backup and the directory can cause this, so the backup is not called bad.
         raise StateError(
-            f"the backup {path} cannot be read: {error.strerror or 'not an archive'}", hint=_BAD_BACKUP_HINT
+            f"cannot unpack the backup {path} into {directory.parent}: {error.strerror or 'not an archive'}",
+            hint="check both paths",
         ) from None
     if pending_files:
         raise StateError(f"{path} is incomplete: missing {', '.join(sorted(pending_files))}", hint=_BAD_BACKUP_HINT)

@@ -140,6 +140,4 @@ def _convert_errors(path: Path) -> Iterator[None]:
     except sqlite3.Error as error:
         if error.sqlite_errorcode & 0xFF == sqlite3.SQLITE_BUSY:
             raise BusyError(f"the database {path} is locked by another process", hint="try again later") from None
-        raise StateError(
-            f"cannot copy the database {path}: {error}", hint="check its permissions, and that no disk is full"
-        ) from None
+        raise StateError(f"cannot copy the database {path}: {error}", hint="check its permissions") from None

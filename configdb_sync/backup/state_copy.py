@@ -171,7 +171,7 @@ def restore_backup(path: Path, state_files: StateFiles, *, replace: bool, wait: 
     except OSError as error:
         raise StateError(
             f"cannot restore {error.filename2 or error.filename or directory}: {error.strerror}",
-            hint="check that path, and that its disk is not full; then repeat the restore with `replace=True`",
+            hint="check that path, and repeat the restore with `replace=True`",
         ) from None
 
 

@@ -16,7 +16,7 @@ from pathlib import Path
 import sqlalchemy as sa
 from sqlalchemy import Connection
 
-from configdb_sync.errors import ConfigDBError
+from configdb_sync.errors import ConfigDBError, is_handling_full_disk
 from configdb_sync.store.bootstrap import TableSet, open_and_migrate
 from configdb_sync.store.database import Database
 from configdb_sync.store.encryption import EncryptedBytes, EncryptedTable, EncryptedText
@@ -163,4 +163,5 @@ class DatabaseOutageError(HTTPError, ConfigDBError):
 
 def _build_outage_error() -> DatabaseOutageError:
     # Omit the driver's message, which may reveal the database's address and parameters.
-    return DatabaseOutageError("the server's database is unavailable", status=503, headers=(("Retry-After", "5"),))
+    problem = "is on a full disk" if is_handling_full_disk() else "is unavailable"
+    return DatabaseOutageError(f"the server's database {problem}", status=503, headers=(("Retry-After", "5"),))

@@ -303,7 +303,7 @@ class Database:
         url = redact_database_url(self.url)
         return StateError(
             f"{self.description} {url} is unavailable",
-            hint="check that the database is reachable, and is not full or locked",
+            hint="check that the database is reachable, and is not locked",
         )
 
 
