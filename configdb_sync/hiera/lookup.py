@@ -8,7 +8,7 @@ with ``merge_behavior: deeper``, which Fuel's ``hiera.yaml`` sets.
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from enum import StrEnum
@@ -28,6 +28,10 @@ _EXPRESSION = re.compile(r"%\{([^}]*)\}")
 _METHOD = re.compile(r"""(?P<name>\w+)\((?:"(?P<double_quoted>[^"]+)"|'(?P<single_quoted>[^']+)')\)""", re.ASCII)
 _EMPTY_EXPRESSIONS = frozenset({"", "::", '""', "''", '"::"', "'::'"})
 _MAX_INTERPOLATION_DEPTH = 50
+# Thirty keys that each interpolate the next one twice would otherwise expand to a billion copies.
+_MAX_EXPRESSIONS = 10_000
+_MAX_INTERPOLATED_VALUES = 500_000
+_MAX_INTERPOLATED_CHARACTERS = 16 << 20
 
 
 class MergeStrategy(StrEnum):
@@ -45,7 +49,7 @@ class MergeStrategy(StrEnum):
 
 
 class HieraLookupError(ValueError):
-    """Hiera would fail this lookup because of unmergeable values, a malformed key or recursive interpolation.
+    """Hiera would fail this lookup because of unmergeable values, a malformed key or unbounded interpolation.
 
     The message never quotes an interpolation, because a password may contain ``%{`` by chance.
     """
@@ -110,7 +114,7 @@ def split_template(text: str, scope: Mapping[str, Json]) -> list[str]:
     The result has text at the even indexes, and the unresolved ``%{...}`` between them.
     """
     parts, previous_end = [""], 0
-    for match in _EXPRESSION.finditer(text):
+    for match in _iter_expressions(text):
         parts[-1] += text[previous_end : match.start()]
         previous_end = match.end()
         context = _LookupContext((), scope)
@@ -124,13 +128,18 @@ def split_template(text: str, scope: Mapping[str, Json]) -> list[str]:
     return parts
 
 
+def _iter_expressions(text: str) -> Iterator[re.Match[str]]:
+    # Each `%{` after the last brace would be scanned to the end of the text, which takes quadratic time.
+    return _EXPRESSION.finditer(text, 0, text.rfind("}") + 1)
+
+
 class _LookupContext:
     def __init__(self, layers: Sequence[Layer], scope: Mapping[str, Json], transform: Transform | None = None) -> None:
         self._transform = transform
         self._layers = layers
         self._scope = scope
         self._unknown_variables: set[str] = set()
-        self._depth = 0
+        self._depth = self._expression_count = self._value_count = self._character_count = 0
         self.search_depths: dict[str, int] = {}
 
     @property
@@ -158,6 +167,8 @@ class _LookupContext:
         )
 
     def interpolate(self, value: Json) -> Json:
+        if self._depth:
+            self._count_interpolated_value(value)
         if isinstance(value, str):
             return self._interpolate_string(value) if "%{" in value else value
         if isinstance(value, list):
@@ -165,6 +176,13 @@ class _LookupContext:
         if isinstance(value, dict):
             return {self._interpolate_key(key): self.interpolate(item) for key, item in value.items()}
         return value
+
+    def _count_interpolated_value(self, value: Json) -> None:
+        """Count a value that an expression inserts, and raise ``HieraLookupError`` if the result grows too large."""
+        self._value_count += 1
+        self._character_count += len(value) if isinstance(value, str) else 0
+        if self._value_count > _MAX_INTERPOLATED_VALUES or self._character_count > _MAX_INTERPOLATED_CHARACTERS:
+            raise HieraLookupError("the interpolations in the value expand to too much data")
 
     def _interpolate_key(self, key: str) -> str:
         value = self.interpolate(key)
@@ -182,7 +200,10 @@ class _LookupContext:
     def _substitute_expressions(self, text: str) -> Json:
         """Replace each ``%{...}`` in a text. The result is a string, unless the text is a single ``alias()``."""
         output_parts, previous_end = [], 0
-        for match in _EXPRESSION.finditer(text):
+        for match in _iter_expressions(text):
+            self._expression_count += 1
+            if self._expression_count > _MAX_EXPRESSIONS:
+                raise HieraLookupError(f"the value needs more than {_MAX_EXPRESSIONS} interpolations")
             expression = match[1].strip()
             value: Json = ""
             if expression not in _EMPTY_EXPRESSIONS:

@@ -273,3 +273,29 @@ def test_more_files_than_fit_in_one_argument_list_are_read(tmp_path: Path) -> No
     assert isinstance(snapshot, NodeSnapshot)
     assert len(snapshot.files) == file_count
     assert not snapshot.errors
+
+
+@pytest.mark.parametrize(
+    ("records", "reason"),
+    [
+        *(
+            (b"".join(template % number for number in range(30)), "more than 20 entries")
+            for template in (
+                b"x /etc/hiera/%d.yaml\0",
+                b"u /etc/hiera/%d\0",
+                b"t /etc/hiera/%d.yaml\0\0",
+                b"f d 755 0 0 5 1.5 1 4 /etc/hiera/%d\0",
+            )
+        ),
+        (b"s\0\n" * 100, "more than 20 entries"),
+        (b"x /etc/hiera/" + b"a" * 5000 + b"\0", "too long"),
+        (b"x /etc/hiera/" + b"a/" * 200 + b"b.yaml\0", "too long"),
+    ],
+    ids=["oversized", "unlistable", "links", "directories", "empty", "long", "deep"],
+)
+def test_excessive_listing_is_one_error(records: bytes, reason: str) -> None:
+    reader = RemoteNodeReader("1", CommandBuilder(), ReadLimits(entries=20))
+    stream = HEADER + HIERA_TARGET + HIERA_ENTRY + records + b"end"
+    result = reader.feed(CommandOutput(base64.b64encode(gzip.compress(stream)), b"", 0))
+    assert isinstance(result, NodeError)
+    assert reason in result.message

@@ -19,7 +19,7 @@ from dataclasses import dataclass, field
 from configdb_sync.common.redaction import redact_ruby_strings
 from configdb_sync.errors import NodeFileError
 from configdb_sync.nodes import node_files
-from configdb_sync.nodes.node_files import MAX_HIERA_YAML_BYTES, escape_name
+from configdb_sync.nodes.node_files import MAX_HIERA_YAML_BYTES, ReadLimits, escape_name
 from configdb_sync.nodes.remote.commands import (
     MAX_ARGUMENT_BYTES,
     MAX_CHUNK_BATCH_BYTES,
@@ -42,6 +42,10 @@ _HINTS_BY_STRERROR = {
 _GZIP_WBITS = 31
 _HEADER = b"configdb-sync 1"
 _TRAILER = b"end"
+_RECORDS_PER_ENTRY = 4
+_MAX_RECORD_BYTES = 4400
+"""Linux allows paths of 4096 bytes. The rest is for the file's metadata."""
+_MAX_PATH_DEPTH = 100
 _STATE_PATTERN = re.compile(
     rb"(?P<kind>.) (?P<mode>[0-7]{1,4}) (?P<owner>\d{1,10}) (?P<group>\d{1,10}) (?P<size>\d{1,19}) "
     rb"(?P<stamp>\S+ \d+ \d+)"
@@ -176,19 +180,26 @@ class FileListing:
     contents: dict[bytes, bytes] = field(default_factory=dict, repr=False)
     hiera_yaml: bytes | None = field(default=None, repr=False)
 
+    @property
+    def path_count(self) -> int:
+        """The number of entries of all kinds. A symlink counts twice, for itself and for its target."""
+        return len(self.entries) + len(self.targets) + len(self.oversized) + len(self.unlistable)
 
-def parse_listing(content: bytes, *, contents: bool = True) -> FileListing:
+
+def parse_listing(content: bytes, *, contents: bool = True, max_entries: int = ReadLimits.entries) -> FileListing:
     """Parse the decompressed output of ``read.sh``. Raises ``OutputError``.
 
     ``contents`` indicates whether the output includes file contents. If so, truncated output or a file that changed
-    during the read results in an incomplete listing instead of an error.
+    during the read results in an incomplete listing instead of an error. More than ``max_entries`` paths are an error.
     """
-    return _ListingParser(content, contents=contents).parse()
+    return _ListingParser(content, max_entries, contents=contents).parse()
 
 
 class _ListingParser:
-    def __init__(self, content: bytes, *, contents: bool) -> None:
+    def __init__(self, content: bytes, max_entries: int, *, contents: bool) -> None:
         self._content = content
+        self._max_entries = max_entries
+        self._record_count = 0
         self._offset = 0
         self._with_contents = contents
         self._listing = FileListing()
@@ -208,6 +219,16 @@ class _ListingParser:
         self._listing.is_complete = True
         return self._listing
 
+    def _read_path_record(self, terminator: bytes = b"\0") -> bytes:
+        """Return the next record that holds a path. A small reply can expand to millions, so they are limited."""
+        self._record_count += 1
+        if self._listing.path_count > self._max_entries or self._record_count > _RECORDS_PER_ENTRY * self._max_entries:
+            raise OutputError(f"the Hiera directory has more than {self._max_entries} entries")
+        record = self._read_until(terminator)
+        if len(record) > _MAX_RECORD_BYTES or record.count(b"/") > _MAX_PATH_DEPTH:
+            raise OutputError("the output has a path that is too long")
+        return record
+
     def _read_until(self, terminator: bytes = b"\0") -> bytes:
         """Return the bytes up to the next ``terminator`` and move past it. Raises ``OutputError`` if there is none."""
         terminator_offset = self._content.find(terminator, self._offset)
@@ -224,7 +245,7 @@ class _ListingParser:
 
     def _parse_record(self) -> None:
         """Parse the next record, whose first letter gives its type. ``scripts/read.sh`` documents the types."""
-        record = self._read_until()
+        record = self._read_path_record()
         tag, payload = record[:2], record[2:]  # the tag is a letter and a space
         metadata, separator, path = payload.partition(b" /")
         if record == b"s":
@@ -232,7 +253,7 @@ class _ListingParser:
         elif tag == b"f " and separator:
             self._listing.entries[b"/" + path] = _parse_file_state(metadata)
         elif tag == b"t " and payload.startswith(b"/"):
-            self._listing.targets[payload] = self._read_until().removesuffix(b"\n.")
+            self._listing.targets[payload] = self._read_path_record().removesuffix(b"\n.")
         elif tag == b"x " and payload.startswith(b"/"):
             self._listing.oversized.add(payload)
         elif tag == b"u " and payload.startswith(b"/"):
@@ -243,7 +264,7 @@ class _ListingParser:
     def _parse_digests_and_contents(self) -> None:
         """Parse a block of digests and the file contents that follow it."""
         paths = []
-        while line := self._read_until(b"\n"):
+        while line := self._read_path_record(b"\n"):
             paths.append(self._parse_digest_line(line))
         for path in paths if self._with_contents else ():
             end_offset = self._offset + self._listing.entries[path].size

@@ -82,7 +82,7 @@ class RemoteNodeReader:
             if self._requested_chunks is not None:
                 return self._record_chunks(self._requested_chunks, output.stdout)
             decompressed = decompress_output(output.stdout, self.limits.stream_bytes)
-            listing = parse_listing(decompressed.content, contents=self._with_contents)
+            listing = parse_listing(decompressed.content, contents=self._with_contents, max_entries=self.limits.entries)
             self._hiera_yaml = listing.hiera_yaml
             if not listing.is_complete:
                 # Keep the contents that arrived, and repeat the listing without contents.
@@ -111,7 +111,9 @@ class RemoteNodeReader:
             return node_files.build_missing_hiera_error(self.node_id, listing.hiera_yaml)
         if hiera_dir not in self._directory_states and hiera_dir in listing.unlistable:
             return NodeError(f"{HIERA_DIR} cannot be listed", hint="check the directory on the node", node=self.node_id)
-        self._entry_count += len(listing.entries)
+        self._entry_count += listing.path_count
+        if self._entry_count > self.limits.entries:
+            return self._build_read_error(f"the Hiera directory has more than {self.limits.entries} entries")
         self._directory_states |= {path: state for path, state in listing.entries.items() if state.kind == "d"}
         for path in sorted({*listing.entries, *listing.targets, *listing.oversized}):
             if path == hiera_dir or not path.startswith(hiera_dir + b"/"):
@@ -173,7 +175,7 @@ class RemoteNodeReader:
         ]
         if is_new_link and state.inode in {directory.inode for directory in ancestors}:
             return "the symlink points to one of its parent directories"
-        if is_new_link and (self._entry_count > self.limits.entries or self._request_count >= self.limits.requests):
+        if is_new_link and self._request_count >= self.limits.requests:
             return "the directory was not listed, because the node has too many files or directories"
         return None
 
