@@ -22,7 +22,7 @@ from configdb_sync.cli.options import (
     show_secrets_option,
     with_environment,
 )
-from configdb_sync.cli.output import output_option, show_masking_note
+from configdb_sync.cli.output import output_option, show_data, show_masking_note
 from configdb_sync.cli.override_options import dry_run_option
 from configdb_sync.cli.override_output import show_raw_change
 from configdb_sync.common.exit_codes import ExitCode
@@ -102,11 +102,11 @@ def get_value(
     value_format = "plain" if output_format == "text" else output_format
     if show_lookup:
         value: Json = env.config.get_with_levels(data_source, key, level=level, show_secrets=show_secrets)
-        click.echo(typed.render_lookup(value, value_format))
+        show_data(typed.render_lookup(value, value_format))
     else:
         kind = "values" if values else "overrides" if overrides else None
         value = env.config.get(data_source, key, level=level, kind=kind, show_secrets=show_secrets)
-        click.echo(typed.render_value(value, value_format))
+        show_data(typed.render_value(value, value_format))
     show_masking_note(value)
 
 

@@ -49,6 +49,8 @@ _UNBREAKABLE_TEXT = re.compile(
     """,
     re.VERBOSE,
 )
+_CONTROL_CHARACTER = re.compile(r"(?!\r?\n|\t)[\x00-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069]")
+"""Includes the characters that reverse the direction of text, but not line breaks and tabs."""
 _SIGN_COLORS = {"+": "green", "-": "red", "~": "yellow"}
 _CHANGE_LINE = re.compile(r" {4}\s*(?P<sign>[-+~]) ")
 
@@ -121,11 +123,29 @@ def get_terminal_width(stream: TextIO) -> int | None:
 
 
 def show_message(text: str, *, err: bool = False, indent: str | None = None, color: str | None = None) -> None:
-    """Print a message, wrapped by ``wrap_text`` on a terminal. In a pipe or a log it stays one line, for grep."""
+    """Print a message, wrapped by ``wrap_text`` on a terminal. In a pipe or a log it stays one line, for grep.
+
+    Control characters are escaped, because names and values from a node could otherwise drive the terminal.
+    """
+    text = _escape_control_characters(text)
     width = get_terminal_width(sys.stderr if err else sys.stdout)
     if width is not None:
         text = "\n".join(part for line in text.split("\n") for part in wrap_text(line, width, indent=indent))
     click.echo(click.style(text, fg=color) if color else text, err=err)
+
+
+def show_data(text: str, *, newline: bool = True) -> None:
+    """Print a value or a file. A pipe receives it unchanged, and a terminal with control characters escaped."""
+    # Without color=True, click would strip escape sequences from the data.
+    click.echo(_escape_control_characters(text) if _is_terminal() else text, nl=newline, color=True)
+
+
+def _is_terminal() -> bool:
+    return sys.stdout.isatty()
+
+
+def _escape_control_characters(text: str) -> str:
+    return _CONTROL_CHARACTER.sub(lambda match: sanitize_line(match[0]), text)
 
 
 def show_error(message: str) -> None:

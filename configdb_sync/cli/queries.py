@@ -24,6 +24,7 @@ from configdb_sync.cli.options import (
 )
 from configdb_sync.cli.output import (
     output_option,
+    show_data,
     show_escaped_lines,
     show_json,
     show_lines,
@@ -134,7 +135,7 @@ def lookup_key(env: Environment, *, key: str, output_format: str, **options: Any
     lookup = env.lookup(key, **options)
     if lookup.explanation is None:
         if lookup.exists:
-            click.echo(typed.render_value(lookup.display_value, "plain" if output_format == "text" else output_format))
+            show_data(typed.render_value(lookup.display_value, "plain" if output_format == "text" else output_format))
     elif output_format == "text":
         show_lines(map(sanitize_line, _format_explanation(lookup.explanation)))
     else:

@@ -15,7 +15,7 @@ from typing import Any
 import click
 import msgspec
 
-from configdb_sync.cli.output import DATA_FORMATS, F, output_option, show_json, show_message
+from configdb_sync.cli.output import DATA_FORMATS, F, output_option, show_data, show_json, show_message
 from configdb_sync.common.jsonvalues import ABSENT, JsonOrAbsent, dumps
 from configdb_sync.common.names import sanitize_line
 from configdb_sync.errors import SettingsError
@@ -104,7 +104,7 @@ class TableOutput:
             json_rows = [{column: value for column, value in row if value is not ABSENT} for row in cell_rows]
             show_json({**msgspec.to_builtins(output), self.table.list_field: json_rows}, self.format)
         elif self.format == "csv":
-            click.echo(format_csv(columns, ([value for _, value in row] for row in cell_rows)), nl=False)
+            show_data(format_csv(columns, ([value for _, value in row] for row in cell_rows)), newline=False)
         elif self.columns:
             click.echo("\n".join(format_table(columns, ([value for _, value in row] for row in cell_rows), fit=False)))
         elif not rows and empty_message and self.is_text:
