@@ -111,7 +111,8 @@ def format_rule_change(result: ChangeResult) -> Iterator[str]:
         yield from _format_readers(result.readers.get(rule, {}))
     yield from _format_value_changes(result.value_changes)
     for warning, node_ids in result.warnings.items():
-        yield f"Warning: {add_options_to_suggestions(warning.message)} ({format_node_ids(node_ids)})"
+        nodes = f" ({format_node_ids(node_ids)})" if node_ids else ""
+        yield f"Warning: {add_options_to_suggestions(warning.message)}{nodes}"
 
 
 def format_override_status(status: OverrideStatus) -> Iterator[str]:

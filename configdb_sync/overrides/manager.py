@@ -36,6 +36,7 @@ from configdb_sync.overrides.warnings import (
     WarningKind,
     find_gap_warnings,
     find_globals_input_warnings,
+    find_interpolation_warnings,
     find_state_warnings,
 )
 from configdb_sync.readers.model import ReaderMap
@@ -352,6 +353,7 @@ class OverrideManager:
         rule_states: dict[Rule, dict[str, NodeState]] = {rule: {} for rule in rule_set.rules if rule in reported_rules}
         value_changes: dict[tuple[object, ...], ValueChange] = {}
         warnings: dict[OverrideWarning, list[str]] = defaultdict(list)
+        warnings |= {warning: [] for warning in find_interpolation_warnings([*rule_states, *raw_overrides.values()])}
         for data, new_data in chain(first_node_data, node_data):
             rendering = render(new_data, rule_set.rules, self.now)
             self._check_changed_sources_writable(rendering)

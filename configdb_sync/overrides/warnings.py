@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from enum import StrEnum
 
-from configdb_sync.common.jsonvalues import ABSENT, Document, find_changed_paths, is_json_equal
+from configdb_sync.common.jsonvalues import ABSENT, Document, dumps_canonical, find_changed_paths, is_json_equal
 from configdb_sync.common.names import LevelPath
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.hiera.layers import BASE_SOURCES
@@ -36,6 +36,8 @@ class WarningKind(StrEnum):
     NO_READER = "no-reader"
     OPTION_NAME = "option-name"
     ORPHANED = "orphaned"
+    ROLE_MISMATCH = "role-mismatch"
+    INTERPOLATED = "interpolated"
 
 
 @dataclass(frozen=True)
@@ -85,6 +87,17 @@ def find_gap_warnings(rendering: Rendering, overrides: Iterable[Rule | RawOverri
         if gaps and compute_state(rendering, override).has_effect:
             message = f"the override of {format_key(key)} may be shadowed: {gaps[0].description}"
             yield OverrideWarning(WarningKind.MAYBE_SHADOWED, key, message)
+
+
+def find_interpolation_warnings(overrides: Iterable[Rule | RawOverride]) -> Iterator[OverrideWarning]:
+    """Yield a warning for each override with ``%{`` in its value. A generated password may contain that by chance."""
+    for override in overrides:
+        if "%{" in dumps_canonical(override.value):
+            message = (
+                f"the value of {format_key(override.key)} contains %{{, and Hiera replaces %{{...}} with a variable or"
+                " with nothing; unless you intend that, choose another value"
+            )
+            yield OverrideWarning(WarningKind.INTERPOLATED, override.key, message)
 
 
 def find_expiry_warnings(
