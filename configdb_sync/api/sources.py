@@ -250,7 +250,10 @@ def list_nailgun_nodes(session: Session, environment_id: int, *, confirm: bool =
 
 def _fetch_roster(nailgun: NailgunClient | None, environment_id: int) -> Roster | None:
     """Return Nailgun's list of an environment's nodes, or None if Nailgun is not configured."""
-    return None if nailgun is None else Roster(nailgun.url, environment_id, nailgun.list_nodes(environment_id))
+    if nailgun is None:
+        return None
+    nodes = nailgun.list_nodes(environment_id)
+    return Roster(nailgun.url, environment_id, nodes, nailgun.get_role_tags(environment_id))
 
 
 def _connect_bus_nodes(

@@ -175,6 +175,10 @@ class NailgunClient:
             self.get_cluster(env)
         return nodes
 
+    def get_role_tags(self, env: int) -> Mapping[str, tuple[str, ...]]:
+        """Return the tags of an environment's roles, by role. Fuel 9.0 has no tags."""
+        return self._get(f"/api/clusters/{env}/roles", model.parse_role_tags) or {}
+
     def confirm_node_list(self, env: int, node_ids: Collection[str]) -> None:
         """Raise ``NailgunResponseError`` unless a second, independent list shows no other nodes in an environment.
 

@@ -207,6 +207,15 @@ class _NodeAssignment(msgspec.Struct):
     cluster: int | float | None
 
 
+class _RoleMetadata(msgspec.Struct):
+    tags: tuple[str, ...] | None = None
+
+
+class _RoleBody(msgspec.Struct):
+    name: str
+    meta: _RoleMetadata
+
+
 class _LinkBody(msgspec.Struct):
     id: Id
     title: Json = None
@@ -301,6 +310,11 @@ def parse_nodes(body: Json, env: int) -> tuple[NailgunNode, ...]:
             pending_roles=node.pending_roles,
         )
     return tuple(nodes_by_id[node_id] for node_id in sorted(nodes_by_id))
+
+
+def parse_role_tags(body: Json) -> dict[str, tuple[str, ...]]:
+    """Return the tags of each role that has any, from the response to ``GET /api/clusters/ID/roles``."""
+    return {role.name: role.meta.tags for role in convert_body(body, list[_RoleBody], "the roles") if role.meta.tags}
 
 
 def parse_node_ids(body: Json, env: int) -> set[str]:

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cached_property
+from typing import NamedTuple
 
 from configdb_sync.errors import NodeError
 from configdb_sync.nailgun.model import MASTER_UID, NailgunNode
@@ -38,13 +39,26 @@ def get_skip_reason(node: NailgunNode) -> str | None:
     return None if node.online else "the node is offline"
 
 
+class RoleCheck(NamedTuple):
+    """A node's ``roles`` according to Nailgun, and the names that its files have in excess or lack."""
+
+    roles: tuple[str, ...]
+    unassigned: tuple[str, ...]
+    omitted: tuple[str, ...]
+
+
 @dataclass(frozen=True)
 class Roster:
-    """The nodes of one environment, as listed by the Nailgun at ``url``."""
+    """The nodes of one environment, as listed by the Nailgun at ``url``.
+
+    Since Fuel 9.2, a node's files list the tags of its roles instead of the roles. A role that is not in
+    ``tags_by_role`` is its own only tag.
+    """
 
     url: str
     environment: int
     nodes: Sequence[NailgunNode]
+    tags_by_role: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
 
     @cached_property
     def by_id(self) -> Mapping[str, NailgunNode]:
@@ -87,3 +101,30 @@ class Roster:
                 f"{environment_label} lists {fqdn} as {' and '.join(node_ids)}, but the node's uid fact is {uid}",
                 hint="the node was not changed; check whether these files belong to a node that was replaced",
             )
+
+    def check_roles(self, uid: str, claimed_roles: Sequence[str]) -> RoleCheck:
+        """Compare the roles in a node's files with those that Nailgun has assigned to it (U4).
+
+        Nailgun's node list does not say which node is the primary one of a role, so the files decide that. A role that
+        is assigned but not yet deployed counts once the files have it.
+        """
+        node = self.by_id[uid]
+        tags = self._list_tags(node.roles)
+        allowed_names = {*tags, *node.roles, *self._list_tags(node.pending_roles), *node.pending_roles}
+        confirmed = [role for role in claimed_roles if {role, role.removeprefix("primary-")} & allowed_names]
+        confirmed_names = {*confirmed, *(role.removeprefix("primary-") for role in confirmed)}
+        return RoleCheck(
+            roles=(*confirmed, *(name for name in dict.fromkeys((*node.roles, *tags)) if name not in confirmed_names)),
+            unassigned=tuple(role for role in claimed_roles if role not in confirmed),
+            omitted=tuple(role for role in node.roles if confirmed_names.isdisjoint({role, *self._list_tags([role])})),
+        )
+
+    def describe_node(self, uid: str) -> str:
+        """Return a text that changes when Nailgun renames a node, or changes its roles or their tags."""
+        node = self.by_id.get(uid)
+        if node is None:
+            return ""
+        return repr((node.name, node.roles, node.pending_roles, self._list_tags([*node.roles, *node.pending_roles])))
+
+    def _list_tags(self, roles: Sequence[str]) -> list[str]:
+        return [tag for role in roles for tag in self.tags_by_role.get(role, (role,))]

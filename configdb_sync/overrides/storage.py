@@ -268,7 +268,7 @@ class OverrideStorage:
                 node_documents,
             ]
             yield NodeData.from_documents(
-                Node.from_facts(source_order.facts, node.levels),
+                node,
                 source_order.hierarchy,
                 {name: [level[name] for level in documents_by_depth] for name in source_order.data_sources},
                 Ledger.from_document(ledger_document),

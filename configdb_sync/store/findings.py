@@ -39,6 +39,7 @@ class FindingKind(StrEnum):
     OVERRIDE_WITHOUT_EFFECT = "override-without-effect"
     VALUE_HELD_BACK = "value-held-back"
     GLOBALS_STALE = "globals-stale"
+    ROLE_MISMATCH = "role-mismatch"
     NOT_DEPLOYED = "not-deployed"
     RUN_FAILED = "run-failed"
     RUN_MISSING = "run-missing"

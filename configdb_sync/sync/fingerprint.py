@@ -60,13 +60,17 @@ def decode_fingerprint(body: bytes) -> NodeFingerprint | None:
 
 
 def compute_files_digest(
-    snapshot: NodeSnapshot, levels: Sequence[tuple[str, str]], data_sources: Sequence[str | Mapping[str, Any]]
+    snapshot: NodeSnapshot,
+    levels: Sequence[tuple[str, str]],
+    data_sources: Sequence[str | Mapping[str, Any]],
+    nailgun_entry: str,
 ) -> str | None:
-    """Return a digest of the node's files and the settings, or None if some files are unreadable."""
+    """Return a digest of the node's files, the settings and its entry in Nailgun. None if a file is unreadable."""
     if snapshot.errors:
         return None
     settings = [
         __version__,
+        nailgun_entry,
         [list(level) for level in levels],
         [data_source if isinstance(data_source, str) else dict(data_source) for data_source in data_sources],
     ]

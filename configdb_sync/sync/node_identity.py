@@ -7,16 +7,18 @@ never remove the override.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from configdb_sync.common.jsonvalues import Document, Json
-from configdb_sync.common.names import LevelPath
+from configdb_sync.common.names import LevelPath, format_names
 from configdb_sync.errors import ConfigDBSyncError, EnvironmentMismatchError, NodeError, NodeFileError
 from configdb_sync.hiera.data_source_config import list_data_sources
 from configdb_sync.hiera.data_sources import DataSource
 from configdb_sync.hiera.layouts import Layout, NodeFacts, extract_facts, would_change_layout
+from configdb_sync.inventory.nodes import Node
 from configdb_sync.nailgun.roster import Roster
 from configdb_sync.nodes.node_files import NodeSnapshot
+from configdb_sync.overrides.warnings import OverrideWarning, WarningKind
 from configdb_sync.sync.decision import Decision, FileAction
 from configdb_sync.sync.run_options import RunOptions
 
@@ -46,6 +48,31 @@ class NodeIdentifier:
             )
         if self.roster is not None:
             self.roster.check_node_identity(facts.uid, facts.fqdn)
+            if facts.fqdn is not None and facts.hostname != facts.fqdn.partition(".")[0]:
+                raise NodeError(
+                    f"the node's files have the hostname {facts.hostname}, but Nailgun knows it as {facts.fqdn}",
+                    hint="remove the key `hostname`, which Fuel does not write; nothing was changed",
+                    file=base_files,
+                )
+
+    def build_node(self, facts: NodeFacts, levels: LevelPath) -> tuple[Node, list[OverrideWarning]]:
+        """Return the node that rules are matched against, and a warning if its files have other roles than Nailgun.
+
+        Anyone who controls a node can edit its files, so its name and roles come from Nailgun if that is available.
+        """
+        node = Node.from_facts(facts, levels)
+        if self.roster is None:
+            return node, []
+        roles, unassigned, omitted = self.roster.check_roles(node.id, node.roles)
+        node = replace(node, name=self.roster.by_id[node.id].name, roles=roles)
+        differences = [
+            f"{verb} {format_names(names)}" for verb, names in (("add", unassigned), ("omit", omitted)) if names
+        ]
+        message = (
+            f"the roles in the node's files differ from Nailgun's: they {' and '.join(differences)}; overrides follow"
+            " Nailgun's roles; find out who changed the files, and redeploy the node"
+        )
+        return node, [OverrideWarning(WarningKind.ROLE_MISMATCH, ("roles",), message)] if differences else []
 
     def list_data_sources(self, layout: Layout, facts: Mapping[str, Json]) -> tuple[DataSource, ...]:
         """Return the data sources of a node with these facts. Raises ``SettingsError`` for an invalid entry."""

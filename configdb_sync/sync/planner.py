@@ -170,7 +170,8 @@ class NodePlanner:
         files_digest: str | None = None
         remote: RemoteNode | None = None
         if context.source.supports_fingerprints and options.stage is None:
-            files_digest = compute_files_digest(snapshot, options.levels, options.data_sources)
+            nailgun_entry = "" if context.roster is None else context.roster.describe_node(node_id)
+            files_digest = compute_files_digest(snapshot, options.levels, options.data_sources, nailgun_entry)
         if files_digest is not None:
             work, remote = self._plan_from_fingerprint(node_id, files_digest)
             if work is not None:
@@ -238,7 +239,8 @@ class NodePlanner:
         with suppress(NodeError):
             # Roles come from Fuel's values, so that a rule cannot change which rules apply.
             facts = extract_facts(node.guard.layout, {**node.guard.base, **own_values})
-        plan.inventory_node = Node.from_facts(facts, node.remote.levels)
+        plan.inventory_node, role_warnings = self._identifier.build_node(facts, node.remote.levels)
+        plan.warnings += role_warnings
         rule_set, rendering = self._render_rules(
             node, plan.inventory_node, {**node_map.sources, **source_paths}, loaded_documents
         )

@@ -26,6 +26,7 @@ _HEADLINES = {
     FindingKind.OVERRIDE_WITHOUT_EFFECT: "overrides have no effect",
     FindingKind.VALUE_HELD_BACK: "raw overrides hold back values that Fuel has changed",
     FindingKind.GLOBALS_STALE: "Fuel's globals task must run",
+    FindingKind.ROLE_MISMATCH: "nodes have other roles in their files than in Fuel",
     FindingKind.NOT_DEPLOYED: "changes are synced but not deployed",
     FindingKind.RUN_FAILED: "the last run failed",
     FindingKind.RUN_MISSING: "there has been no recent run",

@@ -25,6 +25,7 @@ _PER_OVERRIDE_KINDS = {
 _PER_NODE_KINDS = {
     WarningKind.HELD_BACK: FindingKind.VALUE_HELD_BACK,
     WarningKind.GLOBALS_STALE: FindingKind.GLOBALS_STALE,
+    WarningKind.ROLE_MISMATCH: FindingKind.ROLE_MISMATCH,
 }
 
 

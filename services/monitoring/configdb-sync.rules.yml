@@ -87,6 +87,13 @@ groups:
         annotations:
           summary: Overrides keep outdated values on nodes of environment {{ $labels.environment }}
           description: Run `configdb-sync watch --last` to see the keys and how to fix them.
+      - alert: ConfigDBSyncRoleMismatch
+        expr: max by (environment, tenant) (configdb_sync_findings{kind="role-mismatch"}) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: Nodes of environment {{ $labels.environment }} have other roles in their files than in Fuel
+          description: Run `configdb-sync watch --last` to see the nodes, and find out who changed their files.
       - alert: ConfigDBSyncNotDeployed
         # The finding stays open while Nailgun is down, whereas configdb_sync_keys_undeployed disappears.
         expr: max by (environment, tenant) (configdb_sync_findings{kind="not-deployed"}) > 0

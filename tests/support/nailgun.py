@@ -51,6 +51,7 @@ _ROUTES = {
     r"/clusters/(?P<env>\d+)/orchestrator/deployment/defaults/?": ("GET",),
     r"/clusters/(?P<env>\d+)/plugin_links/?": ("GET", "POST"),
     r"/clusters/(?P<env>\d+)/plugin_links/(?P<id>\d+)/?": ("GET", "PUT", "PATCH", "DELETE"),
+    r"/clusters/(?P<env>\d+)/roles/?": ("GET", "POST"),
     r"/nodes/?": ("GET", "PUT", "POST", "DELETE"),
     r"/nodes/agent/?": ("PUT",),
     r"/nodes/(?P<id>\d+)/?": ("GET", "PUT", "DELETE"),
@@ -236,6 +237,7 @@ class Nailgun:
             "defaults": lambda *_: (
                 _build_response(self.bond_attributes) if node_id else self._get_default_deployment_data(request)
             ),
+            "roles": lambda *_: self._list_roles(),
             "plugin_links": self._handle_links,
             "notifications": self._handle_notifications,
             "nodes": lambda *_: self._list_nodes(request),
@@ -279,6 +281,18 @@ class Nailgun:
         if "env" in path_args:
             return _build_response(self.attributes) if self.attributes else _build_error(500, "No attributes found!")
         return _build_response(self.node_attributes)
+
+    def _list_roles(self) -> Response:
+        """Return the roles. They have tags since 9.2, and only the controller has others than its own name."""
+        tags_by_role = {name: [name] for name in ("compute", "cinder", "ceph-osd", "mongo", "base-os")}
+        tags_by_role["controller"] = ["controller", "rabbitmq", "database", "keystone", "neutron"]
+        return _build_response(
+            [
+                {"name": name, "meta": {"name": name} | ({} if self.is_9_0 else {"tags": tags})}
+                | {"volumes_roles_mapping": []}
+                for name, tags in tags_by_role.items()
+            ]
+        )
 
     def _list_nodes(self, request: Request) -> Response:
         cluster_id = request.args.get("cluster_id")

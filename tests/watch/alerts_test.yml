@@ -98,6 +98,14 @@ tests:
       - expr: count(ALERTS{alertname="ConfigDBSyncStaleValues",alertstate="firing"})
         eval_time: 2h
         exp_samples: [{labels: "{}", value: 1}]
+  - name: a node that claims another role
+    interval: 5m
+    input_series:
+      - {series: 'configdb_sync_findings{environment="1",kind="role-mismatch"}', values: "1x30"}
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="ConfigDBSyncRoleMismatch",alertstate="firing"})
+        eval_time: 2h
+        exp_samples: [{labels: "{}", value: 1}]
   - name: changes that are not deployed, and an environment where that is unknown
     interval: 5m
     input_series:
