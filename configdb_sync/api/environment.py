@@ -97,6 +97,7 @@ class Environment:
         node: Names | None = None,
         role: Names | None = None,
         accept: Side | None = None,
+        node_changes: Literal["upload", "keep", "undo"] = "upload",
         listener: ProgressListener | None = None,
     ) -> Plan:
         """Return what ``sync`` would change, without changing anything (U20).
@@ -104,12 +105,15 @@ class Environment:
         ``node`` and ``role`` select nodes; the default is all. ``accept`` resolves ambiguous changes in favor of one
         side. ``listener`` is notified as each node finishes.
 
+        ``node_changes`` says what happens to changes that were made on a node (U36). ``keep`` leaves them in the files
+        and out of ConfigDB. ``undo`` restores the files, also if a sync outside a deployment has uploaded the changes.
+
         Raises ``SettingsError`` for invalid arguments or a missing source, and another ``ConfigDBSyncError`` if
         ConfigDB, Nailgun or the message bus fails. Problems with single nodes are part of the plan.
         """
         from configdb_sync.api import runs
 
-        options = runs.build_run_options(self.session.settings, self.id, accept=accept)
+        options = runs.build_run_options(self.session.settings, self.id, accept=accept, node_changes=node_changes)
         selection, source = parse_selection(node, role), self._get_source_or_last_used()
         with runs.open_run(self.session, source, options, listener, selection=selection) as run:
             plan = replace(run.plan(), default_source=self._format_default_source(source))
@@ -121,6 +125,7 @@ class Environment:
         node: Names | None = None,
         role: Names | None = None,
         accept: Side | None = None,
+        node_changes: Literal["upload", "keep", "undo"] = "upload",
         digest: str | None = None,
         stage: Stage | None = None,
         run_id: str | None = None,
@@ -145,7 +150,7 @@ class Environment:
         from configdb_sync.api import rollout, runs
 
         session = replace(self.session, run_id=run_id or generate_run_id())
-        options = runs.build_run_options(session.settings, self.id, accept=accept)
+        options = runs.build_run_options(session.settings, self.id, accept=accept, node_changes=node_changes)
         options = replace(options, plan_digest=digest, stage=stage)
         selection, source = parse_selection(node, role), self._get_source_or_last_used()
         job = runs.SyncJob(session, options)

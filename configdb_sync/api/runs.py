@@ -30,7 +30,7 @@ from configdb_sync.sync.plan import Plan
 from configdb_sync.sync.render.text import render_plan_text, render_report_text
 from configdb_sync.sync.report import NullListener, ProgressListener, Report, RunProgress
 from configdb_sync.sync.run import Run, RunSession
-from configdb_sync.sync.run_options import RunOptions, Stage
+from configdb_sync.sync.run_options import ChangeHandling, RunOptions, Stage
 from configdb_sync.tenants.task import TaskOwners
 
 _LOG = logging.getLogger(__name__)
@@ -55,12 +55,18 @@ class PrintableReport(Report):
         return "\n".join(render_report_text(self, brief=True))
 
 
-def build_run_options(settings: Settings, environment_id: int, *, accept: str | None = None) -> RunOptions:
+def build_run_options(
+    settings: Settings, environment_id: int, *, accept: str | None = None, node_changes: str = "upload"
+) -> RunOptions:
     """Return validated run options; see ``Environment.plan`` for the arguments. Raises ``SettingsError``."""
     if environment_id == 0:
         raise SettingsError("environment 0 has no nodes", hint="use the ID of a Fuel environment")
     if accept not in _ACCEPT_BY_NAME:
         raise SettingsError(f"`accept` has the invalid value {accept!r}", hint="use 'node' or 'configdb'")
+    if node_changes not in {member.value for member in ChangeHandling}:
+        raise SettingsError(
+            f"`node_changes` has the invalid value {node_changes!r}", hint="use 'upload', 'keep' or 'undo'"
+        )
     options = RunOptions(
         environment=environment_id,
         tenant=settings.tenant,
@@ -68,6 +74,7 @@ def build_run_options(settings: Settings, environment_id: int, *, accept: str | 
         data_sources=settings.data_sources,
         parallel=settings.parallel,
         accept=_ACCEPT_BY_NAME[accept],
+        node_changes=ChangeHandling(node_changes),
         unsafe_share=settings.unsafe_share,
     )
     options.check()
@@ -76,12 +83,16 @@ def build_run_options(settings: Settings, environment_id: int, *, accept: str | 
 
 def check_source(session: Session, source: str | Path, options: RunOptions) -> None:
     """Raise ``ConfigDBSyncError`` if a source cannot write to the nodes' files, or cannot list its nodes."""
+    _check_supports_writes(source)
+    with open_source(session, source, options) as node_source:
+        node_source.nodes.list_ids()
+
+
+def _check_supports_writes(source: str | Path) -> None:
     if not get_provider(source).supports_writes:
         raise SettingsError(
             f"a sync from {source} cannot change files on nodes", hint="set `source` to mcollective or a directory"
         )
-    with open_source(session, source, options) as node_source:
-        node_source.nodes.list_ids()
 
 
 @contextmanager
@@ -95,6 +106,8 @@ def open_run(
     selection: Selection | None = None,
 ) -> Iterator[Run]:
     """Yield a run with its connections open. ``on_note`` gets a message if nodes of other environments are skipped."""
+    if options.node_changes is ChangeHandling.UNDO:
+        _check_supports_writes(source)
     if selection is not None:
         options = replace(options, nodes=select_node_ids(session, options.environment, source, selection))
     with (
@@ -115,6 +128,7 @@ def open_run(
             owners=TaskOwners(registry, session.clock, session.author),
             roster=node_source.roster,
             source=node_source.source,
+            load_nailgun_data=node_source.load_nailgun_data,
             can_forget_nodes=can_forget_nodes(session, options.environment, source),
             tracker=SyncTracker(session, DeploymentTracker(database, options.environment), options.stage),
         )

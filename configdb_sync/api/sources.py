@@ -11,12 +11,13 @@ import socket
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import AbstractContextManager, closing, contextmanager, nullcontext, suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, ClassVar, NoReturn
 
 from configdb_sync.api.session import Session
+from configdb_sync.common.jsonvalues import Document
 from configdb_sync.common.names import natural_sort_key
 from configdb_sync.errors import EnvironmentMismatchError, NodeError, SettingsError
 from configdb_sync.inventory.nodes import Node
@@ -56,6 +57,7 @@ class NodeSource:
     nodes: Nodes
     roster: Roster | None = None
     source: DocumentSource = field(default_factory=FileSource)
+    load_nailgun_data: Callable[[str], Sequence[Document]] = lambda _: ()
 
 
 class Provider(ABC):
@@ -227,7 +229,10 @@ def open_source(
     """
     nailgun = session.connect_nailgun()
     with nailgun or nullcontext(), get_provider(source).open(session, options, nailgun, on_note) as node_source:
-        yield node_source
+        if nailgun is None or node_source.roster is None:
+            yield node_source
+        else:
+            yield replace(node_source, load_nailgun_data=NailgunNodes(nailgun, node_source.roster).find_data)
 
 
 def list_nailgun_nodes(session: Session, environment_id: int, *, confirm: bool = False) -> list[Node] | None:

@@ -76,7 +76,8 @@ class Watcher:
     Attributes:
         environment_ids: The environments to check. By default, all that are in ConfigDB or had a run.
         source: As for ``Workspace.environment``. An environment that was never synced is read over MCollective.
-        apply: Sync each environment that has drifted or still has the values of expired overrides.
+        apply: Sync each environment that has drifted or still has the values of expired overrides. Changes that
+            were made on a node are not uploaded (U36).
         notify: Post new findings to the Fuel UI, if Nailgun is configured.
         create_plan_listener, create_sync_listener: Return the progress listener for one plan or sync.
         on_run_id: Called with the ID of each sync before it starts, and with the session's ID after it.
@@ -159,7 +160,7 @@ class Watcher:
         self.on_run_id(run_id)
         try:
             with self.create_sync_listener() as listener:
-                report = env.sync(run_id=run_id, listener=listener)
+                report = env.sync(node_changes="keep", run_id=run_id, listener=listener)
             return replace(report, default_source=str(source)) if self.source is None else report
         finally:
             self.on_run_id(self.session.run_id)

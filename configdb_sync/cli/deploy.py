@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 from contextlib import ExitStack
 from typing import Self
 
@@ -18,9 +17,11 @@ from configdb_sync.cli.options import (
     split_names,
     target_option,
     with_environment,
+    yes_option,
 )
 from configdb_sync.cli.output import (
     BarProgress,
+    ask_for_confirmation,
     can_show_bar,
     output_option,
     show_escaped_lines,
@@ -186,7 +187,7 @@ class _ProgressPrinter(RolloutListener):
 )
 @click.option("--dry-run", is_flag=True, help="Show the plan, and change nothing.")
 @click.option("--noop", is_flag=True, help="Sync, and show what Puppet would change. Not on Fuel 9.0.")
-@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
+@yes_option
 @output_option(RolloutPlanOutput | RolloutReportOutput, formats=("text", "json"))
 def deploy(
     env: Environment,
@@ -224,9 +225,7 @@ def deploy(
     def confirm(plan: RolloutPlan) -> bool:
         # The question must not appear without the plan, even if standard output is redirected.
         show_escaped_lines(render_rollout_plan(plan), err=not (is_text and yes))
-        if not (yes or _is_interactive()):
-            raise SettingsError("there is no terminal to ask for confirmation", hint="give --dry-run or --yes")
-        return yes or click.confirm("Sync and run Puppet in noop mode?" if noop else "Deploy?", err=True)
+        return ask_for_confirmation("Sync and run Puppet in noop mode?" if noop else "Deploy?", yes=yes)
 
     printer = _ProgressPrinter()
     try:
@@ -252,7 +251,3 @@ def deploy(
     else:
         show_json(RolloutReportOutput.from_report(report))
     return report.exit_code
-
-
-def _is_interactive() -> bool:
-    return sys.stdin.isatty()

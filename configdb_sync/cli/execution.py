@@ -9,7 +9,7 @@ import traceback
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Self
+from typing import Literal, Self
 
 import click
 
@@ -142,6 +142,7 @@ def sync(
     node: Sequence[str] | None = None,
     role: Sequence[str] | None = None,
     accept: Side | None = None,
+    node_changes: Literal["upload", "undo"] = "upload",
     digest: str | None = None,
 ) -> ExitCode:
     """Sync under a watchdog, and print the report or the stage's log.
@@ -175,6 +176,7 @@ def sync(
             node=node,
             role=role,
             accept=accept,
+            node_changes=node_changes,
             digest=digest,
             stage=None if task is None else task.stage,
             run_id=env.session.run_id,

@@ -38,7 +38,7 @@ COMMANDS: CommandTable = {
     "Change": {
         "override": ("override.override", "Override keys for a node, a role or all nodes."),
         "history": ("history.history", "List runs and changes, and undo a change."),
-        "node": ("node.node", "List, replace and forget nodes."),
+        "node": ("node.node", "List, restore, replace and forget nodes."),
         "config": ("config.config", "Read and write raw ConfigDB documents."),
     },
     "Administer": {

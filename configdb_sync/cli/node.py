@@ -1,4 +1,4 @@
-"""``configdb-sync node``: list, inspect, replace and forget nodes (U32)."""
+"""``configdb-sync node``: list, inspect, restore, replace and forget nodes (U32, U36)."""
 
 from __future__ import annotations
 
@@ -12,17 +12,28 @@ import msgspec
 
 from configdb_sync.api.environment import Environment
 from configdb_sync.api.nodes import KnownNode
+from configdb_sync.cli import execution
 from configdb_sync.cli.help import CommandGroup, add_options_to_suggestions, replace_parameter_names
 from configdb_sync.cli.options import (
     CONNECTION_SETTINGS,
     NAILGUN_SETTINGS,
+    SYNC_SETTINGS,
     reason_option,
     selection_options,
     show_secrets_option,
     target_option,
     with_environment,
+    yes_option,
 )
-from configdb_sync.cli.output import output_option, show_escaped_lines, show_json, show_lines, show_masking_note
+from configdb_sync.cli.output import (
+    ask_for_confirmation,
+    create_progress,
+    output_option,
+    show_escaped_lines,
+    show_json,
+    show_lines,
+    show_masking_note,
+)
 from configdb_sync.cli.override_options import dry_run_option
 from configdb_sync.cli.override_output import format_override_status, format_rule_change, show_errors_or_next_step
 from configdb_sync.cli.tables import Table, TableOutput, table_options
@@ -33,6 +44,7 @@ from configdb_sync.overrides.results import OverrideOutput
 from configdb_sync.sync.forget import ForgetResult, RemovedNode
 from configdb_sync.sync.render.outputs import ProblemOutput
 from configdb_sync.sync.render.wording import format_count
+from configdb_sync.sync.report import get_plan_exit_code
 
 _CHANGE_SETTINGS = (*CONNECTION_SETTINGS, "tenant", "wait")
 
@@ -109,7 +121,7 @@ _NODES = Table(
 
 @click.group("node", cls=CommandGroup)
 def node() -> None:
-    """List, replace and forget nodes."""
+    """List, restore, replace and forget nodes."""
 
 
 @node.command("list", example="configdb-sync node list --role compute")
@@ -149,6 +161,29 @@ def show_node(env: Environment, *, name: str, show_secrets: bool, output_format:
             *(f"  {line}" for status in details.overrides for line in format_override_status(status)),
         ]
     )
+
+
+@node.command("restore", example="configdb-sync node restore --node 2")
+@with_environment(*SYNC_SETTINGS, source=True)
+@selection_options
+@dry_run_option
+@yes_option
+def restore_nodes(env: Environment, *, dry_run: bool, yes: bool, **selection: Any) -> ExitCode:
+    """Undo changes that were made to the nodes' files.
+
+    Shows the plan and asks for confirmation. The files get the values in ConfigDB, without the changes that a sync
+    outside a deployment has uploaded. What Fuel wrote in a deployment is kept.
+    """
+    writer = execution.ResultWriter()
+    with create_progress() as listener:
+        plan = env.plan(node_changes="undo", listener=listener, **selection)
+    writer.show(plan)
+    if dry_run or not (plan.has_changes or plan.unsafe_changes):
+        return get_plan_exit_code(plan)
+    if not ask_for_confirmation("Restore?", yes=yes):
+        show_lines(["Nothing was changed."])
+        return ExitCode.PARTIAL
+    return execution.sync(env, writer, node_changes="undo", digest=plan.digest, **selection)
 
 
 @node.command("replace", example="configdb-sync node replace 2 7")

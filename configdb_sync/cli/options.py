@@ -282,6 +282,7 @@ level_option = target_option(
     help="Level in the hierarchy: nodes=46 or nodes=<FQDN>. May be repeated or comma-separated.  [default: the root]",
 )
 reason_option = click.option("--reason", metavar="TEXT", help="Reason for the change, recorded in the history.")
+yes_option = click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 show_secrets_option = click.option("--show-secrets", is_flag=True, help="Show secrets in clear text.")
 
 

@@ -368,3 +368,14 @@ def _guard_stream(stream: TextIO | None, descriptor: int, *, raise_errors: bool)
         errors="backslashreplace",
         line_buffering=line_buffering,
     )
+
+
+def ask_for_confirmation(question: str, *, yes: bool) -> bool:
+    """Ask on the terminal, unless ``yes`` is set. Raises ``SettingsError`` if there is no terminal."""
+    if not (yes or _is_interactive()):
+        raise SettingsError("there is no terminal to ask for confirmation", hint="give --dry-run or --yes")
+    return yes or click.confirm(question, err=True)
+
+
+def _is_interactive() -> bool:
+    return sys.stdin.isatty()

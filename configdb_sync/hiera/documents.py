@@ -26,6 +26,7 @@ from configdb_sync.hiera.builder import Anchor
 from configdb_sync.hiera.errors import UnreadableDocumentError
 from configdb_sync.hiera.events import DuplicateKey, KeyPosition, ScalarCache
 from configdb_sync.hiera.file_text import FileText, FileTextParser
+from configdb_sync.hiera.marker import read_marker
 from configdb_sync.hiera.splitter import add_symlink_hint, decode, split_document
 
 _CACHE_CHARS = 4 << 20
@@ -38,10 +39,11 @@ _EntriesAndWarnings: TypeAlias = tuple[dict[str, KeyEntry], list[str]]
 class HieraDocument:
     """The immutable content of one file. Its values are shared with other documents and must not be modified."""
 
-    __slots__ = ("_digest", "_entries", "raw", "reader", "values", "warnings")
+    __slots__ = ("_digest", "_entries", "marker", "raw", "reader", "values", "warnings")
 
     def __init__(self, raw: bytes, entries: dict[str, KeyEntry], warnings: Iterable[str], reader: HieraReader) -> None:
         self.raw = raw
+        self.marker = read_marker(raw)
         self.values: Mapping[str, Json] = {key: entry.value for key, entry in entries.items()}
         self.warnings = tuple(warnings)
         self._entries = entries

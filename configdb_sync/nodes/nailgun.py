@@ -8,16 +8,19 @@ from __future__ import annotations
 
 import hashlib
 import json
+import logging
+import threading
 from collections.abc import Iterator, Mapping, Sequence
 from functools import cached_property
 
 from configdb_sync.common.jsonvalues import Json, dumps, hash_value
-from configdb_sync.errors import NodeError, NodeFileError
+from configdb_sync.errors import ConfigDBSyncError, NodeError, NodeFileError
 from configdb_sync.nailgun.client import NODES_PER_REQUEST, NailgunClient
 from configdb_sync.nailgun.roster import Roster
 from configdb_sync.nodes.node_files import NAILGUN_LOCATION, NodeFile, NodeSnapshot
 
 ASTUTE_FILE = "astute.yaml"
+_LOG = logging.getLogger(__name__)
 
 NodeData = Mapping[str, Json]
 
@@ -32,6 +35,8 @@ class NailgunNodes:
     def __init__(self, client: NailgunClient, roster: Roster) -> None:
         self._client = client
         self._roster = roster
+        self._lock = threading.Lock()
+        self._has_failed = False
 
     @property
     def location(self) -> str:
@@ -63,6 +68,16 @@ class NailgunNodes:
                     key: values_by_hash.setdefault(hash_value(value), value) for key, value in values.items()
                 }
         return data_by_node
+
+    def find_data(self, node_id: str) -> list[NodeData]:
+        """Return a list with the node's data, which is empty if Nailgun has none or fails. Thread-safe."""
+        with self._lock:
+            try:
+                return [self.data[node_id]] if not self._has_failed and node_id in self.data else []
+            except ConfigDBSyncError as error:
+                _LOG.warning("cannot ask Nailgun which values are Fuel's own: %s", error)
+                self._has_failed = True
+                return []
 
     def read(self, node_ids: Sequence[str]) -> Iterator[NodeSnapshot | NodeError]:
         """Yield a snapshot with a single file for each node."""

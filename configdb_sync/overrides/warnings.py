@@ -30,6 +30,7 @@ class WarningKind(StrEnum):
     SHADOWED = "shadowed"
     MAYBE_SHADOWED = "maybe-shadowed"
     EXPIRED = "expired"
+    EDITED = "edited"
     HELD_BACK = "held-back"
     GLOBALS_INPUT = "globals-input"
     GLOBALS_STALE = "globals-stale"

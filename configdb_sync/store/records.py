@@ -16,6 +16,7 @@ from sqlalchemy import Connection
 
 from configdb_sync.common.checksums import add_checksum, verify_checksum
 from configdb_sync.common.jsonvalues import ABSENT, Json, JsonOrAbsent, compress_json, decompress_json
+from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.hiera.writer import OriginalText
 from configdb_sync.store.database import Database
 from configdb_sync.store.schema import FINGERPRINTS, LEASES, NODES, RECORDS, get_next_number
@@ -25,12 +26,12 @@ from configdb_sync.store.schema import FINGERPRINTS, LEASES, NODES, RECORDS, get
 class OverriddenKey:
     """A key whose value in the file may come from an override: the node's own value, and the values that we wrote.
 
-    If the file has no value of its own, rules start from a copy of the key's value in a lower file, ``copied_value``.
+    ``unknown_leaves`` have the value that we wrote, but Fuel may have written the same one since (U36).
     """
 
     node_value: JsonOrAbsent
     written_values: tuple[JsonOrAbsent, ...]
-    copied_value: JsonOrAbsent = ABSENT
+    unknown_leaves: tuple[KeyPath, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -45,6 +46,7 @@ class Record:
         created: The file exists only because of an override.
         ambiguous_keys: Keys that were ambiguous, and are checked again in every run.
         restored: The record comes from a backup, so the file may have changed since.
+        values_before_edits: The earlier value of each leaf that was changed outside a deployment, and uploaded (U36).
     """
 
     values_digest: str
@@ -55,6 +57,7 @@ class Record:
     created: bool = False
     ambiguous_keys: tuple[str, ...] = ()
     restored: bool = False
+    values_before_edits: Mapping[KeyPath, JsonOrAbsent] = field(default_factory=dict, repr=False)
 
     @property
     def is_plain(self) -> bool:
@@ -71,7 +74,7 @@ class _StoredKey(msgspec.Struct, omit_defaults=True):
 
     node_value: list[Json]
     written_values: list[list[Json]]
-    copied_value: list[Json] = []
+    unknown_leaves: tuple[KeyPath, ...] = ()
 
 
 class _StoredRecord(msgspec.Struct, omit_defaults=True, forbid_unknown_fields=True):
@@ -85,6 +88,7 @@ class _StoredRecord(msgspec.Struct, omit_defaults=True, forbid_unknown_fields=Tr
     created: bool
     ambiguous_keys: tuple[str, ...]
     restored: bool = False
+    values_before_edits: list[tuple[KeyPath, list[Json]]] = []
 
 
 def encode_record(record: Record) -> bytes:
@@ -96,7 +100,7 @@ def encode_record(record: Record) -> bytes:
             key: _StoredKey(
                 _wrap_optional(overridden_key.node_value),
                 list(map(_wrap_optional, overridden_key.written_values)),
-                _wrap_optional(overridden_key.copied_value),
+                overridden_key.unknown_leaves,
             )
             for key, overridden_key in record.overridden.items()
         },
@@ -107,6 +111,7 @@ def encode_record(record: Record) -> bytes:
         created=record.created,
         ambiguous_keys=record.ambiguous_keys,
         restored=record.restored,
+        values_before_edits=[(path, _wrap_optional(value)) for path, value in record.values_before_edits.items()],
     )
     return compress_json(add_checksum(msgspec.to_builtins(stored_record)))
 
@@ -127,7 +132,7 @@ def _build_record(stored_record: _StoredRecord) -> Record:
             key: OverriddenKey(
                 _unwrap_optional(stored_key.node_value),
                 tuple(map(_unwrap_optional, stored_key.written_values)),
-                _unwrap_optional(stored_key.copied_value),
+                stored_key.unknown_leaves,
             )
             for key, stored_key in stored_record.overridden.items()
         },
@@ -138,6 +143,7 @@ def _build_record(stored_record: _StoredRecord) -> Record:
         created=stored_record.created,
         ambiguous_keys=stored_record.ambiguous_keys,
         restored=stored_record.restored,
+        values_before_edits={path: _unwrap_optional(value) for path, value in stored_record.values_before_edits},
     )
 
 

@@ -303,7 +303,8 @@ class _NodeApplier:
         if self.work.files_digest is None or remote is None or plan.inventory_node is None or self.is_ledger_changed:
             return None
         has_problems = plan.problems or self.problems or plan.unsafe_changes
-        if has_problems or self.written_sources:
+        has_kept_changes = any(work.decision.node_values.kept_values is not None for work in self.work.documents)
+        if has_problems or has_kept_changes or self.written_sources:
             return None
         state = remote.compute_fingerprint_state(self.work.files_digest, self.etags)
         if state is None:

@@ -10,12 +10,26 @@ from dataclasses import dataclass, field, replace
 from enum import Enum
 from typing import Protocol, TypeVar
 
-from configdb_sync.common.jsonvalues import ABSENT, Document, Json, combine_digests, hash_value, is_json_equal
+from configdb_sync.common.jsonvalues import (
+    ABSENT,
+    Document,
+    Json,
+    JsonOrAbsent,
+    combine_digests,
+    find_changed_paths,
+    hash_value,
+    is_json_equal,
+)
 from configdb_sync.configdb.level_merge import merge_levels
+from configdb_sync.hiera.keys import KeyPath
+from configdb_sync.hiera.marker import Marker
+from configdb_sync.inventory.keys import get_value
 from configdb_sync.store.records import OverriddenKey, Record
-from configdb_sync.sync.three_way_merge import BlockLister, recover_node_values, resolve_by_leaves
+from configdb_sync.sync.origin import Evidence, Origin, find_origin
+from configdb_sync.sync.three_way_merge import OverriddenLeaf, iter_overridden_leaves, replace_leaves, resolve_by_leaves
 
 T = TypeVar("T")
+_NO_EVIDENCE = Evidence()
 
 LevelDocuments = tuple[Document, Document]
 """A level's values and overrides."""
@@ -35,6 +49,10 @@ class ParsedFile(Protocol):
     @property
     def digest(self) -> str:
         """The digest of ``values``."""
+
+    @property
+    def marker(self) -> Marker | None:
+        """The file's marker, if it has one."""
 
 
 class Accept(Enum):
@@ -58,12 +76,28 @@ class FileAction(Enum):
 class NodeValues:
     """The node's own values in one document: its file without the overrides that earlier runs wrote to it.
 
-    ``unresolved`` holds the state of each ambiguous key, which is recorded until the user picks a side.
+    Attributes:
+        unresolved: The state of each ambiguous key, which is recorded until the user picks a side.
+        unknown_leaves: The overridden leaves whose value may be Fuel's own by now, with that value.
+        edited_leaves: The overridden leaves that a person has changed. ``values`` ignores these changes.
+        is_changed_on_node: The values differ from the stored ones because the file has changed.
+        kept_values: If the changes on the node are not uploaded, the values with them. ``values`` are the stored ones.
+        values_before_edits: As in ``Record``.
     """
 
     values: Mapping[str, Json] = field(repr=False)
     digest: str
     unresolved: Mapping[str, OverriddenKey] = field(default_factory=dict, repr=False)
+    unknown_leaves: Mapping[KeyPath, JsonOrAbsent] = field(default_factory=dict, repr=False)
+    edited_leaves: Sequence[OverriddenLeaf] = field(default=(), repr=False)
+    is_changed_on_node: bool = False
+    kept_values: Mapping[str, Json] | None = field(default=None, repr=False)
+    values_before_edits: Mapping[KeyPath, JsonOrAbsent] = field(default_factory=dict, repr=False)
+
+    @property
+    def values_in_file(self) -> Mapping[str, Json]:
+        """What the file would hold without overrides."""
+        return self.values if self.kept_values is None else self.kept_values
 
     @property
     def ambiguous_keys(self) -> tuple[str, ...]:
@@ -83,43 +117,65 @@ def derive_node_values(
     effective_data: Document,
     accept: Accept = Accept.NEITHER,
     *,
-    list_blocks: BlockLister = lambda _: (),
+    evidence: Evidence = _NO_EVIDENCE,
+    accept_unknown: Accept = Accept.NEITHER,
 ) -> NodeValues:
     """Return the node's own values, based on the record or, where that is not enough, on ConfigDB's documents (U18).
 
     A missing file has no values (U23). ``stored_values`` and ``effective_data`` are ConfigDB's documents before this
     run, and are used only if ``needs_stored_values`` is true. Pass None for ``stored_values`` if the file cannot
-    contain overrides. See ``resolve_by_leaves`` for ``list_blocks``.
+    contain overrides. ``accept`` settles ambiguous keys, and ``accept_unknown`` leaves of unknown origin (U36).
     """
     if file is None:
         return NodeValues({}, combine_digests(()))
-    if not needs_stored_values(file, record) or stored_values is None:
-        if record is None or not record.overridden:
-            return NodeValues(file.values, file.digest)
-        values = recover_node_values(file.values, record.overridden)
-        return NodeValues(values, combine_digests(compute_key_digests(values, file).items()))
-    overridden = {} if record is None else record.overridden
-    uncertain_keys = {*file.values, *stored_values} if record is None else set(record.ambiguous_keys)
-    values = recover_node_values(_omit_keys(file.values, uncertain_keys), _omit_keys(overridden, uncertain_keys))
-    resolution = resolve_by_leaves(
-        _select_keys(file.values, uncertain_keys),
-        _select_keys(stored_values, uncertain_keys),
-        _select_keys(effective_data, uncertain_keys),
-        _select_keys(overridden, uncertain_keys),
-        list_blocks=list_blocks,
-    )
-    if accept is Accept.NEITHER:
-        values |= {
-            key: value
-            for key, value in resolution.values.items()
-            if key not in resolution.unresolved or key in stored_values
-        }
-    else:
-        accepted_values = {**resolution.values, **(resolution.node_values if accept is Accept.NODE else {})}
-        values |= {key: value for key, value in accepted_values.items() if value is not ABSENT}
-    ordered_values = {key: values[key] for key in dict.fromkeys([*file.values, *values]) if key in values}
-    digest = combine_digests(compute_key_digests(ordered_values, file).items())
-    return NodeValues(ordered_values, digest, resolution.unresolved if accept is Accept.NEITHER else {})
+    overridden = {} if record is None else dict(record.overridden)
+    leaves: dict[KeyPath, JsonOrAbsent] = {}
+    unresolved: Mapping[str, OverriddenKey] = {}
+    if needs_stored_values(file, record) and stored_values is not None:
+        uncertain_keys = dict.fromkeys([*file.values, *stored_values] if record is None else record.ambiguous_keys)
+        resolution = resolve_by_leaves(
+            _select_keys(file.values, uncertain_keys),
+            _select_keys(stored_values, uncertain_keys),
+            _select_keys(effective_data, uncertain_keys),
+            _select_keys(overridden, uncertain_keys),
+            is_rewritten=evidence.is_rewritten,
+        )
+        unresolved = resolution.unresolved if accept is Accept.NEITHER else {}
+        for key in uncertain_keys:
+            unknown_paths = overridden.pop(key).unknown_leaves if key in overridden else ()
+            if key in resolution.unresolved and accept is not Accept.NODE:
+                leaves[key,] = (stored_values if key in unresolved else resolution.values).get(key, ABSENT)
+            else:
+                node_value = resolution.node_values.get(key, resolution.values.get(key, ABSENT))
+                overridden[key] = OverriddenKey(node_value, (file.values.get(key, ABSENT),), unknown_paths)
+    unknown_leaves, edited_leaves = {}, []
+    for key, overridden_key in overridden.items():
+        for leaf in iter_overridden_leaves(key, overridden_key, file.values.get(key, ABSENT)):
+            was_unknown = leaf.path in overridden_key.unknown_leaves
+            origin = find_origin(leaf, evidence, was_unknown=was_unknown)
+            leaves[leaf.path] = _choose_node_value(leaf, origin, evidence, accept_unknown)
+            if origin is Origin.PERSON:
+                edited_leaves.append(leaf)
+            # An edit reveals nothing about the value that it replaced.
+            is_still_unknown = origin is Origin.PERSON and was_unknown
+            if is_still_unknown or (origin is Origin.UNKNOWN and accept_unknown is Accept.NEITHER):
+                unknown_leaves[leaf.path] = leaf.file_value if leaf.is_unchanged else leaf.written_values[-1]
+    if not leaves:
+        return NodeValues(file.values, file.digest)
+    values = replace_leaves(file.values, leaves, {key: state.node_value for key, state in overridden.items()})
+    return NodeValues(values, compute_values_digest(values, file), unresolved, unknown_leaves, edited_leaves)
+
+
+def _choose_node_value(leaf: OverriddenLeaf, origin: Origin, evidence: Evidence, accept: Accept) -> JsonOrAbsent:
+    """Return the node's own value of an overridden leaf."""
+    if origin is Origin.FUEL or (origin is Origin.UNKNOWN and accept is Accept.NODE):
+        return leaf.file_value
+    if origin is Origin.COPY:
+        # Without the override, the task would have copied the base file's own value, which may have changed.
+        base_value = evidence.get_fuel_value(leaf.path)
+        if base_value is not ABSENT or leaf.file_value is ABSENT:
+            return base_value
+    return leaf.node_value
 
 
 def _select_keys(mapping: Mapping[str, T], keys: Collection[str]) -> dict[str, T]:
@@ -130,14 +186,14 @@ def _omit_keys(mapping: Mapping[str, T], keys: Collection[str]) -> dict[str, T]:
     return {key: value for key, value in mapping.items() if key not in keys}
 
 
-def compute_key_digests(values: Document, file: ParsedFile | None) -> dict[str, str]:
-    """Return the digest of each key of ``values``, reusing the file's digest if the value is the same object."""
+def compute_values_digest(values: Document, file: ParsedFile | None) -> str:
+    """Return the digest of ``values``, reusing the file's digest of each value that is the same object."""
     file_digests = {} if file is None else file.key_digests
     file_values = {} if file is None else file.values
-    return {
-        key: file_digests[key] if key in file_digests and value is file_values.get(key, ABSENT) else hash_value(value)
+    return combine_digests(
+        (key, file_digests[key] if value is file_values.get(key, ABSENT) else hash_value(value))
         for key, value in values.items()
-    }
+    )
 
 
 @dataclass(frozen=True)
@@ -146,9 +202,11 @@ class Decision:
 
     Attributes:
         effective: The effective data that ConfigDB must return after the upload.
-        target: The data that the file must hold. It equals ``effective``, except that ambiguous keys are left as they
-            are.
+        target: The data that the file must hold. It equals ``effective``, except that ambiguous keys and changes that
+            are not uploaded are left as they are.
         overridden: The keys whose content in the file is not the node's own, before or after the write.
+        marker: The marker that the file must have.
+        ambiguous_keys: The keys that are left alone until the user picks a side.
     """
 
     node_values: NodeValues
@@ -157,6 +215,8 @@ class Decision:
     target: Mapping[str, Json] = field(repr=False)
     file_action: FileAction
     overridden: Mapping[str, OverriddenKey] = field(repr=False)
+    marker: Marker | None = None
+    ambiguous_keys: tuple[str, ...] = ()
 
 
 def decide_document(
@@ -178,10 +238,19 @@ def decide_document(
         )
     effective = merge_levels([*outer_levels, (node_values.values, overrides)])
     file_values: Document = {} if file is None else file.values
-    target = effective
-    if node_values.ambiguous_keys:
-        target = _omit_keys(effective, node_values.unresolved)
-        target |= {key: file_values[key] for key in node_values.unresolved if key in file_values}
+    target = _add_kept_changes(effective, node_values)
+    # While a file keeps a value of unknown origin, it does not matter who wrote it. So the user is asked only now.
+    at_stake = [
+        path[0]
+        for path, value in node_values.unknown_leaves.items()
+        if not is_json_equal(get_value(target, path), value)
+    ]
+    ambiguous_keys = tuple(dict.fromkeys([*node_values.ambiguous_keys, *at_stake]))
+    if ambiguous_keys:
+        target = _omit_keys(target, ambiguous_keys) | _select_keys(file_values, ambiguous_keys)
+    overridden = _find_overridden_keys(node_values, file_values, target)
+    old_marker = None if file is None else file.marker
+    marker = _build_marker(overridden, node_values.unresolved, old_marker or Marker())
     is_different = target.keys() != file_values.keys() or any(
         not is_json_equal(value, file_values[key]) for key, value in target.items()
     )
@@ -191,15 +260,39 @@ def decide_document(
     elif not target and was_created:
         file_action = FileAction.REMOVE
     else:
-        file_action = FileAction.REPLACE if is_different else FileAction.NONE
+        file_action = FileAction.REPLACE if is_different or marker != old_marker else FileAction.NONE
     return Decision(
         node_values=node_values,
         effective=effective,
-        effective_digest=combine_digests(compute_key_digests(effective, file).items()),
+        effective_digest=compute_values_digest(effective, file),
         target=target,
         file_action=file_action,
-        overridden=_find_overridden_keys(node_values, file_values, target),
+        overridden=overridden,
+        marker=marker,
+        ambiguous_keys=ambiguous_keys,
     )
+
+
+def _add_kept_changes(effective: Document, node_values: NodeValues) -> Document:
+    """Return the effective data with the changes that stay on the node, unless an override hides them."""
+    if node_values.kept_values is None:
+        return effective
+    leaves = {
+        path: get_value(node_values.kept_values, path)
+        for path in find_changed_paths(dict(node_values.values), dict(node_values.kept_values))
+        if isinstance(get_value(effective, path[:-1]), dict)
+        and is_json_equal(get_value(effective, path), get_value(node_values.values, path))
+    }
+    return replace_leaves(effective, leaves, effective)
+
+
+def _build_marker(overridden: Mapping[str, OverriddenKey], unresolved: Collection[str], old: Marker) -> Marker | None:
+    """Return the marker for a file after the write. What the ``old`` one says about ``unresolved`` keys is kept."""
+    changed, added = ([path for path in paths if path[0] in unresolved] for paths in (old.changed, old.added))
+    for key, state in _omit_keys(overridden, unresolved).items():
+        for path in find_changed_paths(state.node_value, state.written_values[-1], (key,)):
+            (added if get_value(state.node_value, path[1:]) is ABSENT else changed).append(path)
+    return Marker(tuple(sorted(changed)), tuple(sorted(added))) if changed or added else None
 
 
 def _has_nothing_to_merge(
@@ -209,6 +302,7 @@ def _has_nothing_to_merge(
     return (
         bool(node_values.values)
         and node_values.values is file.values
+        and file.marker is None
         and not overrides
         and not any(any(level_documents) for level_documents in outer_levels)
     )
@@ -219,14 +313,15 @@ def _find_overridden_keys(
 ) -> dict[str, OverriddenKey]:
     """Return the keys whose value in the file differs from the node's own, before or after the write."""
     overridden = dict(node_values.unresolved)
-    for key in dict.fromkeys([*node_values.values, *file_values, *target_values]):
+    for key in dict.fromkeys([*node_values.values_in_file, *file_values, *target_values]):
         if key in node_values.unresolved:
             continue
-        node_value = node_values.values.get(key, ABSENT)
+        node_value = node_values.values_in_file.get(key, ABSENT)
         before, after = file_values.get(key, ABSENT), target_values.get(key, ABSENT)
         written_values = (before,) if is_json_equal(before, after) else (before, after)
         if any(not is_json_equal(node_value, value) for value in written_values):
-            overridden[key] = OverriddenKey(node_value, written_values)
+            unknown_paths = tuple(path for path in node_values.unknown_leaves if path[0] == key)
+            overridden[key] = OverriddenKey(node_value, written_values, unknown_paths)
     return overridden
 
 

@@ -4,7 +4,8 @@ The digests let a new master distinguish overrides in a node's files from the no
 document in the data source ``bookkeeping`` of the component ``/configdb-sync/<environment>``. For each data source it
 holds:
 
-- ``overridden``: for each overridden key, the digests of the node's value, of the written values and of their leaves.
+- ``overridden``: for each overridden key, the digests of the node's value, of the written values and of their leaves,
+  and the paths of the leaves whose origin is unknown.
 - ``types``: the Ruby types in those keys that JSON cannot express.
 - ``ambiguous_keys``: the ambiguous keys.
 - ``created``: the SHA-256 of the file, if it was created for an override.
@@ -29,15 +30,14 @@ from configdb_sync.common.jsonvalues import (
     JsonOrAbsent,
     dumps_canonical,
     hash_value,
-    is_json_equal,
 )
 from configdb_sync.store.records import OverriddenKey, Record, RecordStore
 from configdb_sync.sync.remote_node import RemoteNode
 from configdb_sync.sync.three_way_merge import (
     LeafPath,
     find_written_leaves,
+    has_written_leaf,
     overlay_written_leaves,
-    recover_node_value,
 )
 
 EMPTY_RECORD = Record(values_digest=EMPTY_DIGEST, file_digests=(None,))
@@ -129,6 +129,7 @@ class KeyDigests(msgspec.Struct, frozen=True):
     node_value: str | None
     written_values: tuple[str | None, ...]
     leaves: Mapping[str, tuple[str, ...]]
+    unknown_leaves: tuple[LeafPath, ...] = ()
 
     def has_written_leaf(self, path: LeafPath, leaf: Json) -> bool:
         """Return whether a run wrote this leaf at this path."""
@@ -154,6 +155,7 @@ def serialize_record(record: Record) -> dict[str, Json]:
                 dumps_canonical(list(path)): sorted({hash_value(leaf) for leaf in leaves})
                 for path, leaves in find_written_leaves(overridden_key).items()
             },
+            "unknown_leaves": [list(path) for path in overridden_key.unknown_leaves],
         }
         for key, overridden_key in record.overridden.items()
     }
@@ -190,12 +192,12 @@ def recover_record(
     for key, key_digests in digests.overridden.items():
         file_value, stored_value = file_values.get(key, ABSENT), stored_values.get(key, ABSENT)
         if _hash_if_present(file_value) in key_digests.written_values:
-            overridden[key] = OverriddenKey(stored_value, (file_value,))
+            overridden[key] = OverriddenKey(stored_value, (file_value,), key_digests.unknown_leaves)
             continue
         ambiguous_keys.append(key)
         written_value = overlay_written_leaves(stored_value, file_value, key_digests.has_written_leaf)
         if written_value is not None:
-            overridden[key] = OverriddenKey(stored_value, (written_value,))
+            overridden[key] = OverriddenKey(stored_value, (written_value,), key_digests.unknown_leaves)
     return Record(
         values_digest="",
         file_digests=(file_sha256,),
@@ -234,17 +236,14 @@ def reconcile_records(
         ambiguous_keys.append(key)
     for key, local_key in local_record.overridden.items():
         file_value = file_values.get(key, ABSENT)
-        if (
-            key not in overridden
-            and key not in ambiguous_keys
-            and not is_json_equal(recover_node_value(local_key, file_value), file_value)
-        ):
+        if key not in overridden and key not in ambiguous_keys and has_written_leaf(key, local_key, file_value):
             ambiguous_keys.append(key)
     return replace(
         recovered_record,
         overridden=overridden,
         ambiguous_keys=tuple(ambiguous_keys),
         original_texts=local_record.original_texts,
+        values_before_edits=local_record.values_before_edits,
     )
 
 

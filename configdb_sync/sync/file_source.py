@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from configdb_sync.common.jsonvalues import EMPTY_DIGEST
 from configdb_sync.hiera.documents import HieraDocument, HieraReader
 from configdb_sync.nodes.node_files import NodeFile, NodeSnapshot
@@ -9,6 +11,7 @@ from configdb_sync.overrides.rules import RuleSet
 from configdb_sync.store.records import Record
 from configdb_sync.sync.decision import NodeValues, derive_node_values, needs_stored_values
 from configdb_sync.sync.digest_records import RecordWriter
+from configdb_sync.sync.node_changes import find_unrecorded_keys, handle_node_changes, remove_unrecorded_overrides
 from configdb_sync.sync.node_work import NodeWork, RunContext, SourceDocument
 from configdb_sync.sync.remote_node import RemoteNode
 
@@ -33,24 +36,47 @@ class FileSource:
     def derive_values(
         self, source: SourceDocument, remote: RemoteNode, context: RunContext
     ) -> tuple[NodeValues, tuple[str, ...]]:
-        """Return the file's values without the overrides that earlier runs wrote to it (U18)."""
-        data_source, document, record = source.data_source, source.document, source.record
+        """Return the file's values without the overrides that earlier runs wrote to it (U18, U36).
+
+        Raises ``AmbiguousError`` if it has overrides of which nothing else is known.
+        """
+        data_source, document, record, options = source.data_source, source.document, source.record, context.options
         _prefetch_effective_data(source, remote, context.rules.rule_set)
-        may_contain_overrides = record is not None or source.has_lost_record
-        if may_contain_overrides and needs_stored_values(document, record):
+        if document is not None and (unrecorded_keys := find_unrecorded_keys(source)):
+            if not remote.get_values(data_source) and remote.get_effective_digest(data_source) != document.digest:
+                return remove_unrecorded_overrides(document, source.evidence, options, context.rules.masker), ()
+            if record is not None:
+                record = replace(record, ambiguous_keys=(*record.ambiguous_keys, *unrecorded_keys))
+            source = replace(source, has_lost_record=True)
+        stored, effective = None, {}
+        if (record is not None or source.has_lost_record) and needs_stored_values(document, record):
             stored, effective = remote.get_values(data_source), remote.get_effective(data_source)
-            node_values = derive_node_values(
-                document, record, stored, effective, context.options.accept, list_blocks=remote.list_stored_blocks
-            )
-            return node_values, ()
-        return derive_node_values(document, record, None, {}), ()
+        node_values = derive_node_values(
+            document,
+            record,
+            stored,
+            effective,
+            options.ambiguity_winner,
+            evidence=source.evidence,
+            accept_unknown=options.accept,
+        )
+        return handle_node_changes(source, node_values, remote, options), ()
 
     def store_baseline_records(self, work: NodeWork, record_writer: RecordWriter) -> None:
-        """Record new files before their first upload.
+        """Record new files before their first upload, and the values that the upload of an edit replaces.
 
         If the run is killed after the upload, values without records would make the next run assume that the records
         were lost (U18).
         """
+        record_writer.save(
+            {
+                document.data_source: replace(record, values_before_edits=values)
+                for document in work.documents
+                if (record := work.records.get(document.data_source)) is not None
+                and record == document.record
+                and (values := document.decision.node_values.values_before_edits)
+            }
+        )
         documents = [document for document in work.documents if document.data_source in work.new_sources]
         if not any(document.change for document in documents):
             return

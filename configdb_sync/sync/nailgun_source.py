@@ -19,7 +19,7 @@ from configdb_sync.hiera.documents import HieraDocument, build_document_from_val
 from configdb_sync.hiera.layouts import Layout, extract_facts
 from configdb_sync.nodes.nailgun import ASTUTE_FILE, NailgunNodes, build_document_file
 from configdb_sync.nodes.node_files import NodeFile, NodeSnapshot
-from configdb_sync.sync.decision import NodeValues, compute_key_digests, derive_node_values
+from configdb_sync.sync.decision import NodeValues, compute_values_digest, derive_node_values
 from configdb_sync.sync.digest_records import NAILGUN_RECORD, RecordWriter, parse_digest_record
 from configdb_sync.sync.node_work import NodeWork, RunContext, SourceDocument
 from configdb_sync.sync.remote_node import RemoteNode
@@ -82,7 +82,7 @@ class NailgunSource:
         stored = remote.get_values(data_source) if protected_keys else {}
         values: dict[str, Json] = {key: value for key, value in document.values.items() if key not in protected_keys}
         values |= {key: stored[key] for key in protected_keys if key in stored}
-        node_values = NodeValues(values, jsonvalues.combine_digests(compute_key_digests(values, document).items()))
+        node_values = NodeValues(values, compute_values_digest(values, document))
         if all(is_json_equal(document.values.get(key), values.get(key)) for key in protected_keys):
             return node_values, ()
         keys_text = ", ".join(protected_keys)

@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Protocol
 
-from configdb_sync.common.jsonvalues import Json, dumps
+from configdb_sync.common.jsonvalues import Document, Json, dumps
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.hiera.documents import HieraDocument
 from configdb_sync.hiera.keys import KeyPath
+from configdb_sync.hiera.marker import replace_marker
 from configdb_sync.hiera.writer import Rewrite, merge_original_texts, render_new_file, rewrite_document
 from configdb_sync.nailgun.roster import Roster
 from configdb_sync.nodes.node_files import NodeFile, Nodes, NodeSnapshot
@@ -22,6 +23,7 @@ from configdb_sync.sync.decision import Decision, FileAction, NodeValues, get_ke
 from configdb_sync.sync.digest_records import RecordWriter
 from configdb_sync.sync.limits import CircuitBreaker, Deadline
 from configdb_sync.sync.node_overrides import RunRules
+from configdb_sync.sync.origin import Evidence
 from configdb_sync.sync.plan import DocumentChange, NodePlan
 from configdb_sync.sync.remote_environment import RemoteEnvironment
 from configdb_sync.sync.remote_node import RemoteNode
@@ -32,7 +34,8 @@ from configdb_sync.sync.run_options import RunOptions
 class SourceDocument:
     """One document as read from the source, before it is compared with ConfigDB.
 
-    ``has_lost_record`` means that the file may contain overrides although no record of it exists.
+    ``has_lost_record`` means that the file may contain overrides although no record of it exists. ``is_new_node``
+    means that nothing of the node has been uploaded yet.
     """
 
     data_source: str
@@ -41,6 +44,19 @@ class SourceDocument:
     document: HieraDocument | None = field(repr=False)
     record: Record | None = field(repr=False)
     has_lost_record: bool
+    is_new_node: bool = False
+    evidence: Evidence = field(default_factory=Evidence, repr=False)
+
+    @property
+    def is_recorded(self) -> bool:
+        """Whether the file is exactly as the last run left it. A record that was recovered cannot show that."""
+        sha256 = None if self.file is None else self.file.sha256
+        return self.record is not None and bool(self.record.values_digest) and sha256 in self.record.file_digests
+
+    @property
+    def is_rewritten(self) -> bool:
+        """Whether a program has written the whole file since the last run: it has changed, and has no marker."""
+        return not self.is_recorded and (self.document is None or self.document.marker is None)
 
 
 @dataclass(frozen=True)
@@ -113,7 +129,7 @@ class DocumentSource(Protocol):
         """Return the values to upload for a document, and notes for the plan."""
 
     def store_baseline_records(self, work: NodeWork, record_writer: RecordWriter, /) -> None:
-        """Store records before a first upload. Values without any record would look as if records were lost (U18)."""
+        """Store what must be recorded before an upload, in case the run is killed after it (U18)."""
 
 
 @dataclass(frozen=True)
@@ -121,6 +137,7 @@ class RunContext:
     """The state that all nodes of one run share. ``roster`` is None if Nailgun is not configured.
 
     ``tracked_keys`` is the result of ``KeyTracker.load_digests``, or None if the run does not track keys.
+    ``load_nailgun_data`` returns the data that Nailgun would deploy to a node, or nothing if that is unknown.
     """
 
     client: ConfigDBClient
@@ -135,6 +152,7 @@ class RunContext:
     approved_changes: frozenset[UnsafeChange] = frozenset()
     roster: Roster | None = None
     tracked_keys: Mapping[str, Mapping[KeyPath, str]] | None = None
+    load_nailgun_data: Callable[[str], Sequence[Document]] = lambda _: ()
 
     def get_tracked_keys(self, node_id: str) -> Mapping[KeyPath, str]:
         """Return the digests of the keys that are tracked on a node."""
@@ -170,8 +188,9 @@ def prepare_write(work: DocumentWork) -> PreparedWrite:
         overridden=overridden,
         original_texts=new_texts if overridden else {},
         marks=_collect_type_marks(work, overridden),
-        created=is_created and not decision.node_values.values,
+        created=is_created and not decision.node_values.values_in_file,
         ambiguous_keys=decision.node_values.ambiguous_keys,
+        values_before_edits=decision.node_values.values_before_edits,
     )
     pending_record = confirmed_record
     if action is not FileAction.NONE:
@@ -189,14 +208,18 @@ def prepare_write(work: DocumentWork) -> PreparedWrite:
 
 def _render_file(work: DocumentWork) -> Rewrite | None:
     """Return the file's new content, or None if the file is left alone or removed."""
-    decision = work.decision
+    decision, document = work.decision, work.document
     if decision.file_action is FileAction.CREATE:
-        return Rewrite(render_new_file(decision.target, work.inherited_marks), {})
-    if decision.file_action is FileAction.REPLACE and work.document is not None:
+        rewrite = Rewrite(render_new_file(decision.target, work.inherited_marks), {})
+    elif decision.file_action is FileAction.REPLACE and document is not None:
         original_texts = {} if work.record is None else work.record.original_texts
         marks = {} if work.record is None else work.record.marks
-        return rewrite_document(work.document, decision.target, original_texts, {**marks, **work.inherited_marks})
-    return None
+        if (raw := replace_marker(document.raw, None)) != document.raw:
+            document = document.reader.read(raw)
+        rewrite = rewrite_document(document, decision.target, original_texts, {**marks, **work.inherited_marks})
+    else:
+        return None
+    return replace(rewrite, raw=replace_marker(rewrite.raw, decision.marker))
 
 
 def _was_created(work: DocumentWork) -> bool:

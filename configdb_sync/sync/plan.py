@@ -46,6 +46,8 @@ class DocumentChange:
         value_changes: How the values in ConfigDB change.
         file_changes: How the data in the file changes.
         updates_overrides: The overrides that are rendered from rules change.
+        node_changes: What was changed on the node since the last sync: ``value_changes`` if the file is their cause,
+            and edits of overridden keys, which are never uploaded (U36).
     """
 
     data_source: str
@@ -56,6 +58,7 @@ class DocumentChange:
     file_changes: tuple[LeafChange, ...]
     digests: Digests
     updates_overrides: bool = False
+    node_changes: tuple[LeafChange, ...] = ()
 
     @property
     def uploads_values(self) -> bool:

@@ -19,6 +19,7 @@ from configdb_sync.sync.diff import DiffMemo, LeafChange, diff_documents, diff_n
 from configdb_sync.sync.node_work import SourceDocument
 from configdb_sync.sync.plan import Digests, DocumentChange, NodePlan
 from configdb_sync.sync.remote_node import RemoteNode
+from configdb_sync.sync.three_way_merge import replace_leaves
 
 
 @dataclass
@@ -72,6 +73,12 @@ def build_document_change(
     if decision.file_action is not FileAction.NONE:
         file_values = {} if source.document is None else source.document.values
         file_changes = diff_documents(file_values, decision.target, masker, memo)
+    node_changes = value_changes if node_values.is_changed_on_node else ()
+    for leaf in node_values.edited_leaves:
+        written, edited = (
+            replace_leaves({}, {leaf.path: value}, {}) for value in (leaf.written_values[-1], leaf.file_value)
+        )
+        node_changes += diff_documents(written, edited, masker)
     return DocumentChange(
         data_source=data_source,
         path=source.path,
@@ -79,6 +86,7 @@ def build_document_change(
         value_changes=value_changes,
         file_action=decision.file_action,
         file_changes=file_changes,
+        node_changes=node_changes,
         digests=Digests(
             file=None if source.file is None else source.file.sha256,
             stored=stored_digest,

@@ -8,13 +8,14 @@ from dataclasses import dataclass, field, replace
 from functools import cache, partial
 from typing import NamedTuple, TypeVar
 
-from configdb_sync.common.jsonvalues import ABSENT, EMPTY_DIGEST, Document
+from configdb_sync.common.jsonvalues import EMPTY_DIGEST, Document
 from configdb_sync.common.masking import Masker
-from configdb_sync.common.names import LevelPath
+from configdb_sync.common.names import LevelPath, format_names
 from configdb_sync.errors import ConfigDBSyncError, DocumentError, NodeError
 from configdb_sync.hiera import hierarchy
 from configdb_sync.hiera.data_sources import SUFFIX, NodeMap, map_data_sources_to_files
 from configdb_sync.hiera.documents import HieraDocument
+from configdb_sync.hiera.keys import format_key
 from configdb_sync.hiera.layers import LayerBuilder
 from configdb_sync.hiera.layouts import NodeFacts, detect_layout, extract_facts
 from configdb_sync.inventory.nodes import Node
@@ -22,10 +23,11 @@ from configdb_sync.nodes.node_files import NodeSnapshot, SkippedNode
 from configdb_sync.overrides.derived_values import GLOBALS
 from configdb_sync.overrides.ledger import Ledger
 from configdb_sync.overrides.node_data import NodeData
-from configdb_sync.overrides.rendering import Rendering, find_base_block, find_base_source, get_blocks, render
+from configdb_sync.overrides.rendering import Rendering, find_base_source, get_blocks, render
 from configdb_sync.overrides.rules import RuleSet, select_active_rules
 from configdb_sync.overrides.warnings import (
     OverrideWarning,
+    WarningKind,
     find_expiry_warnings,
     find_gap_warnings,
     find_globals_input_warnings,
@@ -46,6 +48,7 @@ from configdb_sync.sync.node_identity import IdentityGuard, NodeIdentifier
 from configdb_sync.sync.node_overrides import add_stale_values_to_ledger
 from configdb_sync.sync.node_work import DocumentWork, NodeWork, RunContext, SourceDocument
 from configdb_sync.sync.observations import hash_key_digests
+from configdb_sync.sync.origin import Evidence
 from configdb_sync.sync.plan import DocumentChange, NodePlan
 from configdb_sync.sync.plan_builder import PlanBuilder, build_document_change
 from configdb_sync.sync.record_recovery import (
@@ -169,7 +172,9 @@ class NodePlanner:
         snapshot = context.source.prepare_snapshot(snapshot, context)
         files_digest: str | None = None
         remote: RemoteNode | None = None
-        if context.source.supports_fingerprints and options.stage is None:
+        # Accepting a side or restoring may change a node that is in sync.
+        is_plain_run = options.stage is None and options.ambiguity_winner is Accept.NEITHER
+        if context.source.supports_fingerprints and is_plain_run:
             nailgun_entry = "" if context.roster is None else context.roster.describe_node(node_id)
             files_digest = compute_files_digest(snapshot, options.levels, options.data_sources, nailgun_entry)
         if files_digest is not None:
@@ -228,7 +233,7 @@ class NodePlanner:
         """Derive the node's own values in all documents, render the rules on them, and decide on each document."""
         plan = node.plan
         source_paths = self._map_sources_to_paths(node, node_map)
-        loaded_documents = self._run_for_each_source(node, source_paths, partial(self._load_document, node))
+        loaded_documents = self._load_documents(node, source_paths)
         if self._context.options.accept is Accept.NEITHER:
             # This stops the whole node, because the rules are rendered on the values of all its documents.
             for loaded in filter(None, loaded_documents.values()):
@@ -289,7 +294,28 @@ class NodePlanner:
                 self._context.breaker.record_success()
         return results_by_source
 
-    def _load_document(self, node: _NodeInputs, data_source: str, path: str) -> _LoadedDocument | None:
+    def _load_documents(self, node: _NodeInputs, paths: Mapping[str, str]) -> dict[str, _LoadedDocument | None]:
+        """Load a node's documents. The base files come first, because tasks make the others from them (U36)."""
+        context = self._context
+        base_paths = {name: path for name, path in paths.items() if path in node.base_documents}
+        evidence = Evidence(
+            is_base_file=True,
+            follows_upload=context.options.stage is Stage.PRE,
+            load_fuel_values=partial(context.load_nailgun_data, node.plan.node),
+        )
+        loaded = self._run_for_each_source(node, base_paths, partial(self._load_document, node, evidence))
+        base = list(filter(None, loaded.values()))
+        evidence = Evidence(
+            load_fuel_values=lambda: [node_values.values_in_file for _, node_values in base],
+            base_overrides=[source.record.overridden for source, _ in base if source.record],
+        )
+        other_paths = {name: path for name, path in paths.items() if name not in base_paths}
+        loaded |= self._run_for_each_source(node, other_paths, partial(self._load_document, node, evidence))
+        return {name: loaded[name] for name in paths if name in loaded}
+
+    def _load_document(
+        self, node: _NodeInputs, evidence: Evidence, data_source: str, path: str
+    ) -> _LoadedDocument | None:
         """Parse a document and derive the node's own values. Return None if this run must skip it."""
         context, snapshot, remote = self._context, node.snapshot, node.remote
         context.remote.check_owner_active(data_source)
@@ -312,6 +338,11 @@ class NodePlanner:
             )
         source = SourceDocument(data_source, path, snapshot.files.get(path), document, None, has_lost_record)
         source = node.records.attach_record(source)
+        source = replace(
+            source,
+            is_new_node=node.records.is_unknown_node and not node.has_lost_records,
+            evidence=replace(evidence, is_rewritten=source.is_rewritten, is_globals=data_source == GLOBALS),
+        )
         if node.is_new_document(source):
             node.new_sources.add(data_source)
         node_values, notes = context.source.derive_values(source, remote, context)
@@ -340,7 +371,7 @@ class NodePlanner:
         if (
             not has_overrides
             # After a restore, this run may take back an override that only the files remember. Readers must follow.
-            and self._context.options.accept is not Accept.CONFIGDB
+            and self._context.options.ambiguity_winner is not Accept.CONFIGDB
             and ledger == Ledger()
             and not self._context.get_tracked_keys(inventory_node.id)
             and not select_active_rules(rule_set.rules, inventory_node, rules.now)
@@ -427,17 +458,19 @@ class NodePlanner:
         if rendering is not None and updates_overrides:
             overrides = rendering.update_document(data_source, overrides)
         decision = decide_document(document, node_values, remote.get_outer_levels(data_source), overrides, record)
-        if rendering is not None:
-            decision = _add_copied_values(decision, rendering.data, data_source)
         if context.source.supports_writes:
             node.guard.check(source.path, decision)
-            plan.notes += _iter_document_notes(loaded, stored_digest)
+            plan.notes += _iter_document_notes(loaded, stored_digest, get_masker)
+            for leaf in node_values.edited_leaves:
+                key = get_masker().mask_path(leaf.path)
+                message = (
+                    f"{source.path}: {format_key(key)} was edited on the node while overridden; the edit is discarded"
+                )
+                plan.warnings.append(OverrideWarning(WarningKind.EDITED, key, message, data_source=data_source))
         elif document is not None:
             # There is no file to write: assume that it holds what is uploaded, whatever the overrides are.
             decision = replace(decision, file_action=FileAction.NONE, target=document.values, overridden={})
-        plan.problems += build_ambiguous_errors(
-            source, node_values.ambiguous_keys, plan.node, context.options.environment
-        )
+        plan.problems += build_ambiguous_errors(source, decision.ambiguous_keys, plan.node, context.options.environment)
         change = None
         if stored_digest != node_values.digest or decision.file_action is not FileAction.NONE or updates_overrides:
             change = build_document_change(source, remote, decision, get_masker(), self._diff_memo)
@@ -482,23 +515,23 @@ def _iter_node_documents(
         yield from rendering.effective.values()
 
 
-def _iter_document_notes(loaded: _LoadedDocument, stored_digest: str) -> Iterator[str]:
-    """Yield the plan's notes for a document: an external change to its values, and the parser's warnings."""
+def _iter_document_notes(
+    loaded: _LoadedDocument, stored_digest: str, get_masker: Callable[[], Masker]
+) -> Iterator[str]:
+    """Yield the plan's notes for a document: changes of uncertain or external origin, and the parser's warnings."""
     source, node_values = loaded
+    if node_values.kept_values is not None:
+        yield f"{source.path}: the changes made on the node were not uploaded"
+    if node_values.unknown_leaves:
+        keys = format_names(format_key(get_masker().mask_path(path)) for path in node_values.unknown_leaves)
+        yield (
+            f"{source.path}: was rewritten with the overrides of {keys}; before these change, you will be asked"
+            " whether they are Fuel's own values now"
+        )
     if source.record is not None and is_changed_externally(stored_digest, node_values.digest, source.record):
         yield f"{source.data_source}: someone else changed its values in ConfigDB; the node's values replace them"
     if source.document is not None:
         yield from (f"{source.path}: {warning}" for warning in source.document.warnings)
-
-
-def _add_copied_values(decision: Decision, data: NodeData, data_source: str) -> Decision:
-    """Return the decision with the lower file's value of each overridden key that this file has no value for."""
-    overridden = {
-        key: replace(overridden_key, copied_value=find_base_block(data, get_blocks(data.values, key), data_source, key))
-        for key, overridden_key in decision.overridden.items()
-        if overridden_key.node_value is ABSENT
-    }
-    return replace(decision, overridden={**decision.overridden, **overridden})
 
 
 def _inherit_type_marks(rendering: Rendering, documents: Sequence[DocumentWork]) -> Iterator[DocumentWork]:

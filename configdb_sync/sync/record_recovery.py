@@ -29,7 +29,7 @@ from configdb_sync.sync.digest_records import (
 )
 from configdb_sync.sync.node_work import SourceDocument
 from configdb_sync.sync.remote_node import RemoteNode
-from configdb_sync.sync.three_way_merge import recover_node_value
+from configdb_sync.sync.three_way_merge import has_written_leaf
 
 
 @dataclass(frozen=True)
@@ -208,10 +208,7 @@ def _find_overridden_keys(record: Record, file_values: Document) -> dict[str, Ov
         for key, overridden_key in record.overridden.items()
         if key in file_values
         and not is_json_equal(overridden_key.node_value, file_values[key])
-        and (
-            key in record.ambiguous_keys
-            or not is_json_equal(recover_node_value(overridden_key, file_values[key]), file_values[key])
-        )
+        and (key in record.ambiguous_keys or has_written_leaf(key, overridden_key, file_values[key]))
     }
 
 

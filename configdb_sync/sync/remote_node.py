@@ -260,10 +260,6 @@ class RemoteNode:
         """Whether any values were uploaded for this node before this run."""
         return any(self.get_values_digest(name) != EMPTY_DIGEST for name in self._remote.data_sources)
 
-    def list_stored_blocks(self, key: str) -> list[Json]:
-        """Return the stored value of a top-level key in each data source that has it."""
-        return [values[key] for values in map(self.get_values, self._remote.data_sources) if key in values]
-
     def get_values_digest(self, data_source: str) -> str:
         """Return the digest of the stored values."""
         etags = self._get_etags(data_source)

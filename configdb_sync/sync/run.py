@@ -15,6 +15,7 @@ from typing import TypeVar
 from configdb_sync.common import failpoints
 from configdb_sync.common.clock import Clock
 from configdb_sync.common.exit_codes import ExitCode, get_exit_code
+from configdb_sync.common.jsonvalues import Document
 from configdb_sync.common.masking import Masker
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.errors import BusyError, ConfigDBError, ConfigDBSyncError, NodeError, OutOfTimeError
@@ -42,7 +43,7 @@ from configdb_sync.sync.planner import NodePlanner
 from configdb_sync.sync.remote_environment import RemoteEnvironment
 from configdb_sync.sync.render.formats import render_for_storage
 from configdb_sync.sync.report import NodeReport, NullListener, ProgressListener, Report, RunProgress
-from configdb_sync.sync.run_options import RunOptions, Stage
+from configdb_sync.sync.run_options import ChangeHandling, RunOptions, Stage
 
 T = TypeVar("T")
 
@@ -58,6 +59,7 @@ class Run:
         roster: Nailgun's list of nodes, or None if Nailgun is not configured.
         can_forget_nodes: Whether it can be proved that a node is gone, so that hints may suggest forgetting it.
         tracker: Is told what a sync leaves in the files for overridden keys (U34).
+        load_nailgun_data: As in ``RunContext``.
     """
 
     run_id: str
@@ -75,6 +77,7 @@ class Run:
     source: DocumentSource = field(default_factory=FileSource)
     can_forget_nodes: bool = True
     tracker: KeyTracker | None = None
+    load_nailgun_data: Callable[[str], Sequence[Document]] = lambda _: ()
 
     @property
     def statuses(self) -> Mapping[str, str] | None:
@@ -206,6 +209,7 @@ class Run:
             source=self.source,
             approved_changes=approved_changes,
             roster=self.roster,
+            load_nailgun_data=self.load_nailgun_data,
         )
         return context, node_ids
 
@@ -271,7 +275,8 @@ class RunSession:
                 self._discard_run_record(journal)
                 return report
             self._update_approvals(report)
-            self._resolve_findings(report)
+            if self.run.options.node_changes is not ChangeHandling.KEEP:  # Such a run may leave nodes out of sync.
+                self._resolve_findings(report)
             self._record_finished_run(journal, report)
             return report
 

@@ -22,6 +22,14 @@ class Stage(Enum):
     POST = "post"
 
 
+class ChangeHandling(Enum):
+    """What a run does with changes that were made on a node: upload them, leave them in the files, or undo them."""
+
+    UPLOAD = "upload"
+    KEEP = "keep"
+    UNDO = "undo"
+
+
 STAGE_TASKS = {
     Stage.PRE: "upload_data_to_configdb_pre",
     Stage.MAIN: "upload_data_to_configdb",
@@ -52,6 +60,7 @@ class RunOptions:
     data_sources: tuple[str | Mapping[str, Any], ...] = ()
     parallel: int = 4
     accept: Accept = Accept.NEITHER
+    node_changes: ChangeHandling = ChangeHandling.UPLOAD
     unsafe_share: float = 0.5
     plan_digest: str | None = None
     stage: Stage | None = None
@@ -60,6 +69,12 @@ class RunOptions:
         """Raise ``SettingsError`` for invalid options, which would otherwise be reported once for each node."""
         check_entries(self.data_sources)
         self.addresses.validate()
+
+    @property
+    def ambiguity_winner(self) -> Accept:
+        """The side that wins for ambiguous keys. Restoring a node takes ConfigDB's."""
+        is_restore = self.node_changes is ChangeHandling.UNDO and self.accept is Accept.NEITHER
+        return Accept.CONFIGDB if is_restore else self.accept
 
     @cached_property
     def addresses(self) -> Addresses:

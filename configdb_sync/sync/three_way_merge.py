@@ -9,53 +9,77 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from functools import partial
 from types import MappingProxyType
-from typing import TypeAlias
+from typing import NamedTuple, TypeAlias
 
 from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, is_json_equal
-from configdb_sync.inventory.keys import iter_leaves
+from configdb_sync.inventory.keys import get_value, iter_leaves
 from configdb_sync.store.records import OverriddenKey
 
 LeafPath: TypeAlias = tuple[str, ...]
 """The keys that lead to a leaf."""
 
-BlockLister: TypeAlias = Callable[[str], Sequence[Json]]
-"""Returns the node's own values of a top-level key in all of its files."""
+
+class OverriddenLeaf(NamedTuple):
+    """A leaf that a run has changed, added or removed, and what the file has there now."""
+
+    path: LeafPath
+    node_value: JsonOrAbsent
+    written_values: Sequence[JsonOrAbsent]
+    file_value: JsonOrAbsent
+
+    @property
+    def is_unchanged(self) -> bool:
+        """Whether the file has a value that a run wrote."""
+        return any(is_json_equal(written_value, self.file_value) for written_value in self.written_values)
 
 
-def recover_node_values(file_values: Document, overridden: Mapping[str, OverriddenKey]) -> dict[str, Json]:
-    """Return the node's own values in the file's key order. Keys that an override removed from the file come last."""
-    node_values: dict[str, Json] = {}
-    for key, file_value in file_values.items():
-        value = recover_node_value(overridden[key], file_value) if key in overridden else file_value
-        if value is not ABSENT:
-            node_values[key] = value
-    for key, overridden_key in overridden.items():
-        if key not in file_values:
-            value = recover_node_value(overridden_key, ABSENT)
-            if value is not ABSENT:
-                node_values[key] = value
-    return node_values
+def iter_overridden_leaves(
+    key: str, overridden_key: OverriddenKey, file_value: JsonOrAbsent
+) -> Iterator[OverriddenLeaf]:
+    """Yield the leaves of a top-level key in which a written value differs from the node's own."""
+    return _split_leaf(OverriddenLeaf((key,), overridden_key.node_value, overridden_key.written_values, file_value))
 
 
-def recover_node_value(overridden_key: OverriddenKey, file_value: JsonOrAbsent) -> JsonOrAbsent:
-    """Return the node's own value of an overridden key, given its current value in the file."""
-    if any(is_json_equal(written_value, file_value) for written_value in overridden_key.written_values):
-        return overridden_key.node_value
-    if file_value is ABSENT:
-        return ABSENT
-    # A written value that equals the node's own overrides nothing, so any change to it was made by the node.
-    surviving_writes = [
-        written_value
-        for written_value in overridden_key.written_values
-        if not is_json_equal(written_value, overridden_key.node_value)
-        and _has_written_leaf(written_value, overridden_key.node_value, file_value)
-        and not _was_copy_replaced(written_value, overridden_key.copied_value, file_value)
+def _split_leaf(leaf: OverriddenLeaf) -> Iterator[OverriddenLeaf]:
+    path, node_value, written_values, file_value = leaf
+    # A written value that equals the node's own overrides nothing.
+    written_values = [value for value in written_values if not is_json_equal(value, node_value)]
+    mappings = [
+        value for value in written_values if isinstance(value, dict) and (value or isinstance(node_value, dict))
     ]
-    if not surviving_writes:
-        return file_value
-    return _apply_node_edits(overridden_key.node_value, surviving_writes, file_value)
+    if not mappings or not isinstance(file_value, dict):
+        if written_values:
+            yield leaf._replace(written_values=written_values)
+        return
+    for key in dict.fromkeys(key for value in (node_value, *mappings) if isinstance(value, dict) for key in value):
+        children = [mapping.get(key, ABSENT) for mapping in mappings]
+        yield from _split_leaf(
+            OverriddenLeaf((*path, key), get_value(node_value, (key,)), children, file_value.get(key, ABSENT))
+        )
+
+
+def has_written_leaf(key: str, overridden_key: OverriddenKey, file_value: JsonOrAbsent) -> bool:
+    """Return whether the value of a top-level key in a file may still contain an override."""
+    return any(leaf.is_unchanged for leaf in iter_overridden_leaves(key, overridden_key, file_value))
+
+
+def replace_leaves(values: Document, leaves: Mapping[LeafPath, JsonOrAbsent], original: Document) -> dict[str, Json]:
+    """Return a copy of ``values`` with these leaves. An emptied mapping remains only if ``original`` has it."""
+    result: Json = dict(values)
+    for path, leaf in leaves.items():
+        result = _replace_leaf(result, path, leaf, dict(original))
+    return dict(result)
+
+
+def _replace_leaf(value: JsonOrAbsent, path: LeafPath, leaf: JsonOrAbsent, original: JsonOrAbsent) -> JsonOrAbsent:
+    if not path:
+        return leaf
+    mapping = dict(value) if isinstance(value, dict) else {}
+    mapping[path[0]] = _replace_leaf(mapping.get(path[0], ABSENT), path[1:], leaf, get_value(original, path[:1]))
+    if mapping[path[0]] is ABSENT:
+        del mapping[path[0]]
+    return mapping if mapping or isinstance(original, dict) else original
 
 
 def _apply_node_edits(
@@ -80,43 +104,6 @@ def _apply_node_edits(
     if not merged and file_value and not isinstance(node_value, dict):
         return node_value
     return merged
-
-
-def _has_written_leaf(written_value: JsonOrAbsent, node_value: JsonOrAbsent, file_value: JsonOrAbsent) -> bool:
-    """Return whether ``file_value`` still has a leaf that ``written_value`` has and ``node_value`` lacks.
-
-    If the override only removes keys, it adds no such leaf. Every leaf of ``written_value`` then counts.
-    """
-    written_leaves = dict(_iter_leaves(written_value))
-    node_leaves = dict(_iter_leaves(node_value))
-    override_leaves = {
-        path: leaf
-        for path, leaf in written_leaves.items()
-        if path not in node_leaves or not is_json_equal(node_leaves[path], leaf)
-    }
-    file_leaves = dict(_iter_leaves(file_value))
-    return any(
-        path in file_leaves and is_json_equal(file_leaves[path], leaf)
-        for path, leaf in (override_leaves or written_leaves).items()
-    )
-
-
-def _was_copy_replaced(written_value: JsonOrAbsent, copied_value: JsonOrAbsent, file_value: JsonOrAbsent) -> bool:
-    """Return whether ``file_value`` has none of the changes that turned ``copied_value`` into ``written_value``.
-
-    The unchanged leaves of a copy prove nothing, because Fuel writes the same values when it adds the key to the file.
-    """
-    if copied_value is ABSENT:
-        return False
-    written_leaves, copied_leaves, file_leaves = (
-        dict(_iter_leaves(value)) for value in (written_value, copied_value, file_value)
-    )
-
-    def matches_written(leaves: Mapping[LeafPath, Json], path: LeafPath) -> bool:
-        return is_json_equal(leaves.get(path, ABSENT), written_leaves.get(path, ABSENT))
-
-    changed_paths = [path for path in written_leaves | copied_leaves if not matches_written(copied_leaves, path)]
-    return not any(matches_written(file_leaves, path) for path in changed_paths)
 
 
 def _iter_leaves(value: JsonOrAbsent, path: LeafPath = ()) -> Iterator[tuple[LeafPath, Json]]:
@@ -151,16 +138,8 @@ def overlay_written_leaves(
     written_leaves = [(path, leaf) for path, leaf in _iter_leaves(file_value) if was_written(path, leaf)]
     merged_value = node_value
     for path, leaf in written_leaves:
-        merged_value = _replace_leaf(merged_value, path, leaf)
+        merged_value = _replace_leaf(merged_value, path, leaf, ABSENT)
     return merged_value if written_leaves else None
-
-
-def _replace_leaf(value: JsonOrAbsent, path: LeafPath, leaf: Json) -> Json:
-    """Return a copy of ``value`` with ``leaf`` at ``path``, creating mappings on the way as needed."""
-    if not path:
-        return leaf
-    mapping = value if isinstance(value, dict) else {}
-    return {**mapping, path[0]: _replace_leaf(mapping.get(path[0], ABSENT), path[1:], leaf)}
 
 
 @dataclass(frozen=True)
@@ -189,14 +168,14 @@ def resolve_by_leaves(
     effective_data: Document,
     overridden: Mapping[str, OverriddenKey] = MappingProxyType({}),
     *,
-    list_blocks: BlockLister = lambda _: (),
+    is_rewritten: bool = False,
 ) -> LeafResolution:
     """Compare a file with ConfigDB's documents leaf by leaf. ``overridden`` is the recorded state of its keys.
 
     A leaf that equals the stored value, the effective value or a value that a run wrote resolves to the stored value,
     or to the recorded one if nothing is stored. Any other leaf makes its key ambiguous. If the user then accepts the
-    node's side, only such leaves are taken from the file. A block that the file had no value for must also prove that
-    it is ours; see ``_select_proven_writes``.
+    node's side, only such leaves are taken from the file. If the file ``is_rewritten``, a block that it had no value
+    for is taken whole: a rule may have copied it from another file, and Fuel writes the same leaves when it adds it.
     """
     values: dict[str, Json] = {}
     node_values: dict[str, JsonOrAbsent] = {}
@@ -212,8 +191,8 @@ def resolve_by_leaves(
             effective_value,
             *(value for value in overridden_key.written_values if not is_json_equal(value, effective_value)),
         ]
-        if stored_value is ABSENT and isinstance(file_value, dict) and not is_json_equal(file_value, effective_value):
-            written_values = _select_proven_writes(written_values, file_value, partial(list_blocks, key))
+        if is_rewritten and stored_value is ABSENT and not is_json_equal(file_value, effective_value):
+            written_values = []
         node_value = _apply_node_edits(stored_value, [stored_value, *written_values], file_value)
         if stored_value is not ABSENT:
             values[key] = stored_value
@@ -222,21 +201,3 @@ def resolve_by_leaves(
             override_values = tuple(value for value in written_values if not is_json_equal(value, stored_value))
             unresolved[key] = OverriddenKey(stored_value, override_values)
     return LeafResolution(values, node_values, unresolved)
-
-
-def _select_proven_writes(
-    written_values: Sequence[JsonOrAbsent], file_value: Json, list_blocks: Callable[[], Sequence[Json]]
-) -> list[JsonOrAbsent]:
-    """Return the written values that share a leaf with ``file_value`` that no other file of the node has.
-
-    A rule may have copied the block from another file, and Fuel writes the same leaves when it adds the key to this
-    one. Without the record of that copy, every block of the key may be its origin.
-    """
-    file_leaves = dict(_iter_leaves(file_value))
-
-    def is_proof(path: LeafPath, leaf: Json) -> bool:
-        return is_json_equal(file_leaves.get(path, ABSENT), leaf) and not any(
-            is_json_equal(dict(_iter_leaves(block)).get(path, ABSENT), leaf) for block in list_blocks()
-        )
-
-    return [value for value in written_values if any(is_proof(path, leaf) for path, leaf in _iter_leaves(value))]

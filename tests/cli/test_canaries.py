@@ -58,6 +58,7 @@ INVOCATIONS = {
     "history undo": ["last --dry-run"],
     "node list": [""],
     "node show": ["1"],
+    "node restore": ["--dry-run"],
     "node replace": ["1 2 --dry-run"],
     "node forget": [""],
     "config get": [

@@ -23,6 +23,7 @@ TREES = "TREES"
 COMMANDS: dict[str, tuple[str, ...]] = {
     "plan": ("--from", TREES),
     "sync": ("--from", TREES),
+    "node restore": ("--dry-run", "--from", TREES),
     "node forget": ("--from", TREES),
     "admin hiera-backend remove": ("--role", "compute", "--from", TREES),
     "deploy": ("--dry-run", "--manifests", str(Path(__file__).resolve().parents[2] / "examples/modules")),
@@ -53,7 +54,7 @@ EXEMPT_COMMANDS = {
     *("admin load", "tenant move", "admin dashboard-link"),  # They need a dump, a second tenant, or Nailgun.
     *("status", "doctor", "tenant show", "watch"),  # They report problems, or work without ConfigDB.
 }
-ACCEPT_NEW_ENVIRONMENT = {"plan", "sync", "admin hiera-backend remove"}
+ACCEPT_NEW_ENVIRONMENT = {"plan", "node restore", "sync", "admin hiera-backend remove"}
 
 
 def get_flags(command_path: tuple[str, ...]) -> set[str]:

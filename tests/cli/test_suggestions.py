@@ -47,6 +47,7 @@ PLACEHOLDERS = {
 
 PARSE_ONLY = (
     "deploy",
+    "node restore",
     "serve",
     "admin services",
     "admin keystone",

@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from configdb_sync.api.status import export_status
-from configdb_sync.cli import deploy
+from configdb_sync.cli import deploy, output
 from configdb_sync.common.exit_codes import ExitCode
 from tests.deploy.conftest import NEW_PASSWORD, OLD_PASSWORD, PASSWORD_KEY, FuelCloud
 
@@ -28,7 +28,7 @@ def test_plan_is_shown_and_needs_confirmation(fuel: FuelCloud, monkeypatch: pyte
     )
     result = fuel.cloud.cli("deploy", "--node", 2, stdin="y\n")
     assert (result.code, "--yes" in result.err) == (ExitCode.USAGE, True)
-    monkeypatch.setattr(deploy, "_is_interactive", lambda: True)
+    monkeypatch.setattr(output, "_is_interactive", lambda: True)
     result = fuel.cloud.cli("deploy", "--node", 2, stdin="n\n")
     assert (result.code, plan_text in result.err) == (ExitCode.PARTIAL, True)
     assert (fuel.cloud.read(2)["debug"], fuel.engine.starts) == (False, [])

@@ -63,6 +63,13 @@ class Model:
                 _apply_rule(files, rule)
         return files
 
+    def predict_own_globals(self, node_id: int, now: float, document: dict[str, Any]) -> dict[str, Any]:
+        """Return the node's own values in a new ``globals``, whose ``workers`` the task has copied from ``astute``."""
+        own_files, workers = self.fuel[node_id], document["workers"]
+        old_workers = own_files.get("globals", {}).get("workers", REMOVED)
+        is_override = self.predict_files(node_id, now)["globals"].get("workers", REMOVED) == workers != old_workers
+        return document | {"workers": own_files["astute"]["workers"] if is_override else workers}
+
 
 def _apply_rule(files: Files, rule: Rule) -> None:
     """Apply a rule in place, to its data source or else to those that Hiera would read the key from."""

@@ -28,7 +28,7 @@ from tests.support.cloud import Cloud
 FULL_RECORD = Record(
     values_digest="v",
     file_digests=("f",),
-    overridden={"nova": OverriddenKey(ABSENT, ({"port": 2},), {"port": 1})},
+    overridden={"nova": OverriddenKey(ABSENT, ({"port": 2},), (("nova", "port"),))},
     original_texts={"nova": OriginalText("nova: 1\n", ("d",))},
     marks={"nova": "symbol"},
     created=True,

@@ -1,15 +1,13 @@
-"""After any history, a sync gives each file Fuel's latest values plus the overrides in force (U18, U28, U32).
-
-Fuel's values never equal those of overrides here. A file cannot show who wrote a value that both sides have.
-"""
+"""After any history, a sync gives each file Fuel's latest values plus the overrides in force (U18, U28, U32, U36)."""
 
 from __future__ import annotations
 
 import json
+import re
 import shutil
 import tempfile
 from collections.abc import Callable
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
 from datetime import timedelta
 from itertools import count
 from pathlib import Path
@@ -27,6 +25,7 @@ from configdb_sync.errors import AmbiguousError
 from configdb_sync.http.transport import InProcessTransport
 from configdb_sync.overrides.node_data import RawOverride
 from configdb_sync.overrides.states import State
+from configdb_sync.sync.run_options import Stage
 from tests.overrides.interruptions import run_until_killed
 from tests.overrides.model import HIERARCHY, REMOVED, Model, Rule
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
@@ -97,6 +96,8 @@ class OverridesMachine(RuleBasedStateMachine):
         self.synced_node_ids: list[int] = []
         self.node_ids, self.fresh_values = count(1), count(100)
         self.was_state_ever_lost = self.may_records_be_outdated = self.has_fuel_written = False
+        self.has_fuel_dropped_key = False
+        self.restyled_files: set[tuple[int, str]] = set()
 
     def teardown(self) -> None:
         self.cloud.close()
@@ -247,6 +248,7 @@ class OverridesMachine(RuleBasedStateMachine):
     def rewrite_astute(self, index: int, what_changes: str, sync: bool) -> None:
         node_id = pick_item(self.model.fuel, index)
         astute = self.model.fuel[node_id]["astute"]
+        self.has_fuel_dropped_key |= "optional" in astute["nova"] and what_changes in {"all", "optional"}
         if what_changes == "all":
             astute |= self.generate_values()
         elif what_changes == "optional" and what_changes in astute["nova"]:
@@ -263,6 +265,56 @@ class OverridesMachine(RuleBasedStateMachine):
         document = dict.fromkeys("abcd", 0) | {key: values[key] for key in keys}
         self.write_file(pick_item(self.model.fuel, index), "globals", document)
         self.optionally_sync_and_check(sync)
+
+    @rule(index=INDEXES, takes_over=st.booleans())
+    def run_deployment(self, index: int, takes_over: bool) -> None:
+        """Run all stages. With ``takes_over``, someone has put the overrides' very values into Fuel."""
+        self.optionally_sync_and_check(sync=True)
+        node_id = pick_item(self.model.fuel, index)
+        astute, file = self.model.fuel[node_id]["astute"], self.cloud.read(node_id)
+        astute["nova"]["password"] = next(self.fresh_values)
+        if takes_over:
+            astute["workers"], astute["nova"]["port"] = file["workers"], file["nova"].get("port", 0)
+        self.write_file(node_id, "astute", astute)
+        self.cloud.sync(stage=Stage.PRE)
+        document = dict.fromkeys("abcd", 0) | self.generate_values() | {"workers": self.cloud.read(node_id)["workers"]}
+        own_document = self.model.predict_own_globals(node_id, self.cloud.clock.elapsed, document)
+        self.write_file(node_id, "globals", document)
+        self.model.fuel[node_id]["globals"] = own_document
+        if own_document != document:
+            self.restyled_files.add((node_id, "globals"))
+        self.cloud.sync(stage=Stage.MAIN)
+        self.cloud.sync(stage=Stage.POST)
+        self.assert_files_match_model()
+
+    @rule(index=INDEXES, source=st.sampled_from(["astute", "override/node"]), stage=st.sampled_from([None, Stage.POST]))
+    def load_and_dump(self, index: int, source: str, stage: Stage | None) -> None:
+        self.optionally_sync_and_check(sync=True)
+        node_id = pick_item(self.model.fuel, index)
+        if self.cloud.read(node_id, source) != self.model.fuel[node_id].get(source, {}):
+            self.cloud.load_and_dump(node_id, source)
+            self.restyled_files.add((node_id, source))
+            self.cloud.sync(stage=stage)
+            self.assert_files_match_model()
+            self.cloud.sync(accept="configdb")
+            self.optionally_sync_and_check(sync=True)
+
+    @rule(index=INDEXES, source=st.sampled_from(["astute", "globals"]), is_uploaded=st.booleans())
+    def edit_and_restore(self, index: int, source: str, is_uploaded: bool) -> None:
+        self.run_deployment(index, takes_over=False)
+        node_id, number = pick_item(self.model.fuel, index), next(self.fresh_values)
+        own_document, path = self.model.fuel[node_id][source], self.cloud.path(node_id, source)
+        is_overridden = self.cloud.read(node_id, source)["workers"] != own_document["workers"]
+        path.write_text(re.sub(r"(?m)^workers:.*$", f"workers: {number}", path.read_text()))
+        self.restyled_files.add((node_id, source))
+        report = self.cloud.sync(node_changes="upload" if is_uploaded else "keep")
+        assert ("was edited on the node" in str(report)) == is_overridden
+        if is_uploaded:
+            self.model.fuel[node_id][source] = own_document | ({} if is_overridden else {"workers": number})
+            self.assert_files_match_model()
+            self.model.fuel[node_id][source] = own_document
+        self.cloud.sync(node=node_id, node_changes="undo")
+        self.optionally_sync_and_check(sync=True)
 
     @precondition(lambda self: len(self.model.fuel) < MAX_NODES)
     @rule(role=st.sampled_from(["compute", "controller"]), sync=st.booleans())
@@ -292,6 +344,26 @@ class OverridesMachine(RuleBasedStateMachine):
         self.was_state_ever_lost = self.may_records_be_outdated = True
         self.optionally_sync_and_check(sync)
 
+    @rule()
+    def sync_without_state_and_configdb(self) -> None:
+        """A master that has lost everything must name exactly the files with overrides, and change none."""
+        self.optionally_sync_and_check(sync=True)
+        directory = Path(tempfile.mkdtemp(dir=self.directory))
+        with (
+            closing(create_app(f"sqlite:///{directory}/configdb.sqlite")) as server,
+            pytest.MonkeyPatch.context() as patch,
+            closing(Cloud(self.cloud.root, CommandLine(directory / "state"), dict(self.cloud.settings))) as cloud,
+        ):
+            patch.setattr(embedded, "_create_transport", lambda *_: InProcessTransport(server))
+            report = cloud.env.sync()
+        assert report.writes == 0
+        assert {(problem.node, problem.data_source) for problem in report.problems} == {
+            (str(node_id), source)
+            for node_id, files in self.model.fuel.items()
+            for source in HIERARCHY
+            if self.cloud.read(node_id, source) != files.get(source, {})
+        }
+
     # Helpers
 
     def generate_values(self) -> dict[str, Any]:
@@ -309,6 +381,7 @@ class OverridesMachine(RuleBasedStateMachine):
         self.cloud.write(node_id, source, document)
         self.model.fuel[node_id][source] = document
         self.has_fuel_written = True
+        self.restyled_files.discard((node_id, source))
 
     def put_raw_document(self, node_id: int | None, source: str, changed_key: str) -> None:
         """Write the model's raw overrides as a tool that knows nothing of rules would. No other key may change."""
@@ -354,13 +427,14 @@ class OverridesMachine(RuleBasedStateMachine):
         """If ``sync`` is true, sync and check that the cloud matches the model."""
         if not sync:
             return
-        report = self.cloud.env.sync()
+        # If an override has removed the key too, only the user knows that Fuel no longer has it (U36).
+        report = self.cloud.env.sync(accept="node" if self.has_fuel_dropped_key else None)
         if report.exit_code and self.may_records_be_outdated and self.has_fuel_written:
             # Without reliable records, the sync asks who changed an overridden block rather than guess (U18).
             assert {type(problem) for node in report.nodes for problem in node.problems} == {AmbiguousError}
             report = self.cloud.env.sync(accept="node")
         assert report.exit_code == 0, str(report)
-        self.may_records_be_outdated = self.has_fuel_written = False
+        self.may_records_be_outdated = self.has_fuel_written = self.has_fuel_dropped_key = False
         self.synced_node_ids = list(self.model.fuel)
         self.assert_files_match_model()
         self.assert_listing_matches_model()
@@ -375,6 +449,8 @@ class OverridesMachine(RuleBasedStateMachine):
                     assert cloud.read(node_id, source) == expected, (node_id, source)
                     assert client.get_effective(*address) == expected, (node_id, source)
                     assert client.get_values(*address) == fuel_files.get(source, {}), (node_id, source)
+                    if (node_id, source) in self.restyled_files:
+                        continue
                     assert cloud.path(node_id, source).exists() == bool(expected), (node_id, source)
                     if expected == fuel_files.get(source) and not self.was_state_ever_lost:
                         assert cloud.path(node_id, source).read_bytes() == cloud.read_original(node_id, source)

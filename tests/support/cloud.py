@@ -139,6 +139,16 @@ class Cloud:
         """Write Fuel's last version of a file again, without overrides and with these top-level keys changed."""
         return self.write(node_id, source, (yaml.safe_load(self.read_original(node_id, source)) or {}) | values)
 
+    def edit(self, node_id: int, source: str, old: str, new: str) -> None:
+        """Replace a text in a file as a person does, whose editor keeps the comments."""
+        path = self.path(node_id, source)
+        assert old in path.read_text()
+        path.write_text(path.read_text().replace(old, new))
+
+    def load_and_dump(self, node_id: int, source: str = "astute") -> None:
+        """Write a file's present values to it again as a plugin may do, which drops the comments."""
+        self.path(node_id, source).write_text(yaml.safe_dump(self.read(node_id, source), sort_keys=False))
+
     def read_original(self, node_id: int, source: str = "astute") -> bytes:
         """Return what Fuel last wrote to a file, if anything."""
         path = self._get_original_path(node_id, source)

@@ -9,6 +9,16 @@ EMPTY_FILE = "--- {}\n"
 """How a run writes a file without keys. It has no blocks to edit."""
 
 
+def drop_comments(text: str) -> str:
+    """Return a file as a program writes it that has loaded it."""
+    return re.sub(r"(?m)^#.*\n| +#.*$", "", text)
+
+
+def edit_override(text: str) -> str:
+    """Change the value of every override, which is a string of four letters."""
+    return re.sub(r'(?m)(?<=: )"?[a-j]{4}"?$', "edited", text)
+
+
 def reverse_blocks(text: str) -> str:
     """Sort a file's blocks in reverse order. Each comment moves with the block above it."""
     header, *blocks = re.split(r"(?m)^(?=[a-z]+:)", text)
@@ -26,7 +36,7 @@ def create_restyler(number: int, indent: int, *, first: bool) -> Callable[[str],
     def edit(text: str) -> str:
         block = f"other:\n{' ' * indent}s: {number}\n"
         other_blocks = re.sub(r"(?m)^other:.*\n( +.*\n)*", "", text)
-        header = "---\n" if other_blocks.startswith("---\n") else ""
+        header = "".join(re.findall(r"\A(?:#.*\n)*---\n", other_blocks))
         return header + block + other_blocks.removeprefix(header) if first else other_blocks + block
 
     return edit

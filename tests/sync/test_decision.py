@@ -12,6 +12,7 @@ from hypothesis import strategies as st
 
 from configdb_sync.common.jsonvalues import Json, hash_document, hash_value
 from configdb_sync.configdb.level_merge import merge_levels
+from configdb_sync.hiera.marker import Marker
 from configdb_sync.store.records import Record, decode_record, encode_record
 from configdb_sync.sync.decision import (
     Accept,
@@ -21,11 +22,13 @@ from configdb_sync.sync.decision import (
     derive_node_values,
     get_keys_overridden_after_write,
 )
+from configdb_sync.sync.origin import Evidence
 
 
 @dataclass(frozen=True)
 class FakeFile:
     values: Mapping[str, Json]
+    marker: Marker | None = None
 
     @property
     def key_digests(self) -> Mapping[str, str]:
@@ -44,11 +47,13 @@ def build_decision(
     stored: dict[str, Any] | None = None,
     outer_levels: tuple[tuple[dict[str, Any], dict[str, Any]], ...] = (),
     accept: Accept = Accept.NEITHER,
+    marker: Marker | None = None,
+    is_rewritten: bool = False,
 ) -> Decision:
     """Decide on a file with these values (None if it is missing), given the node's ``overrides`` in ConfigDB."""
-    parsed_file = None if file_values is None else FakeFile(file_values)
+    parsed_file = None if file_values is None else FakeFile(file_values, marker)
     effective = merge_levels([*outer_levels, (stored or {}, overrides)])
-    node_values = derive_node_values(parsed_file, record, stored, effective, accept)
+    node_values = derive_node_values(parsed_file, record, stored, effective, accept, evidence=Evidence(is_rewritten))
     return decide_document(parsed_file, node_values, outer_levels, overrides, record)
 
 
@@ -74,7 +79,7 @@ def test_override_is_written_recorded_and_reversible() -> None:
     decision = build_decision({"a": 1, "b": 2}, {"a": 9}, record=build_record(build_decision({"a": 1, "b": 2}, {})))
     assert decision.file_action is FileAction.REPLACE
     assert decision.target == {"a": 9, "b": 2}
-    repeat_decision = build_decision({"a": 9, "b": 2}, {"a": 9}, record=build_record(decision))
+    repeat_decision = build_decision({"a": 9, "b": 2}, {"a": 9}, record=build_record(decision), marker=decision.marker)
     assert repeat_decision.node_values.values == {"a": 1, "b": 2}
     assert repeat_decision.file_action is FileAction.NONE
     revert_decision = build_decision({"a": 9, "b": 2}, {}, record=build_record(repeat_decision))
@@ -106,7 +111,7 @@ def test_created_file_is_kept_once_the_node_writes_to_it() -> None:
 
 
 def test_ambiguous_key_is_unchanged_while_other_keys_are_synced() -> None:
-    decision = build_decision({"a": 5, "b": 9}, {"b": 9}, stored={"a": 1, "b": 2})
+    decision = build_decision({"a": 5, "b": 9}, {"b": 9}, stored={"a": 1, "b": 2}, marker=Marker((("b",),)))
     assert decision.node_values.ambiguous_keys == ("a",)
     assert decision.node_values.values == {"a": 1, "b": 2}
     assert decision.target == {"b": 9, "a": 5}
@@ -162,14 +167,16 @@ def test_overrides_stay_removable_after_any_sequence_of_steps(
     file, node_values, overrides = dict(initial_values), dict(initial_values), dict[str, Any]()
     record: Record | None = None
     stored: dict[str, Any] | None = None
+    is_rewritten = False
     for step, step_values in [*steps, ("override", {}), ("run", {})]:
         if step == "override":
             overrides = step_values
         elif step == "node writes":
-            file, node_values = dict(step_values), dict(step_values)
+            file, node_values, is_rewritten = dict(step_values), dict(step_values), True
         else:
-            decision = build_decision(file, overrides, record=record, stored=stored)
-            assert not decision.node_values.ambiguous_keys
+            decision = build_decision(file, overrides, record=record, stored=stored, is_rewritten=is_rewritten)
+            is_rewritten = False
+            assert not decision.ambiguous_keys
             assert decision.node_values.values == node_values
             assert decision.target == merge_levels([(node_values, overrides)])
             stored = dict(decision.node_values.values)

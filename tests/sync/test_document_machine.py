@@ -1,7 +1,7 @@
-"""U10, U11, U18, U23: a state machine for one document of one node, using only the pure parts of a run.
+"""U10, U11, U18, U23, U36: a state machine for one document of one node, using only the pure parts of a run.
 
-It is faster than ``test_sync_machine``, so it explores more: nodes edit their files, records are lost, the user picks a
-side, nodes move to another environment, and runs are killed.
+It is faster than ``test_sync_machine``, so it explores more: files are edited and dumped, records are lost, the user
+picks a side, nodes move to another environment, and runs are killed.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from hypothesis import HealthCheck, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition, rule, run_state_machine_as_test
 
-from configdb_sync.common.jsonvalues import EMPTY_DIGEST, is_json_equal
+from configdb_sync.common.jsonvalues import ABSENT, EMPTY_DIGEST, is_json_equal
 from configdb_sync.configdb.level_merge import merge_levels
 from configdb_sync.hiera.documents import HieraReader
 from configdb_sync.nodes.node_files import NodeFile
@@ -32,9 +32,10 @@ from configdb_sync.sync.decision import (
 )
 from configdb_sync.sync.digest_records import EMPTY_RECORD, DigestRecord, parse_digest_record, serialize_record
 from configdb_sync.sync.node_work import DocumentWork, PreparedWrite, SourceDocument, prepare_write
+from configdb_sync.sync.origin import Evidence
 from configdb_sync.sync.record_recovery import RecordResolver
 from configdb_sync.sync.remote_node import RemoteNode
-from tests.sync.editing import EMPTY_FILE, add_comments, create_restyler, reverse_blocks
+from tests.sync.editing import EMPTY_FILE, add_comments, create_restyler, drop_comments, edit_override, reverse_blocks
 
 DATA_SOURCE = "globals"
 ENVIRONMENTS = (5, 6)
@@ -144,6 +145,29 @@ class DocumentMachine(RuleBasedStateMachine):
             self.file_text, self.own_text = file_text.replace(old, new), own_text.replace(old, new)
 
     @rule()
+    def person_edits_an_override(self) -> None:
+        self.run_to_completion()
+        if self.file_text is not None and not self.has_adopted_override:
+            self.file_text = edit_override(self.file_text)
+            self.is_text_known = False
+            self.run_to_completion()
+
+    @rule(is_fuels=st.booleans())
+    def file_is_rewritten_with_its_overrides(self, *, is_fuels: bool) -> None:
+        """Either Fuel now has the overrides' very values, or a plugin loads and dumps the file. The user knows."""
+        self.run_to_completion()
+        if self.file_text is None:
+            return
+        self.file_text, stored_values = drop_comments(self.file_text), self.current_environment.values
+        self.own_text, self.is_text_known = self.own_text or "", False
+        assert not self.run_once(Accept.NEITHER).ambiguous_keys
+        assert is_json_equal(self.current_environment.values, stored_values)
+        self.run_once(Accept.NODE if is_fuels else Accept.CONFIGDB)
+        if is_fuels:
+            self.own_text, self.has_adopted_override = drop_comments(self.file_text), True
+        self.run_to_completion()
+
+    @rule()
     def node_removes_the_file(self) -> None:
         self.file_text = self.own_text = None
         self.is_text_known = True
@@ -238,11 +262,14 @@ class DocumentMachine(RuleBasedStateMachine):
         )
         has_lost_record = records.is_unknown_node and remote.has_values
         source = SourceDocument(DATA_SOURCE, "globals.yaml", file, document, None, has_lost_record)
-        record = records.attach_record(source).record
+        source = records.attach_record(source)
+        record, evidence = source.record, Evidence(source.is_rewritten)
         needs_stored = needs_stored_values(document, record) and (record is not None or has_lost_record)
         effective = merge_levels([(remote.values, remote.overrides)])
         stored_documents: tuple[Any, Any] = (remote.values, effective) if needs_stored else (None, {})
-        node_values = derive_node_values(document, record, *stored_documents, accept)
+        node_values = derive_node_values(
+            document, record, *stored_documents, accept, evidence=evidence, accept_unknown=accept
+        )
         decision = decide_document(document, node_values, (), remote.overrides, record)
         work = DocumentWork(DATA_SOURCE, "globals.yaml", file, document, decision, record, None)
         is_new = records.is_unknown_node and not has_lost_record
@@ -305,6 +332,10 @@ class DocumentMachine(RuleBasedStateMachine):
         """Finish a run, accepting a side for ambiguous keys, and check that the file and ConfigDB match the model."""
         previous_text, previous_values = self.file_text, dict(self.current_environment.values)
         decision = self.run_once(Accept.NEITHER)
+        if decision.node_values.unknown_leaves and not decision.node_values.unresolved:
+            # The node's new file lacks a leaf that an override had removed as well.
+            assert all(value is ABSENT for value in decision.node_values.unknown_leaves.values())
+            self.run_once(Accept.NODE)
         if decision.node_values.unresolved:
             assert self.has_lost_records
             file_values = {} if self.file_text is None else READER.read(self.file_text.encode()).values

@@ -609,7 +609,7 @@ def test_run_after_an_override_was_removed_from_the_file_sends_nothing(cli: Comm
     assert sync(cli, nodes_dir).code == ExitCode.OK
     remove_override(cli, "globals", "1", "since")
     assert sync(cli, nodes_dir).code == ExitCode.OK
-    assert path.read_text() == "since: 2016-03-01\nkeep: 7\n"
+    assert path.read_text().splitlines()[1:] == ["since: 2016-03-01", "keep: 7"]
     cli.pop_writes()
     assert sync(cli, nodes_dir).code == ExitCode.OK
     assert cli.pop_writes() == []

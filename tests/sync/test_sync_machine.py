@@ -1,7 +1,7 @@
-"""U10, U11, U18, U23 as a state machine: after a complete run, no override is stuck, duplicated or lost.
+"""U10, U11, U18, U23, U36 as a state machine: after a complete run, no override is stuck, duplicated or lost.
 
-The model is the text that each node last wrote to each file (``NodeText``). Every number in these texts is unique, so a
-node's value cannot be mistaken for an override. Overrides are read from ConfigDB itself.
+The model is the text that each node last wrote to each file (``NodeText``). Every number in these texts is unique.
+Overrides are read from ConfigDB itself.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ from configdb_sync.http.transport import HttpRequest, HttpResponse
 from configdb_sync.inventory.keys import get_value, parse_key
 from tests.support.command_line import SKIP_TYPO_CHECKS, CommandLine, Result, create_command_line
 from tests.support.processes import fork, wait_for_child
-from tests.sync.editing import EMPTY_FILE, add_comments, create_restyler, reverse_blocks
+from tests.sync.editing import EMPTY_FILE, add_comments, create_restyler, drop_comments, edit_override, reverse_blocks
 from tests.sync.helpers import delete_local_records
 
 ENV, OTHER_ENV = 5, 6
@@ -192,6 +192,24 @@ class SyncMachine(RuleBasedStateMachine):
                 (node_text.text or "").replace(old, new), is_exact=node_text.is_exact and text == node_text.text
             )
             path.write_text(text.replace(old, new))
+
+    @rule(
+        node=st.sampled_from(NODES),
+        source=st.sampled_from(SOURCES),
+        author=st.sampled_from(["person", "plugin", "fuel"]),
+    )
+    def overrides_are_touched(self, node: str, source: str, author: str) -> None:
+        """A person edits them, a plugin loads and dumps them, or Fuel writes their very values."""
+        self.run_to_completion()
+        path, own_text = self.get_path(node, source), self.node_texts[node, source].text or ""
+        if not path.exists() or edit_override(own_text) != own_text:
+            return
+        path.write_text(edit_override(path.read_text()) if author == "person" else drop_comments(path.read_text()))
+        self.node_texts[node, source] = NodeText(path.read_text() if author == "fuel" else own_text, is_exact=False)
+        assert self.sync(env=self.env[node]).code == ExitCode.OK
+        if author != "person":
+            self.sync_all_environments("--accept-node" if author == "fuel" else "--accept-configdb")
+        self.run_to_completion()
 
     @rule(node=st.sampled_from(NODES))
     def node_removes_a_file(self, node: str) -> None:

@@ -9,8 +9,11 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from configdb_sync.common.jsonvalues import ABSENT
-from configdb_sync.store.records import OverriddenKey
-from configdb_sync.sync.three_way_merge import recover_node_value, recover_node_values, resolve_by_leaves
+from configdb_sync.store.records import OverriddenKey, Record
+from configdb_sync.sync.decision import Accept, derive_node_values
+from configdb_sync.sync.origin import Evidence
+from configdb_sync.sync.three_way_merge import resolve_by_leaves
+from tests.sync.test_decision import FakeFile
 
 leaves = st.one_of(st.none(), st.booleans(), st.integers(0, 3), st.sampled_from(["a", "b"]))
 values = st.recursive(
@@ -27,24 +30,34 @@ def build_overridden_key(node_value: Any, *written_values: Any) -> OverriddenKey
     return OverriddenKey(node_value, written_values)
 
 
+def recover_node_values(file: dict[str, Any], overridden: dict[str, OverriddenKey], is_rewritten: bool = True) -> Any:
+    record = Record("digest", ("sha256",), overridden)
+    return derive_node_values(FakeFile(file), record, None, {}, evidence=Evidence(is_rewritten)).values
+
+
+def recover_node_value(overridden_key: OverriddenKey, file_value: Any, is_rewritten: bool = True) -> Any:
+    file = {} if file_value is ABSENT else {"k": file_value}
+    return recover_node_values(file, {"k": overridden_key}, is_rewritten).get("k", ABSENT)
+
+
 @pytest.mark.slow
 @given(optional_values, optional_values)
 def test_unchanged_file_yields_the_recorded_value(node_value: Any, written_value: Any) -> None:
-    assert recover_node_value(build_overridden_key(node_value, written_value), written_value) is node_value
+    assert recover_node_value(build_overridden_key(node_value, written_value), written_value) == node_value
 
 
 @pytest.mark.slow
 @given(optional_values, optional_values, optional_values)
 def test_values_before_and_after_an_unconfirmed_write_are_recognized(node_value: Any, before: Any, after: Any) -> None:
-    assert recover_node_value(build_overridden_key(node_value, before, after), before) is node_value
-    assert recover_node_value(build_overridden_key(node_value, before, after), after) is node_value
+    assert recover_node_value(build_overridden_key(node_value, before, after), before) == node_value
+    assert recover_node_value(build_overridden_key(node_value, before, after), after) == node_value
 
 
 @pytest.mark.slow
 @given(optional_values, optional_values)
 def test_key_missing_from_the_file_counts_as_removed_by_the_node(node_value: Any, written_value: Any) -> None:
     result = recover_node_value(build_overridden_key(node_value, written_value), ABSENT)
-    assert result is (node_value if written_value is ABSENT else ABSENT)
+    assert result == (node_value if written_value is ABSENT else ABSENT)
 
 
 @pytest.mark.slow
@@ -84,14 +97,15 @@ def test_block_rewritten_by_the_node_becomes_its_own_value() -> None:
     assert recover_node_value(build_overridden_key(node_value, {"x": 7}), {"y": 3}) == {"y": 3}
 
 
-def test_override_is_recognized_only_by_leaves_that_differ_from_the_nodes() -> None:
-    """U18: a leaf that the override shares with the node's value proves nothing."""
-    # The file has lost the leaves that the override added or changed, so the node must have rewritten it.
-    added_q = build_overridden_key({"a": 1, "b": 2}, {"b": 2, "q": 0})
-    changed_a = build_overridden_key({"a": 1, "b": 2, "c": 3}, {"a": 9, "b": 2})
-    assert recover_node_value(added_q, {"b": 2}) == {"b": 2}
-    assert recover_node_value(changed_a, {"b": 2}) == {"b": 2}
-    # An override that only removes keys is recognized by the leaves that it kept.
+def test_missing_leaf_that_an_override_removed_is_of_unknown_origin() -> None:
+    """U36: either Fuel has dropped it, or the file still shows the override."""
+    record = Record("digest", ("sha256",), {"k": build_overridden_key({"a": 1, "b": 2}, {"b": 2, "q": 0})})
+    file, evidence = FakeFile({"k": {"b": 2}}), Evidence(is_rewritten=True)
+    node_values = derive_node_values(file, record, None, {}, evidence=evidence)
+    assert (node_values.values, node_values.unknown_leaves) == ({"k": {"a": 1, "b": 2}}, {("k", "a"): ABSENT})
+    assert (
+        derive_node_values(file, record, None, {}, evidence=evidence, accept_unknown=Accept.NODE).values == file.values
+    )
     removed_a = build_overridden_key({"a": 1, "b": 2}, {"b": 2})
     assert recover_node_value(removed_a, {"b": 2, "c": 3}) == {"a": 1, "b": 2, "c": 3}
 
@@ -105,12 +119,18 @@ def test_leaves_left_over_from_an_override_are_not_uploaded() -> None:
 def test_key_that_the_node_removes_during_an_unconfirmed_write_stays_removed() -> None:
     """The record has the file's value before and after a write that may not have happened."""
     node_value = {"x": 0, "y": 0}
-    assert recover_node_value(build_overridden_key(node_value, node_value, {"x": 10}), {"x": 0}) == {"x": 0}
+    assert recover_node_value(build_overridden_key(node_value, node_value, {"x": 10, "y": 0}), {"x": 0}) == {"x": 0}
     assert recover_node_value(build_overridden_key(node_value, {"x": 5}, {"x": 10}), {"x": 10, "z": 1}) == {
         "x": 0,
         "y": 0,
         "z": 1,
     }
+
+
+@pytest.mark.parametrize("file_value", [7, {"x": 7}, {"x": {"y": 7}}, {}, ABSENT])
+@pytest.mark.parametrize("node_value", [5, {"x": 5}])
+def test_edit_never_replaces_the_value_below_an_override(node_value: Any, file_value: Any) -> None:
+    assert recover_node_value(build_overridden_key(node_value, {"x": 6}), file_value, is_rewritten=False) == node_value
 
 
 def test_changed_list_becomes_the_nodes_own_value() -> None:

@@ -75,7 +75,7 @@ class LeafChangeOutput(Struct, frozen=True):
 
 
 class DocumentChangeOutput(Struct, frozen=True):
-    """The changes to one document's values in ConfigDB and to its file."""
+    """The changes to one document's values in ConfigDB and to its file, and those that were made on the node."""
 
     data_source: str
     file: str
@@ -85,6 +85,7 @@ class DocumentChangeOutput(Struct, frozen=True):
     file_action: FileAction
     file_changes: list[LeafChangeOutput]
     updates_overrides: bool
+    node_changes: list[LeafChangeOutput]
 
 
 class UnsafeChangeOutput(Struct, frozen=True):
@@ -240,6 +241,7 @@ def _convert_document_change(change: DocumentChange) -> DocumentChangeOutput:
         file_action=change.file_action,
         file_changes=[convert_leaf_change(leaf) for leaf in change.file_changes],
         updates_overrides=change.updates_overrides,
+        node_changes=[convert_leaf_change(leaf) for leaf in change.node_changes],
     )
 
 

@@ -54,7 +54,11 @@ def _list_actions(document: DocumentChange) -> Iterator[tuple[str, str, Sequence
     if document.uploads_values and document.is_first_upload:
         yield document.data_source, "first upload", ()
     elif document.uploads_values:
-        yield document.data_source, "upload", document.value_changes
+        yield (
+            document.data_source,
+            "upload from the node" if document.node_changes else "upload",
+            document.value_changes,
+        )
     if document.updates_overrides and document.file_action is FileAction.NONE:
         yield document.data_source, RENDER_ACTION, ()
     if document.file_action is not FileAction.NONE:

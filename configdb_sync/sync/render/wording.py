@@ -34,9 +34,11 @@ def format_leaf_change(change: LeafChange) -> str:
 
 
 def format_upload_size(change: DocumentChange) -> str:
-    """Return ``3 changes``, or ``120 keys (first upload)``."""
+    """Return ``3 changes``, ``3 changes from the node``, or ``120 keys (first upload)``."""
     count = len(change.value_changes)
-    return f"{format_count(count, 'key')} (first upload)" if change.is_first_upload else format_count(count, "change")
+    if change.is_first_upload:
+        return f"{format_count(count, 'key')} (first upload)"
+    return f"{format_count(count, 'change')}{' from the node' if change.node_changes else ''}"
 
 
 def collect_notes(plan: NodePlan) -> list[str]:

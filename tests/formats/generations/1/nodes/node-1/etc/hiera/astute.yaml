@@ -1,3 +1,4 @@
+# Overridden by configdb-sync (keep this line): {"changed": [["mysql", "root_password"], ["public_ssl", "horizon"]]}
 access:
   email: admin@cloud.example.com
   password: not-a-real-password

@@ -1,3 +1,4 @@
+# Overridden by configdb-sync (keep this line): {"changed": [["mysql", "root_password"]]}
 --- 
   access: 
     email: "admin@cloud.example.com"

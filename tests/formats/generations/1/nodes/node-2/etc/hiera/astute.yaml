@@ -1,3 +1,4 @@
+# Overridden by configdb-sync (keep this line): {"changed": [["debug"], ["public_ssl", "horizon"]]}
 access:
   email: admin@cloud.example.com
   password: not-a-real-password

@@ -1,3 +1,4 @@
+# Overridden by configdb-sync (keep this line): {"changed": [["debug"]]}
 --- 
   access: 
     email: "admin@cloud.example.com"

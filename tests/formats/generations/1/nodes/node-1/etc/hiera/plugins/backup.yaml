@@ -1,3 +1,4 @@
+# Overridden by configdb-sync (keep this line): {"changed": [["backup", "hour"]]}
 ---
 # Settings of a plugin that makes backups of the controllers' databases.
 backup:

@@ -1,0 +1,92 @@
+"""Decide who wrote the value that a file has in place of an override (U36). See ``docs/design/sync.md``."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from enum import Enum
+
+from configdb_sync.common.jsonvalues import ABSENT, Document, JsonOrAbsent, is_json_equal
+from configdb_sync.hiera.keys import KeyPath
+from configdb_sync.inventory.keys import get_value
+from configdb_sync.store.records import OverriddenKey
+from configdb_sync.sync.three_way_merge import OverriddenLeaf, iter_overridden_leaves
+
+
+class Origin(Enum):
+    """Who wrote a value. A ``COPY`` is the override of a base file, which Fuel's task has copied to globals."""
+
+    OVERRIDE = "override"
+    COPY = "copy"
+    FUEL = "fuel"
+    PERSON = "person"
+    UNKNOWN = "unknown"
+
+
+@dataclass(frozen=True)
+class Evidence:
+    """What is known about a file, apart from its values.
+
+    Attributes:
+        is_rewritten: As in ``SourceDocument``.
+        follows_upload: Fuel has just uploaded the file, which is a base file.
+        load_fuel_values: Returns what Fuel makes the file from, or nothing if that is unknown: Nailgun's data for a
+            base file, and the node's own values in the base files for any other. It may send requests.
+        base_overrides: For any other file, the overridden keys of each base file.
+    """
+
+    is_rewritten: bool = False
+    is_base_file: bool = False
+    is_globals: bool = False
+    follows_upload: bool = False
+    load_fuel_values: Callable[[], Sequence[Document]] = tuple
+    base_overrides: Sequence[Mapping[str, OverriddenKey]] = ()
+
+    def get_fuel_value(self, path: KeyPath) -> JsonOrAbsent:
+        """Return Fuel's value of a key, or ``ABSENT`` if it has none or is unknown."""
+        values = (get_value(document, path) for document in self.load_fuel_values())
+        return next((value for value in values if value is not ABSENT), ABSENT)
+
+    def is_fuel_value(self, path: KeyPath, value: JsonOrAbsent) -> bool:
+        """Return whether Fuel is known to have this value. Only Nailgun can confirm that a key is absent."""
+        is_known = value is not ABSENT or (self.is_base_file and bool(self.load_fuel_values()))
+        return is_known and is_json_equal(self.get_fuel_value(path), value)
+
+
+def find_origin(leaf: OverriddenLeaf, evidence: Evidence, *, was_unknown: bool = False) -> Origin:
+    """Return who wrote the value of an overridden leaf. ``was_unknown`` means that an earlier run could not tell."""
+    if not leaf.is_unchanged:
+        return Origin.FUEL if evidence.is_rewritten else Origin.PERSON
+    if not evidence.is_rewritten and not was_unknown:
+        return Origin.OVERRIDE
+    # Either Fuel now has the override's very value, or a program has loaded and dumped the file.
+    if not evidence.is_base_file:
+        return _find_origin_from_base_files(leaf, evidence)
+    if evidence.is_fuel_value(leaf.path, leaf.file_value):
+        return Origin.FUEL
+    if evidence.is_fuel_value(leaf.path, leaf.node_value):
+        return Origin.OVERRIDE
+    return Origin.FUEL if evidence.is_rewritten and evidence.follows_upload else Origin.UNKNOWN
+
+
+def _find_origin_from_base_files(leaf: OverriddenLeaf, evidence: Evidence) -> Origin:
+    # A rule may have copied a key that the file lacks from a base file, so it has Fuel's values whoever wrote it.
+    may_be_our_copy = leaf.node_value is ABSENT and not evidence.is_globals
+    if evidence.is_fuel_value(leaf.path, leaf.file_value) and not may_be_our_copy:
+        return Origin.FUEL
+    if not _is_override_in_base_file(leaf, evidence):
+        return Origin.UNKNOWN
+    if evidence.is_globals:
+        return Origin.COPY
+    return Origin.OVERRIDE if evidence.is_fuel_value(leaf.path, leaf.node_value) else Origin.UNKNOWN
+
+
+def _is_override_in_base_file(leaf: OverriddenLeaf, evidence: Evidence) -> bool:
+    key = leaf.path[0]
+    return any(
+        base_leaf.path == leaf.path and is_json_equal(base_leaf.file_value, leaf.file_value)
+        for overridden in evidence.base_overrides
+        if key in overridden
+        for block in overridden[key].written_values
+        for base_leaf in iter_overridden_leaves(key, overridden[key], block)
+    )

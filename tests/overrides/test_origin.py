@@ -1,0 +1,276 @@
+"""U36: a sync tells its own writes, Fuel's and a person's apart, and asks where it cannot."""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+import yaml
+
+from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.sync.run_options import Stage
+from tests.overrides.interruptions import run_until_killed
+from tests.overrides.test_watch_findings import run_watch
+from tests.support.cloud import Cloud
+from tests.support.nailgun import Nailgun, create_nailgun, serve_with_login
+
+pytestmark = [pytest.mark.slow, pytest.mark.parametrize("server", ["sqlite"])]
+
+KEY = "nova.db_password"
+FILLER = dict.fromkeys("abcd", 0)
+
+
+@pytest.fixture
+def nailgun(cloud: Cloud) -> Iterator[Nailgun]:
+    """The cloud's Nailgun, which has the nodes' present settings."""
+    server = create_nailgun("9.0.1", cloud.environment_id, {1: ["controller"], 2: ["compute"]})
+    server.deployment = [cloud.read(1), cloud.read(2)]
+    with serve_with_login(server) as url:
+        cloud.settings["nailgun"] = url
+        yield server
+
+
+def read_password(cloud: Cloud, source: str = "astute") -> Any:
+    return cloud.read(2, source)["nova"]["db_password"]
+
+
+def run_globals_task(cloud: Cloud) -> None:
+    cloud.write(2, "globals", {**FILLER, "debug": False, "nova": cloud.read(2)["nova"]})
+
+
+def deploy(cloud: Cloud, password: str) -> None:
+    """Deploy node 2 with this password in Fuel."""
+    cloud.rewrite(2, nova={"db_password": password, "port": 1})
+    cloud.sync(stage=Stage.PRE)
+    run_globals_task(cloud)
+    cloud.sync(stage=Stage.MAIN)
+    cloud.sync(stage=Stage.POST)
+
+
+def lose_all_state(cloud: Cloud) -> None:
+    cloud.close()
+    shutil.rmtree(cloud.command_line.state)
+    cloud.settings["configdb_database"] += ".new"
+
+
+def count_data_requests(nailgun: Nailgun) -> int:
+    return sum("deployment/defaults" in path for path, _ in nailgun.requests)
+
+
+@pytest.mark.parametrize("ending", ["unset", "expiry"])
+def test_password_that_fuel_has_taken_over_stays(cloud: Cloud, ending: str) -> None:
+    deploy(cloud, "retired")
+    cloud.env.overrides.set(KEY, "new-secret", node=2, duration="1h")
+    deploy(cloud, "retired")
+    deploy(cloud, "new-secret")
+    if ending == "unset":
+        cloud.env.overrides.unset(KEY, node=2)
+    else:
+        cloud.clock.advance(3600)
+    cloud.sync()
+    for source in ("astute", "globals"):
+        assert read_password(cloud, source) == "new-secret"
+        assert cloud.path(2, source).read_bytes() == cloud.read_original(2, source)
+
+
+def test_globals_follows_the_value_below_an_overridden_input(cloud: Cloud) -> None:
+    deploy(cloud, "first")
+    cloud.env.overrides.set(KEY, "ours", node=2)
+    deploy(cloud, "first")
+    deploy(cloud, "second")
+    cloud.env.overrides.unset(KEY, node=2)
+    cloud.sync()
+    assert [read_password(cloud), read_password(cloud, "globals")] == ["second", "second"]
+
+
+@pytest.mark.parametrize("stage", [None, Stage.PRE])
+@pytest.mark.parametrize("fuel_password", ["old", "ours"])
+def test_nailgun_tells_its_value_from_a_dumped_override(
+    cloud: Cloud, nailgun: Nailgun, fuel_password: str, stage: Stage | None
+) -> None:
+    cloud.env.overrides.set(KEY, "ours", all_nodes=True)
+    cloud.sync()
+    cloud.rewrite(2, workers=3)
+    cloud.sync(stage=stage)
+    assert count_data_requests(nailgun) == 0
+    nailgun.get_deployment_data("2")["nova"]["db_password"] = fuel_password
+    cloud.load_and_dump(1)
+    cloud.load_and_dump(2)
+    cloud.sync(stage=stage)
+    assert count_data_requests(nailgun) == 1
+    cloud.env.overrides.unset(KEY, all_nodes=True)
+    cloud.sync()
+    assert read_password(cloud) == fuel_password
+
+
+@pytest.mark.parametrize("loses_records", [False, True])
+@pytest.mark.parametrize(("side", "password"), [("node", "ours"), ("configdb", "old")])
+def test_unknown_origin_is_asked_about_only_before_the_value_changes(
+    cloud: Cloud, side: str, password: str, loses_records: bool
+) -> None:
+    cloud.env.overrides.set(KEY, "ours", node=2)
+    cloud.sync()
+    cloud.load_and_dump(2)
+    assert f"was rewritten with the overrides of {KEY}" in str(cloud.sync(stage=Stage.MAIN))
+    if loses_records:
+        cloud.close()
+        shutil.rmtree(cloud.command_line.state)
+    cloud.sync()
+    cloud.env.overrides.unset(KEY, node=2)
+    for _ in range(2):
+        report = cloud.env.sync()
+        assert (report.exit_code, read_password(cloud)) == (ExitCode.PARTIAL, "ours")
+        assert f"--accept-{side}" in str(report)
+    cloud.sync(accept=side)
+    assert read_password(cloud) == password
+    assert cloud.sync().is_idle
+
+
+@pytest.mark.parametrize("source", ["globals", "plugins/example"])
+def test_copy_of_an_overridden_input_needs_no_question(cloud: Cloud, source: str) -> None:
+    cloud.write(2, source, {"nova": cloud.read(2)["nova"]})
+    cloud.sync()
+    cloud.env.overrides.set(KEY, "ours", node=2)
+    cloud.sync()
+    cloud.load_and_dump(2, source)
+    cloud.sync()
+    cloud.env.overrides.unset(KEY, node=2)
+    cloud.sync()
+    assert read_password(cloud, source) == "old"
+
+
+def test_dumped_copy_of_a_block_does_not_become_the_files_own(cloud: Cloud) -> None:
+    cloud.env.overrides.set("nova.port", 2, node=2, data_source="override/node")
+    cloud.sync()
+    cloud.load_and_dump(2, "override/node")
+    cloud.sync()
+    cloud.env.overrides.unset("nova.port", node=2)
+    cloud.sync(accept="configdb")
+    assert cloud.read(2, "override/node") == {}
+
+
+@pytest.mark.parametrize("syncs_first", [True, False])
+def test_edit_never_replaces_the_value_below_an_override(cloud: Cloud, syncs_first: bool) -> None:
+    cloud.env.overrides.set("workers", 40, node=2)
+    cloud.sync()
+    cloud.edit(2, "astute", "workers: 40", "workers: 77")
+    if not syncs_first:
+        cloud.env.overrides.unset("workers", node=2)
+    ((_, change),) = cloud.env.plan().iter_changes()
+    assert [(leaf.path, leaf.before, leaf.after) for leaf in change.node_changes] == [(("workers",), "40", "77")]
+    assert "astute.yaml: workers was edited on the node" in str(cloud.sync())
+    if syncs_first:
+        cloud.env.overrides.unset("workers", node=2)
+        cloud.sync()
+    assert cloud.path(2).read_bytes() == cloud.read_original(2)
+
+
+def test_watch_applies_overrides_but_does_not_adopt_an_edit(cloud: Cloud) -> None:
+    deploy(cloud, "old")
+    cloud.env.overrides.set(KEY, "ours", node=2, duration="1h")
+    cloud.edit(2, "globals", "debug: false", "debug: true")
+    cloud.edit(2, "globals", "port: 1", "port: 9")
+    cloud.write(1, "override/node", {"debug": True})
+    for password in ("ours", "ours", "old"):
+        if password == "old":
+            cloud.clock.advance(3600)
+        findings = run_watch(cloud, "--apply")["findings"]
+        assert {(item["node"], item["data_source"]) for item in findings} == {("1", "override/node"), ("2", "globals")}
+        assert cloud.read(2, "globals") == {**FILLER, "debug": True, "nova": {"db_password": password, "port": 9}}
+        assert cloud.read_effective(2, "globals") == {
+            **FILLER,
+            "debug": False,
+            "nova": {"db_password": password, "port": 1},
+        }
+    assert "globals: upload 2 changes from the node" in str(cloud.env.plan())
+    assert "globals: uploaded 2 changes from the node" in str(cloud.sync())
+    assert run_watch(cloud)["findings"] == []
+
+
+@pytest.mark.parametrize("upload", ["none", "sync", "pre"])
+def test_restore_undoes_an_edit_after_a_preview(cloud: Cloud, upload: str) -> None:
+    deploy(cloud, "old")
+    cloud.edit(2, "globals", "debug: false", "debug: true\nadded: 1")
+    if upload != "none":
+        cloud.sync(stage=Stage.PRE if upload == "pre" else None)
+        cloud.sync()
+    assert "~ debug: true -> false" in cloud.cli("node", "restore", "--dry-run").out
+    assert cloud.cli("node", "restore").code == ExitCode.USAGE
+    assert cloud.read(2, "globals")["debug"] is True
+    assert cloud.cli("node", "restore", "--yes").code == ExitCode.OK
+    assert cloud.path(2, "globals").read_bytes() == cloud.read_original(2, "globals")
+    assert cloud.read_effective(2, "globals") == cloud.read(2, "globals")
+    assert cloud.sync().is_idle
+
+
+def test_edit_can_be_undone_wherever_its_sync_or_the_restore_is_killed(cloud: Cloud) -> None:
+    for kill_after in range(12):
+        cloud.edit(2, "astute", "workers: 2", "workers: 77")
+        run_until_killed(cloud.env.sync, kill_after)
+        run_until_killed(lambda: cloud.env.sync(node_changes="undo"), kill_after)
+        cloud.sync(node_changes="undo")
+        assert cloud.read(2)["workers"] == cloud.read_effective(2)["workers"] == 2
+
+
+def test_restore_keeps_what_fuel_wrote(cloud: Cloud, nailgun: Nailgun) -> None:
+    deploy(cloud, "old")
+    cloud.edit(2, "globals", "db_password: old", "db_password: edited")
+    cloud.sync()
+    deploy(cloud, "deployed")
+    # This upload was not followed by a stage.
+    nailgun.get_deployment_data("1")["workers"] = 3
+    cloud.rewrite(1, workers=3)
+    assert cloud.sync(node_changes="undo").writes == 0
+    assert cloud.read_effective(1)["workers"] == 3
+
+
+def override_and_lose_all_state(cloud: Cloud) -> None:
+    deploy(cloud, "old")
+    cloud.env.overrides.set(KEY, "for-an-hour", node=2, duration="1h")
+    cloud.env.overrides.set("added", 1, node=2, new_key=True)
+    cloud.sync()
+    lose_all_state(cloud)
+    for _ in range(2):
+        report = cloud.env.sync()
+        assert report.exit_code == ExitCode.PARTIAL
+        assert [(error.data_source, KEY in error.message) for error in report.problems] == [
+            ("astute", True),
+            ("override/node", False),
+            ("globals", True),
+        ]
+        assert all(text in str(report) for text in ("astute.yaml", "node restore", "--accept-node"))
+        assert "for-an-hour" not in str(report)
+        assert read_password(cloud) == "for-an-hour"
+
+
+def test_overrides_without_any_record_can_be_restored_from_nailgun(cloud: Cloud, nailgun: Nailgun) -> None:
+    override_and_lose_all_state(cloud)
+    assert cloud.cli("node", "restore", "--yes").code == ExitCode.OK
+    assert count_data_requests(nailgun)
+    for source in ("astute", "globals", "override/node"):
+        assert cloud.read(2, source) == (yaml.safe_load(cloud.read_original(2, source)) or {})
+    assert cloud.sync().is_idle
+
+
+def test_overrides_without_any_record_can_only_be_accepted_without_nailgun(cloud: Cloud) -> None:
+    override_and_lose_all_state(cloud)
+    assert cloud.cli("node", "restore", "--yes").code == ExitCode.PARTIAL
+    assert read_password(cloud) == "for-an-hour"
+    cloud.sync(accept="node")
+    assert cloud.read_effective(2)["nova"]["db_password"] == "for-an-hour"
+    assert b"configdb-sync" not in cloud.path(2).read_bytes()
+    assert cloud.sync().is_idle
+
+
+def test_old_copy_of_a_file_does_not_bring_its_override_back(cloud: Cloud) -> None:
+    cloud.env.overrides.set(KEY, "ours", node=2)
+    cloud.sync()
+    copy = cloud.path(2).read_bytes()
+    cloud.env.overrides.unset(KEY, node=2)
+    cloud.sync()
+    cloud.path(2).write_bytes(copy)
+    assert cloud.env.sync().exit_code == ExitCode.PARTIAL
+    cloud.sync(node_changes="undo")
+    assert read_password(cloud) == "old"
