@@ -2,6 +2,7 @@
 version: 1
 name: compute
 environment: 1
+complete: true
 overrides:
 - key: debug
   value: true

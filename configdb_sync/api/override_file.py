@@ -9,7 +9,7 @@ from pathlib import Path
 
 from configdb_sync.api.arguments import resolve_scopes
 from configdb_sync.common.clock import generate_run_id
-from configdb_sync.common.jsonvalues import Json
+from configdb_sync.common.jsonvalues import ABSENT, Json
 from configdb_sync.common.masking import is_secret_path
 from configdb_sync.common.private_files import read_text_file
 from configdb_sync.configdb import typed
@@ -36,8 +36,8 @@ from configdb_sync.overrides.manager import ChangeRequest, OverrideManager
 from configdb_sync.overrides.node_data import RawOverride
 from configdb_sync.overrides.rendering import render
 from configdb_sync.overrides.results import ApplyResult, ExportResult
-from configdb_sync.overrides.rules import Rule, RuleSet, Scope
-from configdb_sync.overrides.validation import InvalidRuleError, Proposal, check_value
+from configdb_sync.overrides.rules import NO_RULES, Rule, RuleSet, Scope
+from configdb_sync.overrides.validation import InvalidRuleError, Proposal, check_reason, check_target, check_value
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -58,6 +58,26 @@ def read_overrides_file(path: Path) -> OverridesFile:
     return parse_file(read_text_file(path, "the overrides file", "check the path"), path)
 
 
+def check_overrides_file(file: OverridesFile) -> None:
+    """Run the checks of the entries that need neither ConfigDB nor a referenced value. Raises ``SettingsError``."""
+    indexes_by_id: dict[tuple[object, ...], int] = {}
+    for index, entry in enumerate(file.content.overrides):
+        with add_location_to_errors(file.path, index):
+            key = parse_key(entry.key)
+            expires_at = None if entry.until is None else parse_expiry(entry.until)
+            check_reason(get_copied_fields(entry)["reason"])
+            if entry.remove:
+                check_target(key, ABSENT)
+            elif not isinstance(value := decode_value(entry.value), Reference):
+                check_value(key, value, sensitive=entry.sensitive)
+                check_target(key, value)
+            first_index = indexes_by_id.setdefault((entry.role, str(entry.node), key, expires_at), index)
+            if first_index != index:
+                raise InvalidRuleError(
+                    f"it has the same key and scope as entry {first_index + 1}", hint="remove one of the two entries"
+                )
+
+
 def export_overrides_file(manager: OverrideManager, name: str | None) -> ExportResult:
     """Return all rules as an overrides file; see ``Overrides.export``."""
     name = f"export-{generate_run_id()[-12:]}" if name is None else name
@@ -70,7 +90,9 @@ def export_overrides_file(manager: OverrideManager, name: str | None) -> ExportR
     variables_by_rule = export.assign_secret_variables(rules, manager.load_masker(rule_set).with_secrets_in(documents))
     proposals = [export.build_proposal_to_recreate(rule, rules, nodes, manager.now) for rule in rules]
     entries = tuple(export.build_entry(proposal, variables_by_rule.get(proposal.rule)) for proposal in proposals)
-    content = FileContent(version=1, name=name, environment=manager.storage.environment_id, overrides=entries)
+    content = FileContent(
+        version=1, name=name, environment=manager.storage.environment_id, complete=True, overrides=entries
+    )
     overrides = [status.override for status in manager.list_overrides()]
     return ExportResult(
         text=format_file(content),
@@ -83,20 +105,30 @@ def export_overrides_file(manager: OverrideManager, name: str | None) -> ExportR
 def apply_overrides_file(manager: OverrideManager, file: OverridesFile, options: ApplyOptions) -> ApplyResult:
     """Set the rules of a file in one change; see ``Overrides.apply``."""
     file_edit, expired_keys = _build_file_edit(manager, file, options)
-    undeclared_rules: tuple[Rule, ...] = ()
+    old_rule_set = NO_RULES
 
     def apply_to_rules(rule_set: RuleSet) -> list[Rule | Proposal]:
-        nonlocal undeclared_rules
-        undeclared_rules = () if options.prune else file_edit.find_undeclared(rule_set)
+        nonlocal old_rule_set
+        old_rule_set = rule_set
         return file_edit.apply(rule_set, prune=options.prune)
 
+    raw_addresses = manager.storage.list_raw_addresses(manager.inventory) if file.content.complete else ()
     request = ChangeRequest("apply", apply_to_rules, options.reason, replace_damaged=options.force)
     if not options.force:
         request = replace(request, check=file_edit.check_takeovers)
     result = manager.change(request, dry_run=options.dry_run)
-    taken_over_rules = file_edit.find_taken_over(result.change) if result.change else ()
+    undeclared_rules = () if options.prune else file_edit.find_undeclared(old_rule_set)
+    unmanaged_rules = file_edit.find_unmanaged(old_rule_set)
+    has_other_rules = any(not rule.is_expired(manager.now) for rule in (*undeclared_rules, *unmanaged_rules))
+    is_changed = result.replaced_damaged or (result.change is not None and file_edit.is_difference(result.change))
     return ApplyResult(
-        **vars(result), taken_over=taken_over_rules, undeclared=undeclared_rules, expired_keys=expired_keys
+        **vars(result),
+        taken_over=file_edit.find_taken_over(result.change) if result.change else (),
+        undeclared=undeclared_rules,
+        expired_keys=expired_keys,
+        unmanaged=unmanaged_rules,
+        raw=tuple(raw_addresses),
+        has_differences=is_changed or (file.content.complete and has_other_rules),
     )
 
 

@@ -11,6 +11,7 @@ import click
 import msgspec
 
 from configdb_sync.api.environment import Environment
+from configdb_sync.api.override_file import check_overrides_file
 from configdb_sync.cli.help import DocumentedCommand, add_options_to_suggestions
 from configdb_sync.cli.options import file_option, read_text, reason_option, show_secrets_option, with_environment
 from configdb_sync.cli.output import output_option, show_json, show_message, write_output_file
@@ -25,8 +26,10 @@ from configdb_sync.cli.override_options import (
 from configdb_sync.cli.override_output import show_rule_change
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.names import format_names, sanitize_line
+from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.overrides.file import OverridesFile, parse_file
+from configdb_sync.overrides.file_edit import describe_manager
 from configdb_sync.overrides.results import ApplyResult, OverrideOutput
 from configdb_sync.overrides.rules import Rule
 from configdb_sync.sync.render.wording import format_count
@@ -42,6 +45,8 @@ class ApplyOutput(msgspec.Struct):
     removed: list[Rule]
     taken_over: list[Rule]
     undeclared: list[Rule]
+    unmanaged: list[Rule]
+    has_differences: bool
     overrides: list[OverrideOutput]
     expired_keys: tuple[KeyPath, ...]
     replaced_damaged: bool
@@ -77,12 +82,21 @@ def export_overrides(env: Environment, *, output: Path | None, name: str | None,
 
 
 def _with_overrides_file(command: Callable[..., ExitCode]) -> Callable[..., ExitCode]:
-    """Parse FILE before the settings are loaded, because they depend on the environment that it names."""
+    """Parse FILE before the settings are loaded, because they depend on its environment, and --quick needs none."""
 
     @click.argument("path", metavar="FILE", type=click.Path(allow_dash=True, path_type=Path))
     @functools.wraps(command)
-    def run(*, path: Path, environment: int | None, **options: Any) -> ExitCode:
+    def run(*, path: Path, environment: int | None, quick: bool, **options: Any) -> ExitCode:
+        if quick and (not options["dry_run"] or options["exit_code"] or options["output_format"] != "text"):
+            raise SettingsError(
+                "--quick only checks the file's syntax",
+                hint="use it with --dry-run, and without --exit-code or --format",
+            )
         file = parse_file(read_text(path, "the overrides file", "check the path"), None if str(path) == "-" else path)
+        if quick:
+            check_overrides_file(file)
+            show_message("The file's syntax is valid. Its keys, nodes and references were not checked.")
+            return ExitCode.OK
         return command(file=file, environment=environment or file.content.environment, **options)
 
     return run
@@ -96,7 +110,8 @@ def _with_overrides_file(command: Callable[..., ExitCode]) -> Callable[..., Exit
     "--force", is_flag=True, help="Take over rules that have a different value, and replace a damaged rules document."
 )
 @dry_run_option
-@click.option("--exit-code", is_flag=True, help="Exit with 10 if there was something to change.")
+@click.option("--quick", is_flag=True, help="With --dry-run, check only the syntax. Needs no ConfigDB and no secrets.")
+@click.option("--exit-code", is_flag=True, help="Exit with 10 if the rules differed from the file.")
 @reason_option
 @new_key_option
 @new_node_option
@@ -108,8 +123,8 @@ def apply_overrides(
     """Set the rules of an overrides file.
 
     All entries are applied in one change, or none. The file takes over the rules that it declares, also from another
-    file or the command line. If the file names an environment, that is the default for --env. FILE may be - for
-    standard input.
+    file or the command line. Other rules are named and left alone; if the file says that it is complete, they count
+    for --exit-code. If the file names an environment, that is the default for --env. FILE may be - for standard input.
     """
     result = env.overrides.apply(file, dry_run=dry_run, **options)
     if output_format != "text":
@@ -120,7 +135,7 @@ def apply_overrides(
         _show_warning(note)
     if result.errors:
         return ExitCode.PARTIAL
-    return ExitCode.DRIFT if exit_code and result.change else ExitCode.OK
+    return ExitCode.DRIFT if exit_code and result.has_differences else ExitCode.OK
 
 
 def _build_apply_output(name: str, environment_id: int, result: ApplyResult, *, dry_run: bool) -> ApplyOutput:
@@ -135,6 +150,8 @@ def _build_apply_output(name: str, environment_id: int, result: ApplyResult, *, 
         removed=mask(result.change.removed if result.change else ()),
         taken_over=mask(result.taken_over),
         undeclared=mask(result.undeclared),
+        unmanaged=mask(result.unmanaged),
+        has_differences=result.has_differences,
         overrides=[status.to_output() for status in result.statuses],
         expired_keys=result.expired_keys,
         replaced_damaged=result.replaced_damaged,
@@ -150,6 +167,10 @@ def _format_notes(result: ApplyResult) -> Iterator[str]:
         yield f"The entry for {format_key(key)} has expired."
     for rule in result.undeclared:
         yield f"The file no longer declares {rule}; --prune removes it."
+    for rule in result.unmanaged:
+        yield f"The file lacks {rule}, set by {describe_manager(rule)}."
+    for address in result.raw:
+        yield f"The file cannot declare the raw override of {format_key([address.key])} {address.location}."
 
 
 def _show_warning(message: str) -> None:

@@ -91,6 +91,7 @@ class FileContent(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True,
     # There is no default: two files called overrides.yaml would prune each other's rules.
     name: Annotated[str, Meta(description="Identifies the rules that this file manages. Unique to the file.")]
     environment: Annotated[int, Meta(ge=1, le=MAX_ENVIRONMENT_ID)] | None = None
+    complete: Annotated[bool, Meta(description="Any other rule in the environment counts as a difference.")] = False
     overrides: tuple[Entry, ...]
 
 

@@ -56,6 +56,26 @@ class FileEdit:
         declared_ids = {*self.expired, *(proposal.rule.id for proposal in self.proposals)}
         return tuple(rule for rule in current.rules if rule.manager == self.name and rule.id not in declared_ids)
 
+    def find_unmanaged(self, current: RuleSet) -> tuple[Rule, ...]:
+        """Return the rules in force that the file neither manages nor declares."""
+        declared_ids = {proposal.rule.id for proposal in self.proposals}
+        return tuple(
+            rule
+            for rule in current.rules
+            if rule.manager != self.name and rule.id not in declared_ids and not rule.is_expired(self.now)
+        )
+
+    def is_difference(self, change: Change) -> bool:
+        """Return whether a change does more than take rules over, mark them as sensitive, or drop expired ones.
+
+        Applying a fresh export may do those things, although it equals the rules.
+        """
+        added, removed = (
+            {replace(rule, manager=None, sensitive=False) for rule in rules if not rule.is_expired(self.now)}
+            for rules in (change.added, change.removed)
+        )
+        return added != removed
+
     def find_taken_over(self, change: Change) -> tuple[Rule, ...]:
         """Return the old versions of the rules that a change takes over from another file or the command line."""
         return tuple(rule for rule in change.removed if rule.manager != self.name)

@@ -190,11 +190,17 @@ class ApplyResult(ChangeResult):
         taken_over: The rules, as they were, that had been set by another file or on the command line.
         undeclared: The rules that the file manages but no longer declares, and that were not pruned.
         expired_keys: The keys of the entries that were skipped because they have expired.
+        unmanaged: The rules in force that the file neither manages nor declares. They are never removed.
+        raw: If the file is complete, the raw overrides, which it cannot express.
+        has_differences: The rules differed from the entries or, if the file is complete, there are others in force.
     """
 
     taken_over: tuple[Rule, ...]
     undeclared: tuple[Rule, ...]
     expired_keys: tuple[KeyPath, ...]
+    unmanaged: tuple[Rule, ...]
+    raw: tuple[RawAddress, ...]
+    has_differences: bool
 
 
 @dataclass(frozen=True)

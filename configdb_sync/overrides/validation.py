@@ -153,18 +153,23 @@ def check_reason(reason: object) -> None:
         raise InvalidRuleError("the reason is too long", hint=f"use at most {_MAX_REASON_LENGTH} characters")
 
 
+def check_target(key: KeyPath, target: JsonOrAbsent) -> None:
+    """Raise ``InvalidRuleError`` if a key can never have this value. ``ABSENT`` removes the key."""
+    if target is ABSENT and len(key) == 1:
+        raise InvalidRuleError(
+            f"ConfigDB cannot remove the top-level key {format_key(key)}", hint="set the key to null instead"
+        )
+    if path := service_options.find_missing_mapping(key, target):
+        raise InvalidRuleError(
+            f"{format_key(path)} must be a mapping, or Puppet's tasks fail", hint=service_options.SYNTAX_HINT
+        )
+
+
 def check_proposal(proposal: Proposal, inventory: Inventory, data_sources: Collection[str]) -> None:
     """Run the checks that need no node's values. Raises ``SettingsError``."""
     rule = proposal.rule
     key_text = format_key(rule.key)
-    if rule.remove and len(rule.key) == 1:
-        raise InvalidRuleError(
-            f"ConfigDB cannot remove the top-level key {key_text}", hint="set the key to null instead"
-        )
-    if path := service_options.find_missing_mapping(rule.key, rule.target):
-        raise InvalidRuleError(
-            f"{format_key(path)} must be a mapping, or Puppet's tasks fail", hint=service_options.SYNTAX_HINT
-        )
+    check_target(rule.key, rule.target)
     level_facts = [fact for _, template in inventory.addresses.levels for fact in path_template.parse(template).facts]
     if rule.key[0] in {*_IDENTITY_FACTS, *level_facts} or is_overlapping(rule.key, PLUGIN_ENTRIES_KEY):
         raise InvalidRuleError(

@@ -146,3 +146,9 @@ def test_pipeline_previews_applies_prunes_and_detects_drift(runner: Runner) -> N
     assert code == ExitCode.OK, output
     assert "Unset default_log_levels.amqp" in output
     assert runner("schedule")["drift"].code == ExitCode.OK
+
+    assert processes.run(master, "override", "set", "max_retries=5", "--all").returncode == ExitCode.OK
+    assert runner("push")["apply"].code == ExitCode.OK
+    code, output = runner("schedule")["drift"]
+    assert code == ExitCode.DRIFT, output
+    assert "lacks the rule on max_retries" in output

@@ -146,6 +146,7 @@ def test_an_export_recreates_every_kind_of_rule(
     path.write_text(export.text)
     for variable, rule in export.variables.items():
         monkeypatch.setenv(variable, rule.value if isinstance(rule.value, str) else json.dumps(rule.value))
+    assert cloud.cli("override", "apply", path, "--prune", "--dry-run", "--exit-code").code == ExitCode.OK
     assert overrides.apply(path, prune=True).value_changes == ()
     assert overrides.apply(path, prune=True).change is None
 
@@ -320,3 +321,56 @@ def test_each_rule_is_shown_with_the_one_it_replaces(cloud: Cloud) -> None:
     output = cloud.cli("override", "apply", write_overrides_file(cloud, *entries, name="b")).out
     _, *rule_sections = output.split("Set ")
     assert [section.count("replaces") for section in rule_sections] == [1, 1]
+
+
+@pytest.mark.slow
+@sqlite_only
+@pytest.mark.parametrize(("header", "code"), [("", ExitCode.OK), ("complete: true\n", ExitCode.DRIFT)])
+def test_other_rules_are_named_and_kept_and_differ_from_a_complete_file(cloud: Cloud, header: str, code: int) -> None:
+    cloud.env.overrides.set("workers", 3, node=2, duration="1m")
+    cloud.clock.advance(DAY)
+    cloud.put_overrides(1, "astute", {"extra": 1})
+    path = write_overrides_file(cloud, WORKERS, "key: workers, value: 3, node: 1, until: 2020-01-01")
+    path.write_text(header + path.read_text())
+    cloud.env.overrides.apply(path)
+    arguments = ("override", "apply", path, "--prune", "--force", "--exit-code")
+    result = cloud.cli(*arguments)
+    assert (result.code, "lacks" in result.err, "override of extra" in result.err) == (ExitCode.OK, False, bool(header))
+
+    cloud.env.overrides.apply(write_overrides_file(cloud, PORT, name="b"))
+    cloud.env.overrides.set("workers", 7, node=1, duration="1h")
+    cloud.env.overrides.set("nova.db_password", "hunter2", node=2)
+    rules = read_rules(cloud)
+    result = cloud.cli(*arguments, "--format", "json")
+    assert (result.code, len(result.json["unmanaged"]), read_rules(cloud)) == (code, 3, rules)
+    assert "lacks the rule on nova.port for role compute, set by the file 'b'" in result.err
+    assert "lacks the temporary rule on workers for node 1, set by alice" in result.err
+    assert "hunter2" not in result.out + result.err
+
+
+@sqlite_only
+def test_rule_that_a_complete_file_no_longer_declares_is_a_difference_without_prune(cloud: Cloud) -> None:
+    cloud.env.overrides.apply(write_overrides_file(cloud, WORKERS))
+    path = write_overrides_file(cloud)
+    path.write_text(f"complete: true\n{path.read_text()}")
+    assert cloud.env.overrides.apply(path, dry_run=True).has_differences
+
+
+@pytest.mark.parametrize(
+    ("entry", "message"),
+    [
+        ("key: nova.port, value: {file: missing}, node: unknown", None),
+        ("key: 'nova..port', value: 1, all: true", "nova..port"),
+        ("key: workers, value: 1, all: true, until: soon", "soon"),
+        ("key: workers, value: {env: A, type: complex}, all: true", "reference is invalid"),
+        ("key: workers, remove: true, all: true", "cannot remove"),
+        ("key: [nova, db_password], value: other, all: true", "as entry 1"),
+    ],
+)
+def test_syntax_is_checked_without_configdb_or_secrets(cli: CommandLine, entry: str, message: str | None) -> None:
+    text = f"version: 1\nname: a\noverrides: [{{key: nova.db_password, value: {{env: UNSET}}, all: true}}, {{{entry}}}]"
+    result = cli("override", "apply", "-", "--dry-run", "--quick", stdin=text)
+    assert result.code == (ExitCode.USAGE if message else ExitCode.OK)
+    assert message is None or ("entry 2" in result.err and message in result.err)
+    assert (cli.requests, list(cli.state.iterdir())) == ([], [])
+    assert cli("override", "apply", "-", "--quick", stdin=text).code == ExitCode.USAGE
