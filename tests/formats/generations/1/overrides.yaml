@@ -1,6 +1,7 @@
 version: 1
 name: tuning
 environment: 1
+complete: true
 overrides:
 - key: public_ssl.horizon
   value: true
