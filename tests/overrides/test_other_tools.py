@@ -6,7 +6,7 @@ import pytest
 
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.errors import ConflictError
-from tests.support.cloud import Cloud
+from tests.support.cloud import DATA_SOURCES, Cloud
 
 pytestmark = pytest.mark.slow
 
@@ -110,3 +110,17 @@ def test_rule_is_pending_while_tuning_box_has_lost_its_value(cloud: Cloud) -> No
     cloud.sync()
     assert cloud.read_effective(2)["nova"]["db_password"] == cloud.read(2)["nova"]["db_password"] == "new"
     assert list_states(cloud) == {("rule", "nova.db_password"): ["synced"]}
+
+
+@pytest.mark.parametrize("server", ["tuning-box"])
+def test_environment_without_room_for_ledgers_reports_what_it_cannot_apply(empty_cloud: Cloud) -> None:
+    """tuning-box 0.1.0 cannot add the data source ``bookkeeping`` to an environment that another tool created."""
+    cloud = empty_cloud
+    with cloud.env.session.open_client() as client:
+        component = client.create_component("other", DATA_SOURCES)
+        client.create_environment(cloud.environment_id, [component.id], ["nodes"])
+    cloud.add_node(1)
+    cloud.sync()
+    cloud.call_api("PUT", ENVIRONMENT, "overrides", {"workers": 9, "extra": 1})
+    assert "shadowed by the value in astute at /nodes/1/" in str(cloud.sync())
+    assert (cloud.read(1)["workers"], cloud.read(1)["extra"]) == (2, 1)
