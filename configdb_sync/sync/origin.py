@@ -29,7 +29,7 @@ class Evidence:
 
     Attributes:
         is_rewritten: As in ``SourceDocument``.
-        follows_upload: Fuel has just uploaded the file, which is a base file.
+        follows_upload: The run follows the step in which Fuel uploads the base files of the nodes that it deploys.
         load_fuel_values: Returns what Fuel makes the file from, or nothing if that is unknown: Nailgun's data for a
             base file, and the node's own values in the base files for any other. It may send requests.
         base_overrides: For any other file, the overridden keys of each base file.
@@ -66,7 +66,9 @@ def find_origin(leaf: OverriddenLeaf, evidence: Evidence, *, was_unknown: bool =
         return Origin.FUEL
     if evidence.is_fuel_value(leaf.path, leaf.node_value):
         return Origin.OVERRIDE
-    return Origin.FUEL if evidence.is_rewritten and evidence.follows_upload else Origin.UNKNOWN
+    # If Nailgun has a third value, the file cannot be a new upload.
+    is_upload = evidence.is_rewritten and evidence.follows_upload and not evidence.load_fuel_values()
+    return Origin.FUEL if is_upload else Origin.UNKNOWN
 
 
 def _find_origin_from_base_files(leaf: OverriddenLeaf, evidence: Evidence) -> Origin:

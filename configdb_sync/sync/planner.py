@@ -52,8 +52,6 @@ from configdb_sync.sync.origin import Evidence
 from configdb_sync.sync.plan import DocumentChange, NodePlan
 from configdb_sync.sync.plan_builder import PlanBuilder, build_document_change
 from configdb_sync.sync.record_recovery import (
-    ForeignRecords,
-    OtherEnvironments,
     RecordResolver,
     check_node_is_stored,
     check_recovered_values,
@@ -110,7 +108,6 @@ class NodePlanner:
         self._diff_memo = DiffMemo()
         self._fingerprints = context.records.load_fingerprints()
         self._identifier = NodeIdentifier(context.options, context.roster)
-        self._other_environments = OtherEnvironments(context.client, context.options.environment)
 
     def plan_node(self, snapshot: NodeSnapshot | NodeError) -> NodeWork:
         """Return the work for one node.
@@ -201,9 +198,6 @@ class NodePlanner:
         node_hierarchy = read_hierarchy(snapshot, remote, plan)
         hierarchy_record = record_hierarchy(node_hierarchy, snapshot, facts, plan, context.source.parse)
         records = RecordResolver(local_records, foreign_records, remote, hierarchy_record)
-        if context.source.supports_writes:
-            foreign_digests = ForeignRecords(self._other_environments, levels, facts.scope)
-            records = replace(records, find_foreign_digests=foreign_digests.find)
         guard = IdentityGuard(layout, base_values, partial(self._identifier.identify, layout))
         node = _NodeInputs(snapshot, base_documents, guard, records, remote, plan)
 

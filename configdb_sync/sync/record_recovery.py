@@ -1,27 +1,19 @@
-"""Choose the record of a document from the local one, ConfigDB's digests and those of other environments (U18).
+"""Choose the record of a document from the local one, ConfigDB's digests and other environments' records (U18).
 
 Other environments matter because a node that was moved here may still have their overrides in its files.
 """
 
 from __future__ import annotations
 
-import contextlib
 import functools
-import threading
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass, replace
 
-from configdb_sync.common import formats
-from configdb_sync.common.jsonvalues import ABSENT, EMPTY_DIGEST, Document, Json, is_json_equal
-from configdb_sync.common.names import BOOKKEEPING_DATA_SOURCE, LevelPath, format_bookkeeping_component_name
-from configdb_sync.configdb.addresses import Addresses, read_recorded_levels
-from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.configdb.model import Definition, StoredEnvironment
-from configdb_sync.errors import AmbiguousError, NodeError, StaleResponseError
+from configdb_sync.common.jsonvalues import EMPTY_DIGEST, Document, Json, is_json_equal
+from configdb_sync.errors import AmbiguousError, StaleResponseError
 from configdb_sync.store.records import LOST_RECORD, OverriddenKey, Record
 from configdb_sync.sync.digest_records import (
     NAILGUN_RECORD,
-    DigestRecord,
     parse_digest_record,
     reconcile_records,
     recover_record,
@@ -40,15 +32,12 @@ class RecordResolver:
         local: The local records in this environment.
         foreign: Newer local records from other environments.
         hierarchy: The node's hierarchy, which ConfigDB stores in the same document as the digests.
-        find_foreign_digests: Returns the digest record and the values of a data source in each other environment. The
-            record is None if it was lost.
     """
 
     local: Mapping[str, Record]
     foreign: Mapping[str, Record]
     remote: RemoteNode
     hierarchy: Json = None
-    find_foreign_digests: Callable[[str], Iterable[tuple[DigestRecord | None, Document]]] = lambda _: ()
 
     @functools.cached_property
     def is_unknown_node(self) -> bool:
@@ -69,9 +58,10 @@ class RecordResolver:
 
     def attach_record(self, source: SourceDocument) -> SourceDocument:
         """Return a copy of the document with the record that applies to it."""
-        local_record, foreign_record = self.local.get(source.data_source), self.foreign.get(source.data_source)
-        if local_record == LOST_RECORD:
-            local_record = None
+        local_record, foreign_record = (
+            None if record == LOST_RECORD else record
+            for record in (self.local.get(source.data_source), self.foreign.get(source.data_source))
+        )
         source = replace(source, record=local_record)
         if not self.matches_published_records:
             source = self._compare_with_published_record(source)
@@ -82,10 +72,6 @@ class RecordResolver:
             return _clear_created_flag_if_rewritten(source)
         if foreign_record is not None and (local_record is None or file.sha256 not in local_record.file_digests):
             source = _merge_foreign_record(source, foreign_record, file.sha256)
-        if local_record is None and (foreign_record is None or foreign_record.restored):
-            for digests, values in self.find_foreign_digests(source.data_source):
-                recovered_record = _recover_foreign_record(digests, document.values, values, file.sha256)
-                source = _merge_foreign_record(source, recovered_record, file.sha256)
         return _clear_created_flag_if_rewritten(source)
 
     def _compare_with_published_record(self, source: SourceDocument) -> SourceDocument:
@@ -138,8 +124,6 @@ def _merge_foreign_record(source: SourceDocument, foreign_record: Record, file_s
     If the file is exactly as that environment left it, the foreign record applies. Otherwise the node either kept its
     files or was reinstalled with the same values. Keys that still look overridden by either environment, and keys that
     were ambiguous in the other one, then become ambiguous.
-
-    A foreign record that was recovered from digests has no file digests, and may be older than the local record.
     """
     file_values = {} if source.document is None else source.document.values
     if file_sha256 in foreign_record.file_digests:
@@ -148,12 +132,10 @@ def _merge_foreign_record(source: SourceDocument, foreign_record: Record, file_s
     record = source.record or Record(values_digest="", file_digests=(file_sha256,))
     local_states = _find_overridden_keys(record, file_values)
     foreign_states = _find_overridden_keys(foreign_record, file_values)
-    is_foreign_newer = bool(foreign_record.file_digests)
     ambiguous_states = {
         key: OverriddenKey(state.node_value, ())
-        for key, state in {**foreign_states, **(local_states if is_foreign_newer else {})}.items()
-        if key not in local_states
-        or (is_foreign_newer and not _has_same_node_value(local_states[key], foreign_states.get(key)))
+        for key, state in {**foreign_states, **local_states}.items()
+        if key not in local_states or not _has_same_node_value(local_states[key], foreign_states.get(key))
     }
     if not ambiguous_states:
         return source
@@ -167,38 +149,6 @@ def _merge_foreign_record(source: SourceDocument, foreign_record: Record, file_s
         ambiguous_keys=tuple(ambiguous_keys),
     )
     return replace(source, record=merged_record)
-
-
-def _recover_foreign_record(
-    digests: DigestRecord | None, file_values: Document, stored_values: Document, file_sha256: str
-) -> Record:
-    """Rebuild another environment's record of a file from its digests and stored values.
-
-    The digests cannot prove that the file is unchanged, unless the file was created for an override. If they were
-    lost, any key may be overridden.
-    """
-    if digests is None:
-        digests = DigestRecord(ambiguous_keys=tuple(file_values))
-    record = recover_record(digests, file_values, stored_values, file_sha256)
-    unverifiable_states = {
-        key: OverriddenKey(stored_values.get(key, ABSENT), ())
-        for key in record.ambiguous_keys
-        if _is_key_unverifiable(digests, key)
-    }
-    return replace(
-        record,
-        file_digests=record.file_digests if record.created else (),
-        overridden={**unverifiable_states, **record.overridden},
-        ambiguous_keys=tuple(key for key in record.ambiguous_keys if key in unverifiable_states),
-    )
-
-
-def _is_key_unverifiable(digests: DigestRecord, key: str) -> bool:
-    """Return whether the digests cannot show if a key's value in the file contains an override.
-
-    An override that only removes keys writes no leaves that could be recognized.
-    """
-    return key in digests.ambiguous_keys or not digests.overridden[key].leaves
 
 
 def _find_overridden_keys(record: Record, file_values: Document) -> dict[str, OverriddenKey]:
@@ -256,148 +206,3 @@ def check_node_is_stored(remote: RemoteNode, node_id: str, environment_id: int) 
 def is_changed_externally(stored_digest: str, node_digest: str, record: Record) -> bool:
     """Return whether the stored values match neither the last upload nor the node's current values."""
     return bool(record.values_digest) and stored_digest not in {record.values_digest, node_digest, EMPTY_DIGEST}
-
-
-class OtherEnvironments:
-    """Reads what other environments have recorded about this run's nodes. Thread-safe.
-
-    The list of environments is fetched on first use and cached. Methods raise ``ConfigDBError``.
-    """
-
-    def __init__(self, client: ConfigDBClient, environment_id: int) -> None:
-        self._client = client
-        self._environment_id = environment_id
-        self._lock = threading.Lock()
-
-    @functools.cached_property
-    def _environments(self) -> tuple[_OtherEnvironment, ...]:
-        """The other environments that have a bookkeeping data source."""
-        all_environments = self._client.list_environments()
-        candidates = [environment for environment in all_environments if environment.id != self._environment_id]
-        components = {component.id: component for component in self._client.list_components()} if candidates else {}
-        environments = []
-        for environment in candidates:
-            definitions: dict[str, Definition] = {}
-            bookkeeping_definition = None
-            for component in filter(None, map(components.get, environment.components)):
-                component_definitions = {definition.name: definition for definition in component.definitions}
-                if component.name == format_bookkeeping_component_name(environment.id):
-                    bookkeeping_definition = component_definitions.get(BOOKKEEPING_DATA_SOURCE)
-                else:
-                    definitions |= component_definitions
-            if bookkeeping_definition is not None:
-                environments.append(_OtherEnvironment(self._client, environment, bookkeeping_definition, definitions))
-        return tuple(environments)
-
-    def locate_node(self, levels: LevelPath, facts: Mapping[str, Json]) -> list[tuple[_OtherEnvironment, LevelPath]]:
-        """Return each environment that may have documents of a node, with the node's levels in it."""
-        with self._lock:
-            return [
-                (environment, foreign_levels)
-                for environment in self._environments
-                if (foreign_levels := environment.locate_node(levels, facts)) is not None
-            ]
-
-
-class _OtherEnvironment:
-    def __init__(
-        self,
-        client: ConfigDBClient,
-        environment: StoredEnvironment,
-        bookkeeping_definition: Definition,
-        definitions: Mapping[str, Definition],
-    ) -> None:
-        self._client = client
-        self._environment = environment
-        self._bookkeeping_definition = bookkeeping_definition
-        self._definitions = definitions
-        self._level_values: dict[str, tuple[str, ...]] = {}
-
-    @functools.cached_property
-    def _level_templates(self) -> tuple[Addresses, ...] | None:
-        """One ``Addresses`` for each recorded level template, or None if no templates were recorded."""
-        levels = read_recorded_levels(self.get_bookkeeping(()))
-        return None if levels is None else tuple(Addresses(self._environment.id, (level,)) for level in levels)
-
-    def _resolve_levels(self, levels: LevelPath, facts: Mapping[str, Json]) -> dict[str, str]:
-        """Return the node's value of each level in this environment, omitting those that its facts cannot fill in."""
-        if self._level_templates is None:
-            return dict(levels)
-        values_by_level: dict[str, str] = {}
-        for template in self._level_templates:
-            with contextlib.suppress(NodeError):
-                values_by_level |= template.resolve_facts({**facts, "deployment_id": self._environment.id})
-        return values_by_level
-
-    def locate_node(self, levels: LevelPath, facts: Mapping[str, Json]) -> LevelPath | None:
-        """Translate a node's levels to this environment. Return None if nothing is stored for the node here."""
-        values_by_level = self._resolve_levels(levels, facts)
-        if not self._environment.levels:
-            return None
-        *outer_names, node_level = self._environment.levels
-        node_value = values_by_level.get(node_level)
-        if node_value is None:
-            return None
-        outer_levels = []
-        for name in outer_names:
-            # Any value will do: a node's document is identified by the innermost level alone.
-            value = values_by_level.get(name) or next(iter(self._list_level_values(name)), None)
-            if value is None:
-                return None
-            outer_levels.append((name, value))
-        if self._can_list_levels and node_value not in self._list_level_values(node_level):
-            return None
-        return (*outer_levels, (node_level, node_value))
-
-    @property
-    def _can_list_levels(self) -> bool:
-        return self._client.get_capabilities().supports_level_listing
-
-    def _list_level_values(self, level: str) -> tuple[str, ...]:
-        if not self._can_list_levels:
-            return ()
-        if level not in self._level_values:
-            self._level_values[level] = self._client.list_level_values(self._environment.id, level)
-        return self._level_values[level]
-
-    def get_bookkeeping(self, levels: LevelPath) -> dict[str, Json]:
-        """Return the bookkeeping document at a level. Raises ``NewerFormatError``."""
-        stored_format = formats.NODE_BOOKKEEPING if levels else formats.ENVIRONMENT_BOOKKEEPING
-        return stored_format.read(
-            self._client.get_values(self._environment.id, levels, self._bookkeeping_definition.id)
-        )
-
-    def get_values(self, levels: LevelPath, data_source: str) -> dict[str, Json]:
-        """Return the values of a data source at a level."""
-        definition = self._definitions.get(data_source)
-        return {} if definition is None else self._client.get_values(self._environment.id, levels, definition.id)
-
-
-class ForeignRecords:
-    """The digest records of one node in other environments, fetched on first use. Not thread-safe."""
-
-    def __init__(self, environments: OtherEnvironments, levels: LevelPath, facts: Mapping[str, Json]) -> None:
-        self._environments = environments
-        self._levels = levels
-        self._facts = facts
-
-    @functools.cached_property
-    def _records(self) -> list[tuple[_OtherEnvironment, LevelPath, dict[str, Json]]]:
-        """For each other environment that may know the node: the environment, the node's levels, and its records."""
-        return [
-            (environment, levels, environment.get_bookkeeping(levels))
-            for environment, levels in self._environments.locate_node(self._levels, self._facts)
-        ]
-
-    def find(self, data_source: str) -> Iterator[tuple[DigestRecord | None, Document]]:
-        """Yield the digest record and the stored values from each environment that may have written to a file.
-
-        The record is None if it is unreadable, or missing although the file was uploaded.
-        """
-        for environment, levels, records in self._records:
-            digests = parse_digest_record(records.get(data_source))
-            if digests is not None:
-                if digests.overridden or digests.ambiguous_keys or digests.created:
-                    yield digests, environment.get_values(levels, data_source)
-            elif records and ((values := environment.get_values(levels, data_source)) or data_source in records):
-                yield None, values

@@ -227,7 +227,7 @@ def test_moved_node_takes_no_override_along_if_its_old_record_is_damaged(overrid
     put_published_records(cloud, read_values(cloud, "bookkeeping") | {"astute": {"overridden": None}})
     lose_local_records(cloud)
     cloud.environment_id = 6
-    cloud.write(1, "astute", cloud.read(1) | {"deployment_id": 6})
+    cloud.edit(1, "astute", "deployment_id: 5", "deployment_id: 6")
     assert cloud.env.sync().exit_code != ExitCode.OK
     assert "nova" not in read_values(cloud, "astute")
 

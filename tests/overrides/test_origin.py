@@ -105,6 +105,16 @@ def test_nailgun_tells_its_value_from_a_dumped_override(
     assert read_password(cloud) == fuel_password
 
 
+def test_dumped_override_is_no_upload_if_nailgun_has_a_third_value(cloud: Cloud, nailgun: Nailgun) -> None:
+    cloud.env.overrides.set(KEY, "ours", node=2)
+    cloud.sync()
+    nailgun.get_deployment_data("2")["nova"]["db_password"] = "saved"
+    cloud.load_and_dump(2)
+    cloud.sync(stage=Stage.PRE)
+    cloud.env.overrides.unset(KEY, node=2)
+    assert cloud.env.sync().exit_code == ExitCode.PARTIAL
+
+
 @pytest.mark.parametrize("loses_records", [False, True])
 @pytest.mark.parametrize(("side", "password"), [("node", "ours"), ("configdb", "old")])
 def test_unknown_origin_is_asked_about_only_before_the_value_changes(

@@ -9,7 +9,9 @@ from __future__ import annotations
 import hashlib
 import itertools
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from types import SimpleNamespace
 from typing import Any, NamedTuple, cast
 
 import pytest
@@ -17,36 +19,40 @@ from hypothesis import HealthCheck, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition, rule, run_state_machine_as_test
 
-from configdb_sync.common.jsonvalues import ABSENT, EMPTY_DIGEST, is_json_equal
+from configdb_sync.common.jsonvalues import ABSENT, EMPTY_DIGEST, hash_document, is_json_equal
+from configdb_sync.common.masking import Masker
 from configdb_sync.configdb.level_merge import merge_levels
+from configdb_sync.errors import AmbiguousError
 from configdb_sync.hiera.documents import HieraReader
 from configdb_sync.nodes.node_files import NodeFile
+from configdb_sync.overrides.rules import NO_RULES
 from configdb_sync.store.records import Record, decode_record, encode_record
 from configdb_sync.sync.decision import (
     Accept,
     Decision,
     FileAction,
     decide_document,
-    derive_node_values,
-    needs_stored_values,
 )
-from configdb_sync.sync.digest_records import EMPTY_RECORD, DigestRecord, parse_digest_record, serialize_record
-from configdb_sync.sync.node_work import DocumentWork, PreparedWrite, SourceDocument, prepare_write
+from configdb_sync.sync.digest_records import EMPTY_RECORD, serialize_record
+from configdb_sync.sync.file_source import FileSource
+from configdb_sync.sync.node_work import DocumentWork, PreparedWrite, RunContext, SourceDocument, prepare_write
 from configdb_sync.sync.origin import Evidence
 from configdb_sync.sync.record_recovery import RecordResolver
 from configdb_sync.sync.remote_node import RemoteNode
+from configdb_sync.sync.run_options import RunOptions
 from tests.sync.editing import EMPTY_FILE, add_comments, create_restyler, drop_comments, edit_override, reverse_blocks
 
 DATA_SOURCE = "globals"
 ENVIRONMENTS = (5, 6)
 READER = HieraReader()
+RULES = SimpleNamespace(rule_set=NO_RULES, masker=Masker(b"key"))
 BASE_RECORD = Record(values_digest=EMPTY_DIGEST, file_digests=("x",))
 BASE_DIGESTS = serialize_record(BASE_RECORD)
 
 
 @dataclass
 class Environment:
-    """One environment's data in ConfigDB. It implements the part of ``RemoteNode`` that ``RecordResolver`` uses."""
+    """One environment's data in ConfigDB. It implements the part of ``RemoteNode`` that planning a file uses."""
 
     values: dict[str, Any] = field(default_factory=dict)
     overrides: dict[str, Any] = field(default_factory=dict)
@@ -58,6 +64,18 @@ class Environment:
 
     def get_values(self, _name: str) -> dict[str, Any]:
         return self.values
+
+    def get_effective(self, _name: str) -> dict[str, Any]:
+        return merge_levels([(self.values, self.overrides)])
+
+    def get_values_digest(self, _name: str) -> str:
+        return hash_document(self.values)
+
+    def get_effective_digest(self, name: str) -> str:
+        return hash_document(self.get_effective(name))
+
+    def infer_digests_from_effective(self, *_: object) -> None:
+        pass
 
     def has_same_or_no_records(self, records: dict[str, Any], _hierarchy: object = None) -> bool:
         return not self.digest_records or is_json_equal(self.digest_records, records)
@@ -241,12 +259,6 @@ class DocumentMachine(RuleBasedStateMachine):
         foreign_records = {} if newest_env == self.env else {DATA_SOURCE: decode_record(self.records[newest_env].body)}
         return local_records, foreign_records
 
-    def find_foreign_digests(self, name: str) -> list[tuple[DigestRecord, dict[str, Any]]]:
-        """Return the digests and the values in the environment that the node is not in."""
-        other_environment = self.environments[self.other_env]
-        digest_records = parse_digest_record(other_environment.digest_records.get(name))
-        return [] if digest_records is None else [(digest_records, other_environment.values)]
-
     def plan_document(self, accept: Accept) -> tuple[bool, Decision, PreparedWrite, Record | None]:
         """Plan the file as a run would.
 
@@ -257,19 +269,13 @@ class DocumentMachine(RuleBasedStateMachine):
         digest = "" if content is None else hashlib.sha256(content).hexdigest()
         file = None if content is None else NodeFile("globals.yaml", "/x", content, digest, 0o640, 0, 0)
         remote = self.current_environment
-        records = RecordResolver(
-            *self.load_records(), cast(RemoteNode, remote), find_foreign_digests=self.find_foreign_digests
-        )
+        records = RecordResolver(*self.load_records(), cast(RemoteNode, remote))
         has_lost_record = records.is_unknown_node and remote.has_values
         source = SourceDocument(DATA_SOURCE, "globals.yaml", file, document, None, has_lost_record)
         source = records.attach_record(source)
-        record, evidence = source.record, Evidence(source.is_rewritten)
-        needs_stored = needs_stored_values(document, record) and (record is not None or has_lost_record)
-        effective = merge_levels([(remote.values, remote.overrides)])
-        stored_documents: tuple[Any, Any] = (remote.values, effective) if needs_stored else (None, {})
-        node_values = derive_node_values(
-            document, record, *stored_documents, accept, evidence=evidence, accept_unknown=accept
-        )
+        source, record = replace(source, evidence=Evidence(source.is_rewritten)), source.record
+        context = SimpleNamespace(options=RunOptions(self.env, accept=accept), rules=RULES)
+        node_values, _ = FileSource().derive_values(source, cast(RemoteNode, remote), cast(RunContext, context))
         decision = decide_document(document, node_values, (), remote.overrides, record)
         work = DocumentWork(DATA_SOURCE, "globals.yaml", file, document, decision, record, None)
         is_new = records.is_unknown_node and not has_lost_record
@@ -324,14 +330,22 @@ class DocumentMachine(RuleBasedStateMachine):
         )
     )
     def kill_run(self, kill_point: str) -> None:
-        self.run_once(Accept.NEITHER, kill_point)
+        with suppress(AmbiguousError):
+            self.run_once(Accept.NEITHER, kill_point)
         self.is_in_sync = False
 
     @rule(accept=st.sampled_from([Accept.NODE, Accept.CONFIGDB]))
     def run_to_completion(self, accept: Accept = Accept.NODE) -> None:
         """Finish a run, accepting a side for ambiguous keys, and check that the file and ConfigDB match the model."""
         previous_text, previous_values = self.file_text, dict(self.current_environment.values)
-        decision = self.run_once(Accept.NEITHER)
+        try:
+            decision = self.run_once(Accept.NEITHER)
+        except AmbiguousError:
+            # Only the marker knows of the overrides, and the user makes them permanent.
+            assert self.has_lost_records
+            assert not previous_values
+            self.own_text, self.is_text_known, self.has_adopted_override = self.file_text, False, True
+            decision = self.run_once(Accept.NODE)
         if decision.node_values.unknown_leaves and not decision.node_values.unresolved:
             # The node's new file lacks a leaf that an override had removed as well.
             assert all(value is ABSENT for value in decision.node_values.unknown_leaves.values())

@@ -9,7 +9,7 @@ import pytest
 import yaml
 
 from configdb_sync.common.exit_codes import ExitCode
-from tests.support.command_line import SKIP_TYPO_CHECKS, CommandLine, snapshot_contents
+from tests.support.command_line import CommandLine, snapshot_contents
 from tests.support.trees import create_node_trees
 from tests.sync.helpers import (
     delete_local_records,
@@ -92,76 +92,16 @@ def test_accept_option_resolves_the_ambiguity(cli: CommandLine, nodes_dir: Path,
     assert yaml.safe_load(file.read_text())["nova"] == {"debug": value, "workers": 4, "db_password": "CANARY-old"}
 
 
-def test_new_master_uses_the_other_environments_digests(cli: CommandLine, nodes_dir: Path) -> None:
+def test_new_master_recognizes_the_overrides_by_their_markers(cli: CommandLine, nodes_dir: Path) -> None:
     apply_override(cli, nodes_dir, "astute", "nova.debug")
     apply_override(cli, nodes_dir, "override/common", "added")
-    file = move_node(nodes_dir, 5, 6)
+    move_node(nodes_dir, 5, 6)
     before = snapshot_contents(nodes_dir)
     delete_local_records(cli)
     for _ in range(2):
         result = cli("sync", "--env", 6, "--from", nodes_dir)
         assert result.code == ExitCode.PARTIAL, result.out
         assert get_nova_values(cli, 6) == {}
-        assert "'nova'" in result.out
-        # A file that a run created and nobody changed is recognized by its digest, and removed.
-        assert snapshot_contents(nodes_dir) == {
-            name: attributes for name, attributes in before.items() if "/override" not in name
-        }
-    assert cli("sync", "--env", 6, "--from", nodes_dir, "--accept-configdb").code == ExitCode.OK
-    assert get_nova_values(cli, 6)["debug"] is False
-    assert yaml.safe_load(file.read_text())["nova"]["debug"] is False
-
-
-@pytest.mark.parametrize(
-    ("old_levels", "new_levels"),
-    [
-        ("nodes=%{uid}", "nodes=%{fqdn}"),
-        ("nodes=%{fqdn}", "nodes=%{uid}"),
-        ("hosts=%{uid}", "nodes=%{uid}"),
-        ("cluster=c%{deployment_id},nodes=n-%{uid}", "nodes=%{fqdn}"),
-        ("nodes=%{uid}", "cluster=%{deployment_id},nodes=%{uid}"),
-    ],
-)
-def test_override_is_recognized_if_the_old_environment_has_other_levels(
-    cli: CommandLine, tmp_path: Path, old_levels: str, new_levels: str
-) -> None:
-    nodes_dir = create_node_trees(tmp_path / "trees", "1")
-    arguments = ("sync", "--env", 5, "--from", nodes_dir, "--levels", old_levels)
-    assert cli(*arguments).code == ExitCode.OK
-    level, _ = old_levels.rsplit(",", maxsplit=1)[-1].split("=")
-    address = ("--env", 5, "--level", f"{level}=1", "-r", "globals", "--key", "use_syslog")
-    assert (
-        cli("config", "override", *SKIP_TYPO_CHECKS, *address, "--type", "bool", "--value", "false").code == ExitCode.OK
-    )
-    assert cli(*arguments).code == ExitCode.OK
-    move_node(nodes_dir, 5, 6)
-    before = snapshot_contents(nodes_dir)
-    delete_local_records(cli)
-    result = cli("sync", "--env", 6, "--from", nodes_dir, "--levels", new_levels)
-    assert result.code == ExitCode.PARTIAL, result.out
-    assert "'use_syslog'" in result.out
-    assert snapshot_contents(nodes_dir) == before
-
-
-def test_other_environments_are_queried_once_and_only_for_new_nodes(cli: CommandLine, tmp_path: Path) -> None:
-    nodes_dir = create_node_trees(tmp_path / "others", "7")
-    move_node(nodes_dir, 5, 6, "7")
-    assert cli("sync", "--env", 6, "--from", nodes_dir).code == ExitCode.OK
-    nodes_dir = create_node_trees(tmp_path / "trees", "1", "2", "3")
-
-    def list_foreign_requests(*options: object) -> list[str]:
-        cli.requests.clear()
-        assert cli("sync", "--env", 5, "--from", nodes_dir, *options).code == ExitCode.OK
-        paths = [request.path for request in cli.requests]
-        return [path for path in paths if path == "/environments" or path.startswith("/environments/6")]
-
-    first_paths = list_foreign_requests()
-    assert first_paths.count("/environments/6/hierarchy_levels/nodes") == 1
-    assert not any(path.startswith("/environments/6/nodes") for path in first_paths)
-    with (nodes_dir / "node-1/etc/hiera/globals.yaml").open("a") as file:
-        file.write("changed: 1\n")
-    assert list_foreign_requests() == []
-    delete_local_records(cli)
-    bookkeeping_path, *other_paths = [path for path in list_foreign_requests() if path != "/environments"]
-    assert bookkeeping_path.startswith("/environments/6/resources/")
-    assert other_paths == ["/environments/6/hierarchy_levels/nodes"]
+        assert "overrides of nova.debug" in result.out
+        assert "overrides of added" in result.out
+        assert snapshot_contents(nodes_dir) == before

@@ -90,7 +90,7 @@ def call_before_first_request(
 def test_first_run_reads_nothing_from_a_new_environment(cli: CommandLine, nodes_dir: Path) -> None:
     cli.mimics_tuning_box = True
     assert sync(cli, nodes_dir, "--parallel", 1).code == ExitCode.OK
-    file_count, environment_requests = FILES_PER_NODE * len(NODES), 10
+    file_count, environment_requests = FILES_PER_NODE * len(NODES), 9
     assert count_requests(cli) == {
         "PUT values": file_count + len(NODES),  # The files, and each node's records.
         "GET values?effective": file_count,
@@ -117,7 +117,7 @@ def test_run_with_etags_reads_each_node_with_one_request(cli: CommandLine, nodes
     assert count_requests(cli) == {
         "PUT values": DOCUMENTS_PER_NODE * len(NODES),
         "GET etags": len(NODES),
-        "other": 9,
+        "other": 8,
     }
     assert sync(cli, nodes_dir).code == ExitCode.OK
     assert count_requests(cli) == {"GET etags": len(NODES), "other": 5}
