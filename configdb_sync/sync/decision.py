@@ -131,14 +131,17 @@ def derive_node_values(
     overridden = {} if record is None else dict(record.overridden)
     leaves: dict[KeyPath, JsonOrAbsent] = {}
     unresolved: Mapping[str, OverriddenKey] = {}
+    unmarked_keys: set[str] = set()
     if needs_stored_values(file, record) and stored_values is not None:
         uncertain_keys = dict.fromkeys([*file.values, *stored_values] if record is None else record.ambiguous_keys)
+        # An ambiguous key is marked only if it was before, so this evidence outlasts the run that found it.
+        unmarked_keys = uncertain_keys.keys() - {path[0] for path in (file.marker or Marker()).keys}
         resolution = resolve_by_leaves(
             _select_keys(file.values, uncertain_keys),
             _select_keys(stored_values, uncertain_keys),
             _select_keys(effective_data, uncertain_keys),
             _select_keys(overridden, uncertain_keys),
-            is_rewritten=evidence.is_rewritten,
+            unmarked_keys=unmarked_keys,
         )
         unresolved = resolution.unresolved if accept is Accept.NEITHER else {}
         for key in uncertain_keys:
@@ -150,9 +153,10 @@ def derive_node_values(
                 overridden[key] = OverriddenKey(node_value, (file.values.get(key, ABSENT),), unknown_paths)
     unknown_leaves, edited_leaves = {}, []
     for key, overridden_key in overridden.items():
+        key_evidence = replace(evidence, is_rewritten=True) if key in unmarked_keys else evidence
         for leaf in iter_overridden_leaves(key, overridden_key, file.values.get(key, ABSENT)):
             was_unknown = leaf.path in overridden_key.unknown_leaves
-            origin = find_origin(leaf, evidence, was_unknown=was_unknown)
+            origin = find_origin(leaf, key_evidence, was_unknown=was_unknown)
             leaves[leaf.path] = _choose_node_value(leaf, origin, evidence, accept_unknown)
             if origin is Origin.PERSON:
                 edited_leaves.append(leaf)

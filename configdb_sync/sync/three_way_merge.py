@@ -7,7 +7,7 @@ unconfirmed). For all other keys the file is authoritative.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from types import MappingProxyType
 from typing import NamedTuple, TypeAlias
@@ -168,14 +168,14 @@ def resolve_by_leaves(
     effective_data: Document,
     overridden: Mapping[str, OverriddenKey] = MappingProxyType({}),
     *,
-    is_rewritten: bool = False,
+    unmarked_keys: Collection[str] = (),
 ) -> LeafResolution:
     """Compare a file with ConfigDB's documents leaf by leaf. ``overridden`` is the recorded state of its keys.
 
     A leaf that equals the stored value, the effective value or a value that a run wrote resolves to the stored value,
     or to the recorded one if nothing is stored. Any other leaf makes its key ambiguous. If the user then accepts the
-    node's side, only such leaves are taken from the file. If the file ``is_rewritten``, a block that it had no value
-    for is taken whole: a rule may have copied it from another file, and Fuel writes the same leaves when it adds it.
+    node's side, only such leaves are taken from the file. One of the ``unmarked_keys`` that has no stored value is
+    taken whole: a rule may have copied it from another file, and Fuel writes the same leaves when it adds the key.
     """
     values: dict[str, Json] = {}
     node_values: dict[str, JsonOrAbsent] = {}
@@ -191,7 +191,7 @@ def resolve_by_leaves(
             effective_value,
             *(value for value in overridden_key.written_values if not is_json_equal(value, effective_value)),
         ]
-        if is_rewritten and stored_value is ABSENT and not is_json_equal(file_value, effective_value):
+        if key in unmarked_keys and stored_value is ABSENT and not is_json_equal(file_value, effective_value):
             written_values = []
         node_value = _apply_node_edits(stored_value, [stored_value, *written_values], file_value)
         if stored_value is not ABSENT:

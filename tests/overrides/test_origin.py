@@ -138,6 +138,19 @@ def test_unknown_origin_is_asked_about_only_before_the_value_changes(
     assert cloud.sync().is_idle
 
 
+def test_accepted_file_keeps_the_value_that_fuel_took_over_while_the_records_were_lost(cloud: Cloud) -> None:
+    cloud.env.overrides.set(KEY, "ours", node=2)
+    cloud.sync()
+    cloud.close()
+    shutil.rmtree(cloud.command_line.state)
+    cloud.rewrite(2, nova={"db_password": "ours", "port": 2})
+    assert cloud.env.sync().exit_code == ExitCode.PARTIAL
+    cloud.sync(accept="node")
+    cloud.env.overrides.unset(KEY, node=2)
+    cloud.sync()
+    assert read_password(cloud) == "ours"
+
+
 @pytest.mark.parametrize("source", ["globals", "plugins/example"])
 def test_copy_of_an_overridden_input_needs_no_question(cloud: Cloud, source: str) -> None:
     cloud.write(2, source, {"nova": cloud.read(2)["nova"]})
