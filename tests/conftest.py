@@ -19,6 +19,8 @@ from configdb_sync.common.blocks import SharedDocuments
 from tests.support import fixtures, skips
 from tests.support.command_line import CommandLine, create_command_line
 
+pytest.register_assert_rewrite("tests.overrides.outputs")
+
 pytest_plugins = (
     "pytester",
     "tests.peers.selection",

@@ -10,7 +10,7 @@ from functools import partial
 
 from configdb_sync.api.readers import load_reader_map
 from configdb_sync.api.session import Session
-from configdb_sync.api.tracking import load_shown_deployments
+from configdb_sync.api.tracking import load_checks, load_shown_deployments
 from configdb_sync.common.clock import generate_run_id
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.errors import ConfigDBSyncError
@@ -52,6 +52,7 @@ def build_manager(session: Session, client: ConfigDBClient, environment_id: int)
         session.author,
         session.clock.now(),
         load_deployments=partial(load_shown_deployments, session, environment_id),
+        load_checks=partial(load_checks, session, environment_id),
     )
 
 

@@ -165,7 +165,8 @@ class _Target:
     def refresh(self) -> None:
         tracker, nailgun = self.finder.tracker, self.finder.nailgun
         assert nailgun is not None
-        resolve_findings(self.session, tracker, tracker.refresh(nailgun))
+        tracker.refresh(nailgun)
+        resolve_findings(self.session, tracker, tracker.summarize())
 
 
 @contextmanager

@@ -14,7 +14,7 @@ from configdb_sync.api.arguments import Selection
 from configdb_sync.api.node_selection import select_node_ids
 from configdb_sync.api.session import Session
 from configdb_sync.api.sources import can_forget_nodes, get_provider, open_source
-from configdb_sync.api.tracking import SyncTracker, load_deployments, log_tracking_errors, refresh_deployments
+from configdb_sync.api.tracking import SyncTracker, log_tracking_errors, refresh_deployments, summarize_deployments
 from configdb_sync.common.masking import is_secret_path
 from configdb_sync.deploy.tracker import DeploymentTracker
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
@@ -209,8 +209,8 @@ class SyncJob:
         with log_tracking_errors():
             if self.deadline.remaining_seconds >= _REFRESH_SECONDS:
                 summary = refresh_deployments(self._session, environment_id)
-            elif keys := load_deployments(self._session, environment_id):
-                summary = DeploymentSummary(keys, "there was no time left to ask Nailgun")
+            else:
+                summary = summarize_deployments(self._session, environment_id, "there was no time left to ask Nailgun")
         return summary
 
     def update_dashboard_link(self) -> None:

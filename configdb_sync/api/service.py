@@ -20,7 +20,7 @@ from configdb_sync.configdb.model import OVERRIDES, DocumentAddress
 from configdb_sync.errors import SettingsError, UnknownNameError
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.inventory.nodes import Inventory
-from configdb_sync.overrides.outstanding import OutstandingKey
+from configdb_sync.overrides.progress import KeyState
 from configdb_sync.overrides.raw_documents import RawDocuments, RawEdit, build_history_only_request
 from configdb_sync.overrides.results import OverrideStatus
 from configdb_sync.overrides.storage import OverrideStorage
@@ -77,10 +77,10 @@ class ServiceApi:
         """Return the rules and raw overrides with their states, or those that apply to the node with this ID."""
         return self.environment(environment_id).overrides.list(node=node, expiring=expiring, refresh=False)
 
-    def list_outstanding(self, environment_id: int) -> Sequence[OutstandingKey]:
-        """Return the keys whose overrides still need a sync or a deployment."""
+    def list_key_states(self, environment_id: int) -> Sequence[KeyState]:
+        """Return the state of each key that is or was overridden, on each node."""
         with open_manager(self.environment(environment_id).session, environment_id) as manager:
-            return manager.list_outstanding()
+            return manager.list_key_states()
 
     def load_inventory(self, environment_id: int) -> Inventory:
         """Return an environment's nodes."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from contextlib import closing, suppress
 from dataclasses import replace
 
@@ -12,6 +13,7 @@ from configdb_sync.api.tracking import refresh_deployments
 from configdb_sync.errors import ConfigDBError, ConfigDBSyncError
 from configdb_sync.http.session import NO_RETRIES
 from configdb_sync.overrides.progress import DeploymentSummary, KeyProgress
+from configdb_sync.overrides.states import DeploymentState, State
 from configdb_sync.status.export import StatusExport, build_export
 from configdb_sync.status.history import StatusHistory
 from configdb_sync.store.runs import RunStore
@@ -37,25 +39,19 @@ def export_status(session: Session, environment_id: int | None, *, with_html: bo
             with suppress(ConfigDBError):  # The status must be available without ConfigDB.
                 stored_ids = sorted(environment.id for environment in client.list_environments() if environment.id > 0)
                 return replace(export, unlisted_ids=tuple(stored_ids))
-        progress = {
-            synced_id: _count_keys(session, run_store, synced_id, summary) for synced_id, summary in deployments.items()
-        }
+        progress = {synced_id: _count_keys(session, synced_id, summary) for synced_id, summary in deployments.items()}
         return replace(
             export, deployments=deployments, progress={key: counts for key, counts in progress.items() if counts}
         )
 
 
-def _count_keys(
-    session: Session, run_store: RunStore, environment_id: int, summary: DeploymentSummary
-) -> KeyProgress | None:
-    """Return the progress of an environment's overridden keys, or None if it is not known to have any."""
+def _count_keys(session: Session, environment_id: int, summary: DeploymentSummary) -> KeyProgress:
+    """Return the progress of an environment's overridden keys. Without ConfigDB, it is that of the last check."""
     try:
         with session.open_client(policy=NO_RETRIES) as client:
-            manager = build_manager(session, client, environment_id)
-            pending = manager.list_pending_keys(run_store.get_last_sync_times(environment_id))
-    except ConfigDBSyncError:  # The status must be available without ConfigDB.
-        pending = None
-    if summary.keys:
-        return summary.count(pending)
-    # Nothing is tracked before the first sync of an override, so Nailgun has not been asked.
-    return KeyProgress(len(pending), synced=0, deployed=None) if pending else None
+            states = build_manager(session, client, environment_id).list_key_states()
+    except ConfigDBSyncError:
+        return KeyProgress(None, summary.progress.synced, summary.progress.deployed)
+    counts = Counter(entry.state for entry in states)
+    is_unknown = summary.unknown_reason or any(entry.deployment is DeploymentState.UNKNOWN for entry in states)
+    return KeyProgress(counts[State.PENDING], counts[State.SYNCED], None if is_unknown else counts[State.DEPLOYED])

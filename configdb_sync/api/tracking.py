@@ -12,7 +12,7 @@ from configdb_sync.deploy.tracker import Deployments, DeploymentTracker, find_fi
 from configdb_sync.deploy.tracking import add_sync
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.hiera.keys import KeyPath, format_key
-from configdb_sync.overrides.progress import DeploymentSummary
+from configdb_sync.overrides.progress import DeploymentSummary, KeyCheck
 from configdb_sync.plugin.fuel_settings import build_no_nailgun_error
 from configdb_sync.store.findings import FindingKind, FindingStore
 from configdb_sync.sync.observations import NodeObservation
@@ -21,10 +21,16 @@ from configdb_sync.sync.run_options import Stage
 _LOG = logging.getLogger(__name__)
 
 
-def load_deployments(session: Session, environment_id: int) -> Deployments:
+def summarize_deployments(session: Session, environment_id: int, unknown_reason: str) -> DeploymentSummary:
     """Return an environment's tracked keys as of the last refresh. Raises ``StateError``."""
     with closing(session.open_database()) as database:
-        return DeploymentTracker(database, environment_id).list_keys()
+        return DeploymentTracker(database, environment_id).summarize(unknown_reason)
+
+
+def load_checks(session: Session, environment_id: int) -> Mapping[str, KeyCheck]:
+    """Return what the last sync or watch found, by node ID. Raises ``StateError``."""
+    with closing(session.open_database()) as database:
+        return DeploymentTracker(database, environment_id).list_checks()
 
 
 def load_shown_deployments(session: Session, environment_id: int) -> Deployments:
@@ -42,21 +48,21 @@ def refresh_deployments(session: Session, environment_id: int) -> DeploymentSumm
     with closing(session.open_database()) as database:
         tracker = DeploymentTracker(database, environment_id)
         try:
-            deployments = _refresh(session, tracker)
+            _refresh(session, tracker)
         except ConfigDBSyncError as error:
             tracker.mark_unknown()
-            return DeploymentSummary(tracker.list_shown_keys(), error.message)
-        resolve_findings(session, tracker, deployments)
-        return DeploymentSummary(deployments)
+            return tracker.summarize(error.message)
+        summary = tracker.summarize()
+        resolve_findings(session, tracker, summary)
+        return summary
 
 
-def resolve_findings(session: Session, tracker: DeploymentTracker, deployments: Deployments) -> None:
+def resolve_findings(session: Session, tracker: DeploymentTracker, summary: DeploymentSummary) -> None:
     """Close the watch's findings for the keys that no longer wait for a deployment."""
-    open_keys = {
-        format_key(entry.key) for entries in deployments.values() for entry in entries if entry.state.is_outstanding
-    }
+    open_keys = {format_key(entry.key) for _, entry in summary.iter_keys() if entry.state.is_outstanding}
     FindingStore(tracker.database, session.clock).resolve(
-        tracker.environment_id, {FindingKind.NOT_DEPLOYED}, except_keys=open_keys
+        tracker.environment_id,
+        lambda finding: finding.kind is FindingKind.NOT_DEPLOYED and finding.key not in open_keys,
     )
 
 
@@ -72,16 +78,16 @@ def log_tracking_errors() -> Iterator[None]:
         _LOG.warning("cannot track which keys are deployed: %s", type(error).__name__)
 
 
-def _refresh(session: Session, tracker: DeploymentTracker) -> Deployments:
-    if not tracker.store.read_stamp():
-        return {}
+def _refresh(session: Session, tracker: DeploymentTracker) -> None:
+    if not tracker.list_keys():
+        return
     # On a master, Nailgun's address and the login are among the environment's plugin settings.
     session = session.for_environment(tracker.environment_id, offline=True)
     nailgun = session.connect_nailgun(fail_fast=True)
     if nailgun is None:
         raise build_no_nailgun_error(session.settings)
     with nailgun:
-        return tracker.refresh(nailgun)
+        tracker.refresh(nailgun)
 
 
 @dataclass
@@ -99,9 +105,10 @@ class SyncTracker:
             nodes = self.tracker.list_keys()
         return {node_id: {entry.key: entry.digest for entry in keys} for node_id, keys in nodes.items()}
 
-    def record(self, observations: Collection[NodeObservation]) -> None:
-        """Store the observations that tell something new. Nailgun is contacted only if there are any."""
+    def record(self, observations: Collection[NodeObservation], checks: Mapping[str, KeyCheck]) -> None:
+        """Store what is new. Nailgun is contacted only if an observation is."""
         with log_tracking_errors():
+            self.tracker.record_checks(checks)
             nodes = self.tracker.list_keys() if observations else {}
             # No transaction has the ID 0, so every key that the sync affects comes out different.
             changed = [

@@ -12,6 +12,7 @@ from functools import partial
 from pathlib import Path
 
 from configdb_sync.api.environment import Environment
+from configdb_sync.api.override_manager import open_manager
 from configdb_sync.api.runs import build_run_options, open_run
 from configdb_sync.api.session import Session
 from configdb_sync.api.sources import MCOLLECTIVE, find_last_source
@@ -19,6 +20,7 @@ from configdb_sync.api.tracking import refresh_deployments
 from configdb_sync.common.clock import generate_run_id
 from configdb_sync.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.errors import ConfigDBSyncError, EnvironmentMismatchError, SettingsError
+from configdb_sync.overrides.manager import OverrideManager
 from configdb_sync.plugin.dashboard_link import update_link
 from configdb_sync.store.database import Database
 from configdb_sync.store.findings import FindingStore
@@ -76,7 +78,7 @@ class Watcher:
     Attributes:
         environment_ids: The environments to check. By default, all that are in ConfigDB or had a run.
         source: As for ``Workspace.environment``. An environment that was never synced is read over MCollective.
-        apply: Sync each environment that has drifted or still has the values of expired overrides. Changes that
+        apply: Sync each environment that has pending files or the values of expired overrides. Changes that
             were made on a node are not uploaded (U36).
         notify: Post new findings to the Fuel UI, if Nailgun is configured.
         create_plan_listener, create_sync_listener: Return the progress listener for one plan or sync.
@@ -98,7 +100,7 @@ class Watcher:
         checks = []
         with closing(self.session.open_database()) as database:
             refresh = partial(refresh_deployments, self.session)
-            watch = Watch(database, self._open_run, self.session.clock, self.limits, refresh)
+            watch = Watch(database, self._open_run, self.session.clock, self.limits, refresh, self._open_manager)
             with watch.lock(self.session.run_id, socket.gethostname()):
                 for environment_id in self.environment_ids or self._list_environments_and_forget_removed(database):
                     checks.append(self._check_and_sync_if_needed(watch, environment_id))
@@ -143,7 +145,7 @@ class Watcher:
             return render_gauges(database, self.session.clock).decode()
 
     def _check_and_sync_if_needed(self, watch: Watch, environment_id: int) -> EnvironmentCheck:
-        """Check an environment. With ``apply``, sync it if it has drifted, and return the result of a second check."""
+        """Check an environment. With ``apply``, sync its pending files, and return the result of a second check."""
         watch_result = watch.check(environment_id)
         if not (self.apply and watch_result.needs_sync):
             return EnvironmentCheck(watch_result)
@@ -182,6 +184,9 @@ class Watcher:
         options, source = build_run_options(session.settings, environment_id), self._get_source(environment_id)
         with self.create_plan_listener() as listener, open_run(session, source, options, listener) as run:
             yield run
+
+    def _open_manager(self, environment_id: int) -> AbstractContextManager[OverrideManager]:
+        return open_manager(self.session.for_environment(environment_id), environment_id)
 
     def _notify_fuel(self, database: Database, environment_id: int, finding_count: int) -> None:
         """Update the notifications and the dashboard link. A failure is only logged, because the next round retries."""

@@ -71,7 +71,9 @@ _ENVIRONMENTS = Table(
 @with_session(*CONNECTION_SETTINGS, *READER_SETTINGS, "levels")
 @env_option("Only this environment.  [default: the setting env, else all]", required=False)
 @file_option("--html", "html_file", text="Also write a page with nodes, runs and documents to FILE (mode 0600).")
-@click.option("--exit-code", is_flag=True, help="Exit with 3 for an error or a failed run, and 10 for findings.")
+@click.option(
+    "--exit-code", is_flag=True, help="Exit with 3 for an error or a failed run, and 10 for findings or pending keys."
+)
 @table_options(StatusOutput, _ENVIRONMENTS)
 def status(
     session: Session,

@@ -24,7 +24,7 @@ from configdb_sync.overrides.rendering import Rendering, render
 from configdb_sync.overrides.rule_readers import list_reading_tasks
 from configdb_sync.overrides.rules import RuleSet, select_active_rules
 from configdb_sync.overrides.service_options import list_options
-from configdb_sync.overrides.states import has_pending_keys
+from configdb_sync.overrides.states import list_pending_keys
 from configdb_sync.overrides.warnings import find_state_warnings
 from configdb_sync.readers.model import ReaderMap
 from configdb_sync.sync.observations import NodeObservation, observe_keys
@@ -70,7 +70,7 @@ class ChangeFinder:
                 path for path in {key.path for key in keys} - secret_keys if _holds_secret(rendering, path, masker)
             )
             warnings = tuple(warning.message for warning in find_state_warnings(rendering))
-            is_pending = has_pending_keys(rendering) or any(key.is_pending for key in keys)
+            is_pending = bool(list_pending_keys(rendering)) or any(key.is_pending for key in keys)
             changes[node.id] = replace(changes[node.id], keys=keys, is_pending=is_pending, warnings=warnings)
         # Nodes are too large to keep in memory, so they are read again if a secret has changed.
         for rendering in _render(manager, rule_set, nodes if secret_keys else (), {key[0] for key in secret_keys}):

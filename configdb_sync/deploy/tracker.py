@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import logging
-from collections import Counter
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, TypeAlias
 
@@ -18,7 +18,9 @@ from configdb_sync.deploy.tracking import NodeHistory, NodeKeys
 from configdb_sync.nailgun.model import MASTER_UID
 from configdb_sync.nailgun.roster import UNDEPLOYED_STATUSES
 from configdb_sync.nailgun.transactions import TaskStatus, Transaction
-from configdb_sync.overrides.states import DeploymentState
+from configdb_sync.overrides.ledger import KeyDigest
+from configdb_sync.overrides.progress import DeploymentSummary, KeyCheck, KeyProgress, KeyState
+from configdb_sync.overrides.states import DeploymentState, State
 from configdb_sync.store.database import Database
 from configdb_sync.store.tracked_nodes import DeploymentCounts, TrackedNodeStore, TrackedRow
 from configdb_sync.sync.observations import NodeObservation
@@ -40,6 +42,14 @@ class _TrackedNode(msgspec.Struct, frozen=True):
 
     keys: NodeKeys = ()
     is_restored: bool = False
+    check: KeyCheck = KeyCheck()
+
+    @property
+    def synced_keys(self) -> NodeKeys:
+        """The listed keys whose tracked value is the one that the files should have."""
+        outdated_keys = self.check.pending | self.check.untracked
+        keys = () if self.check.is_missing or self.check.is_removed else self.keys
+        return tuple(entry for entry in keys if entry.is_listed and entry.key not in outdated_keys)
 
 
 @dataclass(frozen=True)
@@ -60,7 +70,7 @@ class DeploymentTracker:
 
     def list_keys(self) -> Deployments:
         """Return all tracked keys as of the last refresh. A damaged row counts as missing, so a sync replaces it."""
-        return {node_id: node.keys for node_id, node in _decode_nodes(self.store.load()).items()}
+        return {node_id: node.keys for node_id, node in _decode_nodes(self.store.load()).items() if node.keys}
 
     def list_shown_keys(self) -> Deployments:
         """Like ``list_keys``, but omit the keys that lists do not show."""
@@ -69,6 +79,59 @@ class DeploymentTracker:
             for node_id, keys in self.list_keys().items()
             if (shown_keys := tuple(entry for entry in keys if entry.is_listed))
         }
+
+    def list_checks(self) -> dict[str, KeyCheck]:
+        """Return what the last sync or watch found, by node ID."""
+        return {node_id: node.check for node_id, node in _decode_nodes(self.store.load()).items()}
+
+    def summarize(self, unknown_reason: str | None = None) -> DeploymentSummary:
+        """Return the synced keys as of the last refresh, and the numbers that the metrics have too."""
+        nodes, counts = _decode_nodes(self.store.load()), self.store.count_keys()
+        return DeploymentSummary(
+            {node_id: keys for node_id, node in nodes.items() if (keys := node.synced_keys)},
+            KeyProgress(counts.pending, counts.synced, None if unknown_reason or counts.unknown else counts.deployed),
+            unknown_reason,
+        )
+
+    def record_checks(self, checks: Mapping[str, KeyCheck]) -> None:
+        """Store what a sync or the watch has found on these nodes."""
+        stored = self.list_checks()
+        changed_ids = [node_id for node_id, check in checks.items() if check != stored.get(node_id, KeyCheck())]
+        if changed_ids:
+            self._update_nodes(changed_ids, lambda node_id, node: replace(node, check=checks[node_id]))
+
+    def record_seen(self, seen_by_node: Mapping[str, frozenset[KeyDigest] | None]) -> None:
+        """Store what the watch saw in the files of these nodes. See ``KeyCheck.seen``."""
+        stored = self.list_checks()
+        self.record_checks(
+            {
+                node_id: replace(stored.get(node_id, KeyCheck()), seen=seen, is_removed=False)
+                for node_id, seen in seen_by_node.items()
+            }
+        )
+
+    def record_states(self, states: Iterable[KeyState], missing_ids: Collection[str]) -> None:
+        """Store which keys are pending or untracked. ``states`` must include all such keys of the environment."""
+        known_keys = {
+            (node_id, entry.key)
+            for node_id, entries in self.list_keys().items()
+            for entry in entries
+            if entry.state is DeploymentState.UNKNOWN
+        }
+        checks = defaultdict(
+            KeyCheck,
+            {
+                node_id: KeyCheck(seen=check.seen, is_missing=node_id in missing_ids, is_removed=check.is_removed)
+                for node_id, check in self.list_checks().items()
+            },
+        )
+        for entry in states:
+            check = checks[entry.node]
+            if entry.state is State.PENDING:
+                checks[entry.node] = replace(check, pending=check.pending | {entry.key})
+            elif entry.deployment is DeploymentState.UNKNOWN and (entry.node, entry.key) not in known_keys:
+                checks[entry.node] = replace(check, untracked=check.untracked | {entry.key})
+        self.record_checks(checks)
 
     def record_sync(self, observations: Collection[NodeObservation], stage: Stage | None, since: int | None) -> None:
         """Store what a sync has left in the files. See ``tracking.add_sync`` for ``since``."""
@@ -104,18 +167,20 @@ class DeploymentTracker:
 
     def mark_restored(self) -> None:
         """Note that the rows come from a backup."""
-        self.store.update(
-            lambda bodies: {
-                node_id: _encode_node(replace(node, is_restored=True))
-                for node_id, node in _decode_nodes(bodies).items()
-            }
-        )
+        self._update_nodes(self.store.load(), lambda _, node: _TrackedNode(node.keys, is_restored=True))
 
-    def refresh(self, nailgun: NailgunClient) -> Deployments:
-        """Apply Fuel's new transactions, and store and return the keys."""
+    def refresh(self, nailgun: NailgunClient) -> None:
+        """Apply Fuel's new transactions, and store the keys."""
         bodies = self.store.load()
         nodes = self.fetch_current_keys(nailgun, bodies)
-        rows = {node_id: _encode_node(_TrackedNode(nodes.get(node_id, ()))) for node_id in bodies}
+        checks = {
+            node_id: node.check if node_id in nodes else KeyCheck(is_removed=True)
+            for node_id, node in _decode_nodes(bodies).items()
+        }
+        rows = {
+            node_id: _encode_node(_TrackedNode(nodes.get(node_id, ()), check=checks.get(node_id, KeyCheck())))
+            for node_id in bodies
+        }
         if any(row is None or row.body != bodies[node_id] for node_id, row in rows.items()):
             # A row that a sync has changed meanwhile is left to the next refresh.
             self.store.update(
@@ -123,10 +188,9 @@ class DeploymentTracker:
                     node_id: row for node_id, row in rows.items() if current.get(node_id) == bodies[node_id]
                 }
             )
-        return {node_id: keys for node_id, keys in nodes.items() if keys}
 
     def fetch_current_keys(self, nailgun: NailgunClient, bodies: Mapping[str, bytes] | None = None) -> Deployments:
-        """Like ``refresh``, but store nothing. ``bodies`` are the rows, if the caller has loaded them."""
+        """Like ``refresh``, but return the keys instead. ``bodies`` are the rows, if the caller has loaded them."""
         stored_nodes = _decode_nodes(self.store.load() if bodies is None else bodies)
         if not stored_nodes:
             return {}
@@ -179,12 +243,13 @@ class DeploymentTracker:
         return histories
 
     def _update(self, node_ids: Collection[str], update: Callable[[str, NodeKeys], NodeKeys]) -> None:
+        self._update_nodes(node_ids, lambda node_id, node: replace(node, keys=update(node_id, node.keys)))
+
+    def _update_nodes(self, node_ids: Collection[str], update: Callable[[str, _TrackedNode], _TrackedNode]) -> None:
         def update_rows(bodies: Mapping[str, bytes]) -> dict[str, TrackedRow | None]:
             stored_nodes = _decode_nodes({node_id: bodies[node_id] for node_id in node_ids if node_id in bodies})
             nodes = {node_id: stored_nodes.get(node_id, _TrackedNode()) for node_id in node_ids}
-            return {
-                node_id: _encode_node(replace(node, keys=update(node_id, node.keys))) for node_id, node in nodes.items()
-            }
+            return {node_id: _encode_node(update(node_id, node)) for node_id, node in nodes.items()}
 
         self.store.update(update_rows)
 
@@ -218,18 +283,20 @@ def _find_completely_deployed(nailgun: NailgunClient, transaction: Transaction, 
 
 
 def _encode_node(node: _TrackedNode) -> TrackedRow | None:
-    if not node.keys:
+    if not node.keys and node.check in {KeyCheck(), KeyCheck(is_missing=True)}:
         return None
-    counts = Counter(entry.state for entry in node.keys)
+    counts = Counter(entry.state for entry in node.synced_keys)
+    counts[DeploymentState.UNKNOWN] += len(node.check.untracked)
     deployed = counts[DeploymentState.DEPLOYED] + counts[DeploymentState.QUICK]
     return TrackedRow(
         msgspec.json.encode(node, order="deterministic"),
         DeploymentCounts(
-            synced=sum(entry.state.is_outstanding and entry.is_listed for entry in node.keys),
+            pending=len(node.check.pending),
+            synced=counts.total() - deployed,
             deployed=deployed,
             waiting=counts[DeploymentState.WAITING],
-            removed=sum(entry.is_removed and entry.state is DeploymentState.WAITING for entry in node.keys),
-            unknown=counts[DeploymentState.UNKNOWN],
+            removed=sum(entry.is_removed and entry.state is DeploymentState.WAITING for entry in node.synced_keys),
+            unknown=counts[DeploymentState.UNKNOWN] + sum(not entry.is_listed for entry in node.keys),
         ),
     )
 

@@ -31,9 +31,10 @@ class BlockDigest(NamedTuple):
 
 
 class KeyDigest(NamedTuple):
-    """The digest of a key's values in the node's files."""
+    """The digest of a key's value in one of the node's files."""
 
     key: KeyPath
+    data_source: str
     digest: str
 
 
@@ -63,7 +64,7 @@ class Ledger:
         revision: The revision of the rules that was last rendered.
         rendered: The blocks that were rendered from rules or inherited overrides. Every other block is a raw override.
         pending: Blocks that are about to be written, so that they are recognized after a crash.
-        synced: The digest of each overridden key in the node's files at the end of the last sync.
+        synced: What the last sync left in the node's files; see ``states.digest_files``.
     """
 
     revision: int = 0

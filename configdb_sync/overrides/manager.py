@@ -22,13 +22,13 @@ from configdb_sync.inventory.nodes import Inventory, Node
 from configdb_sync.overrides import validation
 from configdb_sync.overrides.ledger import compute_digest
 from configdb_sync.overrides.node_data import NodeData, RawAddress, RawOverride
-from configdb_sync.overrides.outstanding import OutstandingKey, iter_outstanding_keys
+from configdb_sync.overrides.progress import KeyCheck, KeyState, iter_key_states
 from configdb_sync.overrides.rendering import Rendering, render
 from configdb_sync.overrides.results import ChangeResult, OverrideStatus, RemovedOverride, ValueChange
 from configdb_sync.overrides.rule_readers import find_reader_warnings, list_reading_tasks
 from configdb_sync.overrides.rules import NO_RULES, BlockChange, Change, DamagedRulesError, Rule, RuleSet, Scope
 from configdb_sync.overrides.secrets import is_secret_key
-from configdb_sync.overrides.states import KeyDeployment, NodeState, State, compute_removed_states, compute_state
+from configdb_sync.overrides.states import KeyDeployment, NodeState, State, compute_key_states, compute_state
 from configdb_sync.overrides.storage import OverrideStorage, check_rules_exist
 from configdb_sync.overrides.validation import InvalidRuleError, Proposal
 from configdb_sync.overrides.warnings import (
@@ -76,6 +76,7 @@ class OverrideManager:
         reader_map: The tasks that may read each key, if they are known.
         has_nailgun: Whether Nailgun is configured, so that these tasks can be run.
         load_deployments: Returns the tracked keys by node ID. It is called once, and only if states are needed.
+        load_checks: Returns what the last sync or watch found, by node ID. It is called once.
     """
 
     storage: OverrideStorage
@@ -87,6 +88,19 @@ class OverrideManager:
     reader_map: ReaderMap | None = None
     has_nailgun: bool = False
     load_deployments: Callable[[], Mapping[str, Sequence[KeyDeployment]]] = dict
+    load_checks: Callable[[], Mapping[str, KeyCheck]] = dict
+
+    @cached_property
+    def _checks(self) -> Mapping[str, KeyCheck]:
+        return self.load_checks()
+
+    @cached_property
+    def _removed_ids(self) -> set[str]:
+        return {node_id for node_id, check in self._checks.items() if check.is_removed}
+
+    @cached_property
+    def _missing_ids(self) -> set[str]:
+        return self._removed_ids.union(self.inventory.missing_ids)
 
     @cached_property
     def _deployments(self) -> Mapping[str, Sequence[KeyDeployment]]:
@@ -107,7 +121,9 @@ class OverrideManager:
 
     def read_nodes(self, nodes: Iterable[Node], keys: Collection[str] | None = None) -> Iterator[NodeData]:
         """Yield the stored data of nodes, restricted to the top-level ``keys`` if given."""
-        return self.storage.read_nodes(nodes, LayerBuilder(self.inventory.data_sources), keys)
+        for data in self.storage.read_nodes(nodes, LayerBuilder(self.inventory.data_sources), keys):
+            seen = self._checks.get(data.node.id, KeyCheck()).seen
+            yield data if seen is None else replace(data, ledger=replace(data.ledger, synced=seen))
 
     def list_overrides(
         self,
@@ -130,13 +146,14 @@ class OverrideManager:
             if rule_set.rules or data.raw:
                 masker = masker.with_secrets_in([*data.values.values(), *rendering.effective.values()])
             for rule in rendering.rules:
-                node_states[rule][data.node.id] = self._compute_state(rendering, rule)
+                node_states[rule] |= self._compute_node_state(rendering, rule)
             for override in data.raw:
                 raw_overrides[override.address] = replace(override, hidden_by=None)
-                node_states[override.address][data.node.id] = self._compute_state(rendering, override)
-            if include_removed and data.node.id not in self.inventory.missing_ids:
-                for key, state in compute_removed_states(rendering, self._deployments.get(data.node.id, ())).items():
-                    removed_states[key][data.node.id] = state
+                node_states[override.address] |= self._compute_node_state(rendering, override)
+            if include_removed and data.node.id not in self._missing_ids:
+                for key, state in compute_key_states(rendering, self._deployments.get(data.node.id, ())).items():
+                    if key not in rendering.targets:
+                        removed_states[key][data.node.id] = state
         if nodes is None:
             for levels in ((), *self.inventory.vacant_levels):
                 raw_overrides |= {override.address: override for override in self.storage.read_raw_overrides(levels)}
@@ -150,24 +167,12 @@ class OverrideManager:
             + [OverrideStatus(RemovedOverride(key), ABSENT, states) for key, states in sorted(removed_states.items())]
         )
 
-    def list_pending_keys(self, sync_times: Mapping[str, datetime]) -> set[tuple[str, KeyPath]]:
-        """Return the node IDs and keys of the pending overrides and removals, given each node's last sync.
-
-        Only the nodes that a later change or expiry concerns are read. So this misses what other tools have written.
-        """
+    def list_key_states(self, skipped_ids: Collection[str] = ()) -> list[KeyState]:
+        """Return the state of each key that is or was overridden, on all nodes except ``skipped_ids`` (U29)."""
         rule_set = self.storage.read_rules()
-        nodes = [
-            node for node in self.inventory.nodes if rule_set.may_have_changed(node, sync_times.get(node.id), self.now)
-        ]
-        pending: set[tuple[str, KeyPath]] = set()
-        for data in self.read_nodes(node for node in nodes if node.id not in self.inventory.missing_ids):
-            entries = iter_outstanding_keys(render(data, rule_set.rules, self.now), rule_set, ())
-            pending.update((entry.node, entry.key) for entry in entries if entry.state is State.PENDING)
-        return pending
-
-    def list_outstanding(self) -> list[OutstandingKey]:
-        """Return the keys that still need a sync or a deployment, and those of the rules for missing nodes."""
-        rule_set, nodes = self.storage.read_rules(), self.inventory.nodes
+        nodes = tuple(
+            node for node in self.inventory.nodes if node.id not in skipped_ids and node.id not in self._removed_ids
+        )
         # Reading a node's values is slow, and needless if it neither has nor had an override.
         outer_levels = {node.levels[:depth] for node in nodes for depth in range(len(node.levels))}
         if not any(map(self.storage.read_raw_overrides, outer_levels)):
@@ -180,14 +185,14 @@ class OverrideManager:
             )
         return [
             key
-            for data in self.read_nodes(node for node in nodes if node.id not in self.inventory.missing_ids)
-            for key in iter_outstanding_keys(
+            for data in self.read_nodes(node for node in nodes if node.id not in self._missing_ids)
+            for key in iter_key_states(
                 render(data, rule_set.rules, self.now), rule_set, self._deployments.get(data.node.id, ())
             )
         ] + [
-            OutstandingKey(node.id, rule.key, (), State.MISSING)
+            KeyState(node.id, rule.key, (), State.MISSING)
             for node in nodes
-            if node.id in self.inventory.missing_ids
+            if node.id in self._missing_ids
             for rule in rule_set.rules
             if rule.scope.matches(node)
         ]
@@ -357,13 +362,12 @@ class OverrideManager:
         for data, new_data in chain(first_node_data, node_data):
             rendering = render(new_data, rule_set.rules, self.now)
             self._check_changed_sources_writable(rendering)
-            # The states are those after the blocks have been stored.
-            rendering = replace(rendering, data=replace(new_data, rendered=rendering.overrides))
+            rendering = rendering.assume_stored(new_data.ledger)
             for override in new_data.raw:
                 if override.address in raw_overrides:
-                    raw_states[override.address][data.node.id] = self._compute_state(rendering, override)
+                    raw_states[override.address] |= self._compute_node_state(rendering, override)
             for rule in reported_rules.intersection(rendering.rules):
-                rule_states[rule][data.node.id] = self._compute_state(rendering, rule)
+                rule_states[rule] |= self._compute_node_state(rendering, rule)
             before, after = data.compute_effective(data.rendered), rendering.effective
             masker = masker.with_secrets_in([*before.values(), *after.values()])
             for source in {**before, **after}:
@@ -431,9 +435,13 @@ class OverrideManager:
         has_nodes = any((removed_rules | set_rules).values())
         return replace(result, readers=readers, warnings=warnings, can_deploy=self.has_nailgun and has_nodes)
 
-    def _compute_state(self, rendering: Rendering, override: Rule | RawOverride) -> NodeState:
-        deployments = self._deployments.get(rendering.data.node.id, ())
-        return compute_state(rendering, override, self.inventory.missing_ids, deployments)
+    def _compute_node_state(self, rendering: Rendering, override: Rule | RawOverride) -> dict[str, NodeState]:
+        """Return the override's state by the node's ID, or nothing if the node has left the override's scope."""
+        node = rendering.data.node
+        is_own = override.scope.kind == "node" if isinstance(override, Rule) else override.address.levels == node.levels
+        if node.id in self._removed_ids and not is_own:
+            return {}
+        return {node.id: compute_state(rendering, override, self._missing_ids, self._deployments.get(node.id, ()))}
 
     def _build_status(self, rule: Rule, states_by_node_id: dict[str, NodeState], masker: Masker) -> OverrideStatus:
         return OverrideStatus(rule, masker.mask(rule.key, rule.target), states_by_node_id, rule.is_expired(self.now))

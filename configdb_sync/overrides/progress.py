@@ -1,15 +1,27 @@
-"""Summarize the progress of overrides: pending, synced or deployed (U34). This module does no I/O."""
+"""List and count the states of keys and overrides (U29, U34). This module does no I/O."""
 
 from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from typing import NamedTuple
 
 import msgspec
 
 from configdb_sync.hiera.keys import KeyPath, format_key
-from configdb_sync.overrides.states import DeploymentState, KeyDeployment, NodeState, State
+from configdb_sync.overrides.ledger import KeyDigest
+from configdb_sync.overrides.node_data import NodeData
+from configdb_sync.overrides.rendering import NEW_KEY_SOURCE, Rendering, find_target_sources, get_blocks
+from configdb_sync.overrides.rules import RuleSet
+from configdb_sync.overrides.states import (
+    DeploymentState,
+    KeyDeployment,
+    NodeState,
+    State,
+    compute_key_states,
+    find_pending_sources,
+)
 
 _STATE_ORDER = (State.DEPLOYED, State.SYNCED, State.PENDING, State.SHADOWED, State.BLOCKED, State.MISSING)
 
@@ -35,6 +47,63 @@ def format_progress(states: Collection[NodeState]) -> str:
     return ", ".join(parts)
 
 
+class KeyState(NamedTuple):
+    """The state of a key on a node.
+
+    Attributes:
+        data_sources: The files that hold its override or, if it is pending, those that wait for a sync.
+        deployment: As in ``NodeState``.
+        is_removed: The key's override was removed or has expired.
+    """
+
+    node: str
+    key: KeyPath
+    data_sources: Sequence[str]
+    state: State
+    deployment: DeploymentState | None = None
+    is_removed: bool = False
+
+
+def iter_key_states(
+    rendering: Rendering, rule_set: RuleSet, deployments: Sequence[KeyDeployment]
+) -> Iterator[KeyState]:
+    """Yield the result of ``compute_key_states`` with the files that it concerns."""
+    data = rendering.data
+    for key, state in compute_key_states(rendering, deployments).items():
+        if state.state is State.PENDING:
+            sources: Sequence[str] = find_pending_sources(rendering, key)
+        else:
+            sources = rendering.targets.get(key) or _find_former_sources(data, rule_set, key)
+        yield KeyState(data.node.id, key, sources, state.state, state.deployment, key not in rendering.targets)
+
+
+def _find_former_sources(data: NodeData, rule_set: RuleSet, key: KeyPath) -> list[str]:
+    """Return the data sources that a key's last rule changed or, for a raw override, all that may have had it."""
+    past_rules = (rule for change in reversed(rule_set.history) for rule in change.removed)
+    for rule in (*rule_set.rules, *past_rules):
+        if rule.key == key and rule.scope.matches(data.node):
+            return find_target_sources(data, rule)
+    return list(get_blocks(data.values, key[0])) or [NEW_KEY_SOURCE]
+
+
+class KeyCheck(msgspec.Struct, frozen=True, omit_defaults=True):
+    """What the last sync or watch found on a node. The metrics and the ``post`` stage count from this.
+
+    Attributes:
+        pending: The keys that were pending.
+        untracked: The synced keys whose sync this master has not recorded.
+        seen: Replaces ``Ledger.synced`` if the watch, which does not write to ConfigDB, saw something else.
+        is_missing: The last full sync did not find the node, so none of its keys count.
+        is_removed: Nailgun no longer lists the node, so only overrides that name it are still listed for it.
+    """
+
+    pending: frozenset[KeyPath] = frozenset()
+    untracked: frozenset[KeyPath] = frozenset()
+    seen: frozenset[KeyDigest] | None = None
+    is_missing: bool = False
+    is_removed: bool = False
+
+
 class KeyProgress(msgspec.Struct, frozen=True):
     """Numbers of overridden keys, counted once per node. Null means unknown.
 
@@ -45,6 +114,9 @@ class KeyProgress(msgspec.Struct, frozen=True):
     synced: int
     deployed: int | None
 
+    def __bool__(self) -> bool:
+        return bool(self.pending or self.synced or self.deployed)
+
     def __str__(self) -> str:
         counts = msgspec.structs.asdict(self).items()
         return ", ".join(f"{state} unknown" if count is None else f"{count} {state}" for state, count in counts)
@@ -52,9 +124,13 @@ class KeyProgress(msgspec.Struct, frozen=True):
 
 @dataclass(frozen=True)
 class DeploymentSummary:
-    """An environment's tracked keys by node ID. ``unknown_reason`` says why they could not be brought up to date."""
+    """An environment's tracked keys by node ID. ``unknown_reason`` says why they could not be brought up to date.
+
+    ``keys`` omits those that were pending at the last sync or watch, but ``progress`` counts them.
+    """
 
     keys: Mapping[str, Sequence[KeyDeployment]]
+    progress: KeyProgress
     unknown_reason: str | None = None
 
     def iter_keys(self) -> Iterator[tuple[str, KeyDeployment]]:
@@ -75,13 +151,3 @@ class DeploymentSummary:
             format_key(key) + (" (removed)" if all(entry.is_removed for entry in entries.values()) else "")
             for key, entries in self.group_waiting().items()
         ]
-
-    def count(self, pending: Collection[tuple[str, KeyPath]] | None) -> KeyProgress:
-        """Count the keys. ``pending`` has the node IDs and keys that a sync has yet to write, or is None if unknown."""
-        entries = [entry for node_id, entry in self.iter_keys() if (node_id, entry.key) not in (pending or ())]
-        is_known = self.unknown_reason is None and all(entry.state is not DeploymentState.UNKNOWN for entry in entries)
-        return KeyProgress(
-            pending=None if pending is None else len(pending),
-            synced=sum(entry.state.is_outstanding and entry.is_listed for entry in entries),
-            deployed=sum(not entry.state.is_outstanding for entry in entries) if is_known else None,
-        )

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import datetime
 from functools import cached_property
 from itertools import combinations
@@ -23,7 +23,7 @@ from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.hiera.layers import BASE_SOURCES
 from configdb_sync.inventory.keys import NotAMappingError, get_value, is_prefix, replace_value
 from configdb_sync.overrides.derived_values import DERIVED_KEYS, OPTIONAL_INPUTS
-from configdb_sync.overrides.ledger import compute_digest
+from configdb_sync.overrides.ledger import Ledger, compute_digest
 from configdb_sync.overrides.node_data import Documents, NodeData
 from configdb_sync.overrides.rules import Rule, select_active_rules
 
@@ -70,10 +70,21 @@ class Rendering:
 
         So it stays the same throughout a deployment, although Fuel adds and rewrites files then (U34).
         """
-        parts: dict[KeyPath, set[str]] = defaultdict(set)
+        return {key: compute_digest(sorted({part for _, part in parts})) for key, parts in self._parts.items()}
+
+    @cached_property
+    def targets(self) -> Mapping[KeyPath, Sequence[str]]:
+        """The data sources in which each key is overridden. A shadowed override changes its file too."""
+        return {key: sorted({source for source, _ in parts}) for key, parts in self._parts.items()}
+
+    @cached_property
+    def _parts(self) -> Mapping[KeyPath, set[tuple[str, str]]]:
+        """The data sources in which each key is overridden, each with a text that identifies the override."""
+        parts: dict[KeyPath, set[tuple[str, str]]] = defaultdict(set)
         for override in self.data.raw:
             if override.hidden_by is None:
-                parts[override.key].add(f"{override.address.data_source}:{compute_digest(override.value)}")
+                source = override.address.data_source
+                parts[override.key].add((source, f"{source}:{compute_digest(override.value)}"))
         for rule in self.rules:
             for source in find_target_sources(self.data, rule):
                 value = get_value(self.effective, (source, *rule.key))
@@ -82,8 +93,12 @@ class Rendering:
                 if rule not in self.blocked or (
                     is_rendered and not is_json_equal(value, get_value(self.data.base, (source, *rule.key)))
                 ):
-                    parts[rule.key].add(f"{rule.data_source or ''}:{compute_digest(value)}")
-        return {key: compute_digest(sorted(key_parts)) for key, key_parts in parts.items()}
+                    parts[rule.key].add((source, f"{rule.data_source or ''}:{compute_digest(value)}"))
+        return parts
+
+    def assume_stored(self, ledger: Ledger) -> Rendering:
+        """Return the rendering as it is once its blocks and this ledger have been stored."""
+        return replace(self, data=replace(self.data, rendered=self.overrides, ledger=ledger))
 
     def is_changed(self, source: str) -> bool:
         """Return whether a data source's rendered blocks differ from the stored ones."""

@@ -256,15 +256,6 @@ class RuleSet:
         field_names = [member.name for member in fields(Rule)]
         return formats.RULES.stamp({**loads(dumps(msgspec.to_builtins(self))), _FIELD_NAMES_KEY: field_names})
 
-    def may_have_changed(self, node: Node, since: datetime | None, now: datetime) -> bool:
-        """Return whether a node's overrides may have changed or expired at or after ``since``. None means ever."""
-        changes = [change for change in self.history if since is None or change.time >= since]
-        if len(changes) == len(self.history) < self.revision or any(change.blocks for change in changes):
-            return True  # The history is cut off, or has raw overrides, which have no scope.
-        rules = [rule for change in changes for rule in (*change.added, *change.removed)]
-        rules += [rule for rule in self.rules if rule.is_expired(now) and not (since and rule.is_expired(since))]
-        return any(rule.scope.matches(node) for rule in rules)
-
     def apply(self, change: Change) -> RuleSet:
         """Return the rule set after a change, with at most ``MAX_HISTORY`` history entries."""
         rules = {*self.rules}.difference(change.removed).union(change.added)

@@ -1,4 +1,8 @@
-"""The state of an override on a node (U25, U32, U34). Plans, lists, the status page and the metrics all use it."""
+"""The state of a key or an override on a node (U25, U29, U32, U34). This module does no I/O and reads no clock.
+
+Only ``compute_key_state`` decides whether a key is pending. It compares what the files should hold with the digests of
+what was last seen in them, which ``digest_files`` computes for a sync or the watch.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +17,7 @@ from configdb_sync.common.jsonvalues import ABSENT, Json, JsonOrAbsent, find_cha
 from configdb_sync.common.names import CONFIGURATION_KEY
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.hiera.lookup import deep_merge
-from configdb_sync.inventory.keys import is_overlapping, is_prefix
+from configdb_sync.inventory.keys import get_value, is_overlapping, is_prefix
 from configdb_sync.overrides.ledger import KeyDigest, compute_digest
 from configdb_sync.overrides.node_data import Documents, NodeData, RawAddress, RawOverride
 from configdb_sync.overrides.rendering import Blocks, Rendering, apply_rules, get_block_value, get_blocks
@@ -24,18 +28,23 @@ NO_OVERRIDE = ""
 """The digest of a key whose override is gone from the files."""
 
 NOT_WRITTEN = "?"
-"""The digest of a key that a sync could not write to all files. No deployment counts for it."""
+"""The digest of a key that a sync could not read or write in some file. No deployment counts for it."""
 
 
 class State(StrEnum):
-    """The progress of an override on a node."""
+    """The states of a key, an override or a file on a node, the most urgent first. All outputs use these words."""
 
+    FAILED = "failed"
+    SYNCING = "syncing"
     PENDING = "pending"
+    DRIFTED = "drifted"
     SYNCED = "synced"
     DEPLOYED = "deployed"
     SHADOWED = "shadowed"
     BLOCKED = "blocked"
     MISSING = "missing"
+    UNKNOWN = "unknown"
+    CURRENT = "current"
 
 
 class DeploymentState(StrEnum):
@@ -125,7 +134,6 @@ def compute_state(
 ) -> NodeState:
     """Return the state of one of a node's rules or raw overrides.
 
-    "Synced" refers to the files as the last sync left them. A plan finds later changes on the node.
     ``missing_ids`` are the nodes that the last full sync did not find, and ``deployments`` this node's tracked keys.
     """
     if rendering.data.node.id in missing_ids:
@@ -143,7 +151,7 @@ def compute_state(
 
 def compute_key_state(rendering: Rendering, key: KeyPath, deployments: Iterable[KeyDeployment]) -> NodeState:
     """Return whether a key's effective values are pending, synced or deployed, even if something shadows them."""
-    if not _is_synced(rendering, key):
+    if find_pending_sources(rendering, key):
         return _PENDING
     entry = next((entry for entry in deployments if entry.key == key), None)
     if entry is None or entry.digest != rendering.digests.get(key):
@@ -151,64 +159,69 @@ def compute_key_state(rendering: Rendering, key: KeyPath, deployments: Iterable[
     return _SYNCED_STATES[entry.state]
 
 
-def compute_removed_states(rendering: Rendering, deployments: Iterable[KeyDeployment]) -> dict[KeyPath, NodeState]:
-    """Return the keys whose override was removed or has expired, but whose old value the node still uses.
+def compute_key_states(rendering: Rendering, deployments: Collection[KeyDeployment] = ()) -> dict[KeyPath, NodeState]:
+    """Return the state of each overridden key, and of each whose override is gone but may still be in use.
 
-    They are pending while the files have it, and then synced until the node is deployed.
+    The latter is pending while the files have its old value, and then synced until the node is deployed.
     """
-    states = {
-        entry.key: _SYNCED_STATES[entry.state] if _is_synced(rendering, entry.key) else _PENDING
-        for entry in deployments
-        if entry.state.is_outstanding
+    undeployed = {entry.key: _SYNCED_STATES[entry.state] for entry in deployments if entry.state.is_outstanding}
+    states = {}
+    for key in sorted({*rendering.targets, *undeployed, *(entry.key for entry in rendering.data.ledger.synced)}):
+        state = compute_key_state(rendering, key, deployments)
+        if key in rendering.targets or state is _PENDING:
+            states[key] = state
+        elif key in undeployed:
+            states[key] = undeployed[key]
+    return states
+
+
+def list_pending_keys(rendering: Rendering) -> frozenset[KeyPath]:
+    """Return the keys for which a sync has yet to write an override to a node's files, or remove one from them."""
+    return frozenset(key for key, state in compute_key_states(rendering).items() if state is _PENDING)
+
+
+def find_pending_sources(rendering: Rendering, key: KeyPath) -> list[str]:
+    """Return the data sources in which a key was not seen with its effective value.
+
+    The node's values in ConfigDB prove nothing about its files: they may have come from Nailgun or another tool.
+    """
+    seen = [entry for entry in rendering.data.ledger.synced if is_prefix(entry.key, key)]
+    sources = {*rendering.targets.get(key, ()), *(entry.data_source for entry in seen if entry.key == key)}
+    # The key may have been seen as part of a larger override, such as a raw one that its rule has replaced.
+    confirmed_sources = {
+        entry.data_source for entry in seen if entry == _digest_key(rendering.effective, entry.key, entry.data_source)
     }
-    states |= {entry.key: _PENDING for entry in rendering.data.ledger.synced if not _is_synced(rendering, entry.key)}
-    active_keys = list_overridden_keys(rendering)
-    return {key: state for key, state in states.items() if key not in active_keys}
+    return [
+        source
+        for source in sorted(sources)
+        if source not in confirmed_sources
+        # Readers of ConfigDB must get the value too. On tuning-box, another tool's PUT drops the rendered blocks.
+        or not is_json_equal(
+            get_value(rendering.stored, (source, *key)), get_value(rendering.effective, (source, *key))
+        )
+    ]
 
 
-def has_pending_keys(rendering: Rendering) -> bool:
-    """Return whether a sync would write an override to a node's files, or remove one from them."""
-    keys = {*list_overridden_keys(rendering), *(entry.key for entry in rendering.data.ledger.synced)}
-    return not all(_is_synced(rendering, key) for key in keys)
+def digest_files(rendering: Rendering, files: Documents, unread_sources: Collection[str] = ()) -> frozenset[KeyDigest]:
+    """Return what a node's files hold for the overridden keys, and for removed overrides until they are gone.
+
+    A data source that is neither in ``files`` nor in ``unread_sources`` has no file.
+    """
+    overridden = {(key, source) for key, sources in rendering.targets.items() for source in sources}
+    digests = set()
+    for key, source in overridden.union((entry.key, entry.data_source) for entry in rendering.data.ledger.synced):
+        entry = KeyDigest(key, source, NOT_WRITTEN) if source in unread_sources else _digest_key(files, key, source)
+        if (key, source) in overridden or entry != _digest_key(rendering.effective, key, source):
+            digests.add(entry)
+    return frozenset(digests)
 
 
-def list_overridden_keys(rendering: Rendering) -> set[KeyPath]:
-    """Return the keys of the rules and raw overrides that are in force on a node."""
-    raw_keys = [override.key for override in rendering.data.raw if override.hidden_by is None]
-    return {*raw_keys, *(rule.key for rule in rendering.rules)}
-
-
-def digest_overridden_keys(rendering: Rendering, files: Documents) -> frozenset[KeyDigest]:
-    """Return the digest of each overridden key in a node's files, for ``Ledger.synced``."""
-    return frozenset(digest_key(files, key) for key in list_overridden_keys(rendering))
-
-
-def digest_key(documents: Documents, key: KeyPath) -> KeyDigest:
-    """Return the digest of a key's values in all of a node's documents."""
-    return KeyDigest(key, compute_digest(_get_values_by_source(get_blocks(documents, key[0]), key)))
+def _digest_key(documents: Documents, key: KeyPath, source: str) -> KeyDigest:
+    return KeyDigest(key, source, compute_digest(get_value(documents, (source, *key))))
 
 
 def _get_values_by_source(blocks: Blocks, key: KeyPath) -> dict[str, Json]:
     return {source: value for source, block in blocks.items() if (value := get_block_value(block, key)) is not ABSENT}
-
-
-def _is_synced(rendering: Rendering, key: KeyPath) -> bool:
-    """Return whether the last sync left ``key`` in the node's files with its current effective values."""
-    expected_digest, synced_digests = digest_key(rendering.effective, key), rendering.data.ledger.synced
-    # Readers of ConfigDB must get the value too. On tuning-box, another tool's PUT drops the rendered blocks.
-    if expected_digest != digest_key(rendering.stored, key):
-        return False
-    if expected_digest in synced_digests:
-        return True
-    # The key may have been synced as part of a larger override, such as a raw one that its rule has replaced.
-    if any(
-        is_prefix(synced_key.key, key[:-1]) and synced_key == digest_key(rendering.effective, synced_key.key)
-        for synced_key in synced_digests
-    ):
-        return True
-    # Where nothing was overridden at the last sync, the files hold the node's own values.
-    is_own_value = expected_digest == digest_key(rendering.data.values, key)
-    return is_own_value and not any(is_overlapping(synced_key.key, key) for synced_key in synced_digests)
 
 
 def _get_blocked_or_shadowed_state(rendering: Rendering, rule: Rule) -> NodeState | None:

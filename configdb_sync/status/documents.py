@@ -10,7 +10,7 @@ from configdb_sync.common.names import LevelPath
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import DocumentAddress
 from configdb_sync.inventory.nodes import Inventory
-from configdb_sync.overrides.outstanding import OutstandingKey
+from configdb_sync.overrides.progress import KeyState
 from configdb_sync.overrides.results import OverrideStatus
 from configdb_sync.queries.explanation import Explanation
 from configdb_sync.queries.results import SearchResult
@@ -40,8 +40,8 @@ class DocumentReader(Protocol):
     ) -> Sequence[OverrideStatus]:
         """Return the rules and raw overrides with their states, or those that apply to the node with this ID."""
 
-    def list_outstanding(self, environment_id: int) -> Sequence[OutstandingKey]:
-        """Return the keys whose overrides still need a sync or a deployment."""
+    def list_key_states(self, environment_id: int) -> Sequence[KeyState]:
+        """Return the state of each key that is or was overridden, on each node."""
 
     def load_inventory(self, environment_id: int) -> Inventory:
         """Return an environment's nodes."""

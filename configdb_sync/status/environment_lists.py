@@ -3,25 +3,23 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 
 import msgspec
 
-from configdb_sync.common.names import format_level_path, parse_level_path
+from configdb_sync.common.names import parse_level_path
 from configdb_sync.configdb.addresses import Addresses
 from configdb_sync.configdb.model import OverrideSummary
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory.nodes import Node
-from configdb_sync.overrides.outstanding import OutstandingKey
+from configdb_sync.overrides.progress import KeyState
 from configdb_sync.overrides.results import OverrideStatus
 from configdb_sync.overrides.states import DeploymentState, State
 from configdb_sync.status.parameters import OverridesQuery
 from configdb_sync.status.queries import SourceOwner
-from configdb_sync.status.representations import FindingItem, NodeItem, NodeMark, OverrideItem, RemovedOverrideItem
-from configdb_sync.store.findings import FindingKind, StoredFinding
+from configdb_sync.status.representations import FindingItem, NodeItem, OverrideItem, RemovedOverrideItem
+from configdb_sync.store.findings import StoredFinding
 from configdb_sync.store.sync_states import NodeRow
-
-_DRIFT_KINDS = frozenset({FindingKind.DRIFT, FindingKind.WITHHELD})
 
 
 def build_override_item(status: OverrideStatus, owners: Mapping[str, SourceOwner]) -> OverrideItem:
@@ -52,7 +50,7 @@ def filter_overrides(overrides: Iterable[OverrideItem], query: OverridesQuery) -
     return list(filter(matches_query, overrides))
 
 
-def build_removed_items(removed_keys: Iterable[OutstandingKey]) -> list[RemovedOverrideItem]:
+def build_removed_items(removed_keys: Iterable[KeyState]) -> list[RemovedOverrideItem]:
     """Return one item per key, sorted by key."""
     items: dict[KeyPath, RemovedOverrideItem] = {}
     for entry in removed_keys:
@@ -142,42 +140,13 @@ def format_marker(fields: Sequence[object]) -> str:
     return json.dumps(fields, separators=(",", ":"))
 
 
-def find_overridden_levels(overrides: Iterable[OverrideSummary]) -> frozenset[str]:
-    """Return the innermost level of each override as a path, such as ``/nodes/46/``."""
-    return frozenset(format_level_path(parse_level_path(override.level_path)[-1:]) for override in overrides)
-
-
-def find_drifted_files(open_findings: Iterable[StoredFinding]) -> frozenset[tuple[str, str]]:
-    """Return the node ID and data source of each file that differs from ConfigDB, according to the watch."""
-    return frozenset(
-        (stored.finding.node, stored.finding.data_source)
-        for stored in open_findings
-        if stored.finding.kind in _DRIFT_KINDS
-    )
-
-
-def compute_node_marks(
-    rows: Iterable[NodeRow],
-    drifted_files: Iterable[tuple[str, str]],
-    overridden_levels: Collection[str],
-    addresses: Addresses,
-) -> dict[str, tuple[NodeMark, ...]]:
-    """Return the labels "drifted" and "overridden" by node ID, for the nodes that have any.
-
-    A node counts as overridden if its own level is in ``overridden_levels``.
-    """
-    drifted_node_ids = {node_id for node_id, _ in drifted_files}
-    marks_by_node: dict[str, tuple[NodeMark, ...]] = {}
-    for row in rows:
-        if row.node in drifted_node_ids:
-            marks_by_node[row.node] = ("drifted",)
-        levels = addresses.resolve_node(row.node, row.fqdn) if overridden_levels else None
-        if levels is None:
-            continue
-        innermost_level = format_level_path(levels[-1:])
-        if innermost_level in overridden_levels:
-            marks_by_node[row.node] = (*marks_by_node.get(row.node, ()), "overridden")
-    return marks_by_node
+def find_overridden_ids(
+    rows: Iterable[NodeRow], overrides: Iterable[OverrideSummary], addresses: Addresses
+) -> set[str]:
+    """Return the IDs of the nodes whose own level has overrides."""
+    overridden_levels = {parse_level_path(override.level_path)[-1:] for override in overrides}
+    levels_by_node = {row.node: addresses.resolve_node(row.node, row.fqdn) for row in rows if overridden_levels}
+    return {node_id for node_id, levels in levels_by_node.items() if levels and levels[-1:] in overridden_levels}
 
 
 def _any_field_contains(fields: Iterable[str | None], text: str | None) -> bool:

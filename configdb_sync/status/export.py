@@ -36,10 +36,11 @@ class StatusExport:
 
     @property
     def exit_code(self) -> ExitCode:
-        """``PARTIAL`` if an environment has failed, else ``DRIFT`` if there are findings, else ``OK``."""
+        """``PARTIAL`` if an environment has failed, else ``DRIFT`` if there are findings or pending keys."""
         if any(map(_has_failed, self.environments)):
             return ExitCode.PARTIAL
-        return ExitCode.DRIFT if any(environment.finding_count for environment in self.environments) else ExitCode.OK
+        has_findings = any(environment.finding_count for environment in self.environments)
+        return ExitCode.DRIFT if has_findings or any(keys.pending for keys in self.progress.values()) else ExitCode.OK
 
 
 def _has_failed(environment: EnvironmentStatus) -> bool:

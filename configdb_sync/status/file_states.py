@@ -4,20 +4,21 @@ from __future__ import annotations
 
 import logging
 import threading
-from collections import Counter
-from collections.abc import Collection, Iterable, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Sequence
 from concurrent.futures import Future
 from dataclasses import dataclass
 
 from configdb_sync.common.clock import Clock
 from configdb_sync.configdb.model import OverrideSummary
 from configdb_sync.errors import ConfigDBSyncError, NotFoundError, UnsupportedError
-from configdb_sync.overrides.outstanding import OutstandingKey
+from configdb_sync.overrides.progress import KeyState
 from configdb_sync.overrides.states import State
 from configdb_sync.overrides.storage import OverrideStorage
 from configdb_sync.status.documents import DocumentReader
 from configdb_sync.status.history import StatusHistory
-from configdb_sync.status.representations import FileProgress, FileStates
+from configdb_sync.status.representations import FileStates
+from configdb_sync.store.findings import Finding, FindingKind
 from configdb_sync.store.runs import RUNNING
 from configdb_sync.store.sync_states import SyncMatrix, SyncState
 from configdb_sync.store.tracked_nodes import TrackedNodeStore
@@ -29,24 +30,26 @@ _BACKGROUND_WAIT_SECONDS = 0.5
 _SUMMARY_CACHE_SECONDS = 10
 _UNLISTED_CACHE_SECONDS = 300
 """How long a raw override may go unnoticed on a server that cannot list its overrides."""
-_STATES_BY_STATUS = {SyncState.ERROR: FileProgress.FAILED, SyncState.BUILD: FileProgress.SYNCING}
+_STATES_BY_STATUS: dict[SyncState | None, State] = {SyncState.ERROR: State.FAILED, SyncState.BUILD: State.SYNCING}
+FILE_STATES = (State.FAILED, State.SYNCING, State.PENDING, State.DRIFTED, State.SYNCED, State.UNKNOWN, State.CURRENT)
+"""The states that a file can be in, the most urgent first."""
 
 
 @dataclass(frozen=True)
 class OverrideProgress:
-    """The non-empty override documents of an environment, and its outstanding keys, which are None if unknown.
+    """The non-empty override documents of an environment, and the states of its keys, which are None if unknown.
 
     ``stamp`` changes whenever either may have changed.
     """
 
     summaries: Sequence[OverrideSummary] = ()
-    outstanding: Sequence[OutstandingKey] | None = None
+    key_states: Sequence[KeyState] | None = None
     stamp: object = None
 
 
 @dataclass(frozen=True)
 class ProgressReader:
-    """Finds an environment's outstanding keys. That reads many documents, so it is repeated only after a change.
+    """Finds the states of an environment's keys. That reads many documents, so it is repeated only after a change.
 
     With ``always_wait``, the result is awaited even for a large environment.
     """
@@ -72,18 +75,18 @@ class ProgressReader:
                 TrackedNodeStore(self.history.database, environment_id).read_stamp(),
                 [rule.is_expired(self.history.clock.now()) for rule in rule_set.rules],
             )
-            key = ("outstanding", environment_id)
+            key = ("key_states", environment_id)
             future = cache.get_or_compute(key, stamp, lambda: self._start_reading(environment_id))
             try:
-                outstanding = future.result(_BACKGROUND_WAIT_SECONDS if is_large and not self.always_wait else None)
+                key_states = future.result(_BACKGROUND_WAIT_SECONDS if is_large and not self.always_wait else None)
             except TimeoutError:
-                outstanding = None
+                key_states = None
             except Exception:
                 cache.discard(key)
                 raise
-            return OverrideProgress(summaries or (), outstanding, (stamp, outstanding is None))
+            return OverrideProgress(summaries or (), key_states, (stamp, key_states is None))
         except NotFoundError:
-            return OverrideProgress(outstanding=(), stamp=())  # ConfigDB does not have the environment.
+            return OverrideProgress(key_states=(), stamp=())  # ConfigDB does not have the environment.
         except ConfigDBSyncError as error:
             _LOG.debug("environment %d: cannot read the overrides: %s", environment_id, error)
             return OverrideProgress()
@@ -102,61 +105,53 @@ class ProgressReader:
         except UnsupportedError:
             return None
 
-    def _start_reading(self, environment_id: int) -> Future[Sequence[OutstandingKey]]:
-        future: Future[Sequence[OutstandingKey]] = Future()
+    def _start_reading(self, environment_id: int) -> Future[Sequence[KeyState]]:
+        future: Future[Sequence[KeyState]] = Future()
 
         def read() -> None:
             try:
-                future.set_result(self.documents.list_outstanding(environment_id))
+                future.set_result(self.documents.list_key_states(environment_id))
             except Exception as error:
                 future.set_exception(error)
 
         # Unlike an executor's thread, a daemon does not delay the end of the process.
-        threading.Thread(target=read, name="outstanding keys", daemon=True).start()
+        threading.Thread(target=read, name="key states", daemon=True).start()
         return future
 
 
 def compute_file_states(
-    matrix: SyncMatrix,
-    outstanding: Iterable[OutstandingKey] | None,
-    drifted_files: Collection[tuple[str, str]],
-    unreadable_ids: Collection[str],
+    matrix: SyncMatrix, key_states: Iterable[KeyState] | None, findings: Iterable[Finding]
 ) -> dict[str, FileStates]:
-    """Return the states of each node's files by node ID. ``drifted_files`` has pairs of node ID and data source.
-
-    The watch reports a pending override as drift too, so "pending" takes precedence. ``unreadable_ids`` are the nodes
-    that it could not check.
-    """
-    override_states: dict[tuple[str, str], FileProgress] = {}
-    unchecked_ids = set(unreadable_ids)
-    for key in outstanding or ():
+    """Return the states of each node's files by node ID, given the states of the keys and the open findings."""
+    known_states: dict[tuple[str, str], set[State]] = defaultdict(set)
+    unchecked_ids = set()
+    for key in key_states or ():
         if key.state is State.MISSING:
             unchecked_ids.add(key.node)
-        for file in ((key.node, source) for source in key.data_sources):
-            if key.state is State.PENDING:
-                override_states[file] = FileProgress.PENDING
-            else:
-                override_states.setdefault(file, FileProgress.SYNCED)
-    known_states = override_states | {
-        file: FileProgress.DRIFTED for file in drifted_files if override_states.get(file) is not FileProgress.PENDING
-    }
+        for source in key.data_sources:
+            known_states[key.node, source].add(key.state)
+    for finding in findings:
+        if finding.kind is FindingKind.NODE_FAILED:
+            unchecked_ids.add(finding.node)
+        elif finding.kind in {FindingKind.DRIFT, FindingKind.WITHHELD}:
+            known_states[finding.node, finding.data_source].add(State.DRIFTED)
+        elif finding.is_pending_without_keys:
+            known_states[finding.node, finding.data_source].add(State.PENDING)
 
-    def compute_state(node_id: str, source: str, status: SyncState | None) -> FileProgress | None:
-        if status in _STATES_BY_STATUS:
-            return _STATES_BY_STATUS[status]
-        default_state = (
-            FileProgress.UNKNOWN if outstanding is None or node_id in unchecked_ids else FileProgress.CURRENT
-        )
-        # An override may be pending for a file that does not exist yet.
-        return known_states.get((node_id, source), None if status is None else default_state)
+    def compute_states(node_id: str, source: str, status: SyncState | None) -> tuple[State, ...]:
+        all_states = {*known_states.get((node_id, source), ()), _STATES_BY_STATUS.get(status)}
+        states = tuple(state for state in FILE_STATES if state in all_states)
+        if states or status is None:  # An override may be pending for a file that does not exist yet.
+            return states
+        return (State.UNKNOWN,) if key_states is None or node_id in unchecked_ids else (State.CURRENT,)
 
     return {
-        row.node: tuple(compute_state(row.node, *file) for file in zip(matrix.data_sources, row.states, strict=True))
+        row.node: tuple(compute_states(row.node, *file) for file in zip(matrix.data_sources, row.states, strict=True))
         for row in matrix.rows
     }
 
 
 def count_file_states(rows: Iterable[FileStates]) -> dict[str, int]:
-    """Return the number of files in each state, the most urgent first."""
-    counts = Counter(state for states in rows for state in states)
-    return {state.value: counts[state] for state in FileProgress}
+    """Return the number of files in each state, the most urgent first. A file counts for each of its states."""
+    counts = Counter(state for files in rows for states in files for state in states)
+    return {state.value: counts[state] for state in FILE_STATES}

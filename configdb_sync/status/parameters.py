@@ -7,7 +7,7 @@ from typing import Annotated, Literal
 from msgspec import Meta
 
 from configdb_sync.hiera.lookup import MergeStrategy
-from configdb_sync.status.representations import FileProgress
+from configdb_sync.overrides.states import State
 from configdb_sync.tenants.parameters import Level, Limit, PageQuery, Query, RequiredText, Text
 
 
@@ -16,7 +16,7 @@ class MatrixQuery(PageQuery, frozen=True, kw_only=True):
 
     node: Text | None = None
     status: Literal["ACTIVE", "BUILD", "ERROR", "null"] | None = None
-    state: FileProgress | None = None
+    state: State | None = None
 
 
 class SearchQuery(PageQuery, frozen=True, kw_only=True):

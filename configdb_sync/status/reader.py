@@ -22,8 +22,9 @@ from configdb_sync.configdb.model import DocumentAddress
 from configdb_sync.errors import NotFoundError, SettingsError
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.inventory.nodes import Node
-from configdb_sync.overrides.outstanding import OutstandingKey
+from configdb_sync.overrides.progress import KeyState
 from configdb_sync.overrides.results import OverrideStatus
+from configdb_sync.overrides.states import State
 from configdb_sync.overrides.storage import OverrideStorage
 from configdb_sync.queries.results import SearchResult
 from configdb_sync.queries.search import KeyMatch, parse_pattern
@@ -44,7 +45,6 @@ from configdb_sync.status.parameters import (
 from configdb_sync.status.queries import SourceOwner
 from configdb_sync.status.representations import (
     EnvironmentPage,
-    FileProgress,
     FileStates,
     FindingPage,
     HistoryView,
@@ -56,7 +56,6 @@ from configdb_sync.status.representations import (
     NodeChangeItem,
     NodeFileItem,
     NodeItem,
-    NodeMark,
     NodeView,
     OverridePage,
     RemovedOverrideItem,
@@ -67,7 +66,7 @@ from configdb_sync.status.representations import (
     build_document_url,
     build_environment_url,
 )
-from configdb_sync.store.findings import FindingKind, FindingStore
+from configdb_sync.store.findings import FindingStore
 from configdb_sync.store.records import load_fqdns
 from configdb_sync.store.runs import StoredRun
 from configdb_sync.store.sync_states import NodeRow, SyncMatrix
@@ -113,10 +112,10 @@ class _EnvironmentFiles:
     matrix: SyncMatrix
     addresses: Addresses
     states_by_node: dict[str, FileStates]
-    marks_by_node: dict[str, tuple[NodeMark, ...]]
+    overridden_ids: set[str]
     document_counts: dict[str, int]
     state_counts: dict[str, int]
-    outstanding: Sequence[OutstandingKey] | None
+    key_states: Sequence[KeyState] | None
     stamp: object
 
 
@@ -171,12 +170,12 @@ class StatusReader:
             rows = [
                 row
                 for row in queries.filter_rows(files.matrix.rows, query.node, query.status)
-                if query.state is None or query.state in files.states_by_node[row.node]
+                if query.state is None or any(query.state in states for states in files.states_by_node[row.node])
             ]
             rows.sort(key=lambda row: _rank_node_by_urgency(row, files))
             page = _paginate(rows, query.marker, limit, lambda row: row.node)
             items = representations.build_matrix_rows(
-                page.items, files.addresses, files.marks_by_node, files.states_by_node
+                page.items, files.addresses, files.overridden_ids, files.states_by_node
             )
             return items, page.marker
 
@@ -207,12 +206,14 @@ class StatusReader:
         stored_row = next((row for row in files.matrix.rows if row.node == node_id), None)
         if stored_row is None:
             raise StatusNotFoundError(f"node not found in environment {environment_id}")
-        (row,) = representations.build_matrix_rows([stored_row], files.addresses, {}, files.states_by_node)
+        (row,) = representations.build_matrix_rows(
+            [stored_row], files.addresses, files.overridden_ids, files.states_by_node
+        )
         owners = files.owners
         file_items = [
-            NodeFileItem(data_source=name, tenant=owners[name].tenant if name in owners else None, state=state)
-            for name, state in zip(files.matrix.data_sources, row.states, strict=True)
-            if state is not None
+            NodeFileItem(data_source=name, tenant=owners[name].tenant if name in owners else None, states=states)
+            for name, states in zip(files.matrix.data_sources, row.states, strict=True)
+            if states
         ]
         node = self._load_nodes(environment_id).get(node_id)
         overrides, changes = [], []
@@ -442,23 +443,20 @@ class StatusReader:
                 matrix, matrix_stamp
             )
         addresses = self.history.get_addresses(environment_id, get_client, matrix_stamp)
-        findings = self._findings.list_open(environment_id)
-        drifted_files = environment_lists.find_drifted_files(findings)
-        unreadable_ids = {stored.finding.node for stored in findings if stored.finding.kind is FindingKind.NODE_FAILED}
-        stamp = (matrix_stamp, owners, addresses.levels, progress.stamp, drifted_files, unreadable_ids)
+        findings = [stored.finding for stored in self._findings.list_open(environment_id)]
+        stamp = (matrix_stamp, owners, addresses.levels, progress.stamp, findings)
 
         def build() -> _EnvironmentFiles:
-            states_by_node = compute_file_states(matrix, progress.outstanding, drifted_files, unreadable_ids)
-            overridden_levels = environment_lists.find_overridden_levels(progress.summaries)
+            states_by_node = compute_file_states(matrix, progress.key_states, findings)
             return _EnvironmentFiles(
                 owners,
                 matrix,
                 addresses,
                 states_by_node,
-                environment_lists.compute_node_marks(matrix.rows, drifted_files, overridden_levels, addresses),
+                environment_lists.find_overridden_ids(matrix.rows, progress.summaries, addresses),
                 representations.count_documents(matrix.rows),
                 count_file_states(states_by_node.values()),
-                progress.outstanding,
+                progress.key_states,
                 stamp,
             )
 
@@ -469,7 +467,7 @@ class StatusReader:
     ) -> list[RemovedOverrideItem]:
         """Return the removed overrides that still need a sync or a deployment, on all nodes or on one."""
         return environment_lists.build_removed_items(
-            key for key in files.outstanding or () if key.is_removed and node_id in {None, key.node}
+            key for key in files.key_states or () if key.is_removed and node_id in {None, key.node}
         )
 
     def _load_nodes(self, environment_id: int) -> dict[str, Node]:
@@ -543,14 +541,11 @@ class StatusReader:
 
 def _rank_node_by_urgency(row: NodeRow, files: _EnvironmentFiles) -> tuple[bool, ...]:
     """Return a sort key that puts failed nodes first, then those with something outstanding, then overridden ones."""
-    states = files.states_by_node[row.node]
+    states = set().union(*files.states_by_node[row.node])
     return (
         not (row.failed or row.problems),
-        *(
-            state not in states
-            for state in (FileProgress.FAILED, FileProgress.PENDING, FileProgress.DRIFTED, FileProgress.SYNCED)
-        ),
-        row.node not in files.marks_by_node,
+        *(state not in states for state in (State.FAILED, State.PENDING, State.DRIFTED, State.SYNCED)),
+        row.node not in files.overridden_ids,
     )
 
 

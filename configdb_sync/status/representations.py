@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from datetime import datetime
-from enum import StrEnum
 from functools import cache
 from typing import Literal
 
@@ -16,6 +15,7 @@ from configdb_sync.common.jsonvalues import ABSENT, Json
 from configdb_sync.common.masking import Masker
 from configdb_sync.configdb.addresses import Addresses
 from configdb_sync.overrides.results import OverrideOutput
+from configdb_sync.overrides.states import State
 from configdb_sync.queries.explanation import Explanation
 from configdb_sync.status.queries import EnvironmentHoldings, SourceOwner, VersionChanges
 from configdb_sync.store.findings import WatchRound
@@ -28,23 +28,8 @@ from configdb_sync.tenants.representations import Body, Count, DataSourceView, S
 from configdb_sync.tenants.status import StatusName, format_status
 from configdb_sync.tenants.urls import build_url, quote_path
 
-NodeMark = Literal["drifted", "overridden"]
-
-
-class FileProgress(StrEnum):
-    """What is outstanding for a node's file, the most urgent first. Unlike its status, this covers the overrides."""
-
-    FAILED = "failed"
-    SYNCING = "syncing"
-    PENDING = "pending"
-    DRIFTED = "drifted"
-    SYNCED = "synced"
-    UNKNOWN = "unknown"
-    CURRENT = "current"
-
-
-FileStates = tuple[FileProgress | None, ...]
-"""The states of a node's files in the order of the matrix's data sources, with None where it has no file."""
+FileStates = tuple[tuple[State, ...], ...]
+"""The states of each of a node's files, in the order of the matrix's data sources. Empty where it has no file."""
 
 
 class RunItem(Body, kw_only=True):
@@ -164,7 +149,10 @@ class NodeProblemItem(Body, kw_only=True):
 
 
 class MatrixRow(Body, kw_only=True):
-    """A node in the matrix. Its statuses and states are in the order of the matrix's data sources."""
+    """A node in the matrix. Its statuses and states are in the order of the matrix's data sources.
+
+    A file can be in several states at once. If overridden is true, the node's own level has overrides.
+    """
 
     node: str
     fqdn: str | None
@@ -174,7 +162,7 @@ class MatrixRow(Body, kw_only=True):
     run: str | None
     run_started_at: datetime | None
     run_failed: bool
-    marks: tuple[NodeMark, ...]
+    overridden: bool
     problems: list[NodeProblemItem]
 
 
@@ -326,7 +314,7 @@ class NodeFileItem(Body, kw_only=True):
 
     data_source: str
     tenant: str | None
-    state: FileProgress
+    states: tuple[State, ...]
 
 
 class NodeChangeItem(Body, kw_only=True):
@@ -492,7 +480,7 @@ def build_matrix_column(name: str, owner: SourceOwner | None) -> MatrixColumn:
 def build_matrix_rows(
     rows: Sequence[NodeRow],
     addresses: Addresses,
-    marks_by_node: Mapping[str, tuple[NodeMark, ...]],
+    overridden_ids: Collection[str],
     states_by_node: Mapping[str, FileStates],
 ) -> list[MatrixRow]:
     """Return nodes as rows of the matrix."""
@@ -515,7 +503,7 @@ def build_matrix_rows(
             run=row.run,
             run_started_at=row.time,
             run_failed=row.failed,
-            marks=marks_by_node.get(row.node, ()),
+            overridden=row.node in overridden_ids,
             problems=[
                 NodeProblemItem(data_source=problem.data_source, message=problem.message) for problem in row.problems
             ],

@@ -6,7 +6,7 @@ The status page and the metrics read these. A finding keeps its ID, and so its h
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from enum import StrEnum
@@ -31,7 +31,8 @@ _BATCH_SIZE = 500
 class FindingKind(StrEnum):
     """The kinds of problem that the watch reports."""
 
-    DRIFT = "drift"
+    PENDING = "pending"
+    DRIFT = "drifted"
     WITHHELD = "withheld"
     NODE_FAILED = "node-failed"
     NODE_WITHOUT_RUN = "node-without-run"
@@ -48,13 +49,8 @@ class FindingKind(StrEnum):
     NOT_WATCHED = "not-watched"
 
 
-RESOLVED_BY_RUNS = frozenset(
-    {
-        *(FindingKind.DRIFT, FindingKind.WITHHELD, FindingKind.NODE_FAILED, FindingKind.NODE_WITHOUT_RUN),
-        *(FindingKind.OVERRIDE_EXPIRED, FindingKind.RUN_FAILED, FindingKind.RUN_MISSING),
-    }
-)
-"""A run resolves these kinds for each node that it brings in sync, and for the environment if all nodes are."""
+FILE_KINDS = frozenset({FindingKind.PENDING, FindingKind.DRIFT, FindingKind.WITHHELD})
+"""The kinds that concern one file of a node."""
 
 
 @dataclass(frozen=True)
@@ -74,6 +70,11 @@ class Finding:
     key: str = ""
     count: int = 1
     changes: tuple[str, ...] = field(default=(), compare=False, repr=False)
+
+    @property
+    def is_pending_without_keys(self) -> bool:
+        """Whether something other than an override waits for a sync, such as a first upload. Only a plan shows that."""
+        return self.kind is FindingKind.PENDING and not self.count
 
     @property
     def id(self) -> str:
@@ -111,8 +112,7 @@ class WatchRound:
     """An environment's last watch round. ``outcome`` is ``SKIPPED`` or an exit code's name, and ``text`` explains it.
 
     ``last_completed`` is the end of the last round that produced a plan, and the counts come from that round. They are
-    None until there has been one. ``expiring`` counts the overrides that expire soon, and ``pending`` the overridden
-    keys that the next sync changes, once per node.
+    None until there has been one. ``expiring`` counts the overrides that expire soon.
     """
 
     environment: int
@@ -124,7 +124,6 @@ class WatchRound:
     nodes: int | None = None
     overrides: int | None = None
     expiring: int | None = None
-    pending: int | None = None
 
 
 @dataclass(frozen=True)
@@ -163,27 +162,10 @@ class FindingStore:
 
         self.database.write(save_and_resolve)
 
-    def resolve(
-        self,
-        environment_id: int,
-        kinds: Collection[FindingKind],
-        node_ids: Collection[str] | None = None,
-        *,
-        except_keys: Collection[str] = (),
-    ) -> None:
-        """Resolve the open findings of these kinds, optionally only for ``node_ids``, and not for ``except_keys``.
-
-        Include ``""`` in ``node_ids`` to resolve the findings that concern no particular node.
-        """
+    def resolve(self, environment_id: int, should_resolve: Callable[[Finding], bool]) -> None:
+        """Resolve the open findings for which ``should_resolve`` returns true."""
         now = self.clock.now().timestamp()
-        open_findings = [stored_finding.finding for stored_finding in self.list_open(environment_id)]
-        finding_ids = [
-            finding.id
-            for finding in open_findings
-            if finding.kind in kinds
-            and (node_ids is None or finding.node in node_ids)
-            and finding.key not in except_keys
-        ]
+        finding_ids = [stored.finding.id for stored in self.list_open(environment_id) if should_resolve(stored.finding)]
         if finding_ids:
             self.database.write(lambda connection: _update_findings(connection, finding_ids, resolved_at=now))
 
@@ -275,7 +257,7 @@ class FindingStore:
 
     def forget_environment(self, environment_id: int) -> None:
         """Resolve all findings of a deleted environment, and delete its round."""
-        self.resolve(environment_id, tuple(FindingKind))
+        self.resolve(environment_id, lambda _: True)
         in_environment = WATCH_ROUNDS.c.environment == environment_id
         self.database.write(lambda connection: connection.execute(sa.delete(WATCH_ROUNDS).where(in_environment)))
 

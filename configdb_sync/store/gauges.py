@@ -28,12 +28,12 @@ GAUGES = {
     "findings": "Open findings of the watch",
     "nodes": "Nodes in the last plan",
     "nodes_failed": "Nodes that could not be processed",
-    "keys_drifted": "Keys that differ between nodes and ConfigDB",
+    "keys_drifted": "Keys that were changed on a node since its last sync",
     "overrides": "Active rules and raw overrides",
     "overrides_without_effect": "Rules that fail to reach a node in their scope, and raw overrides that reach none",
     "overrides_expired": "Expired rules whose value is still on a node",
     "overrides_expiring": "Rules that expire soon",
-    "keys_pending": "Overridden keys that a sync has yet to write, once per node",
+    "keys_pending": "Overridden keys that were waiting for a sync at the last sync or watch round, once per node",
     "keys_synced": "Overridden keys that are in the files and not known to be deployed, once per node",
     "deployment_known": "Whether it is known which keys are deployed",
     "keys_deployed": "Overridden keys that were deployed after their sync, once per node",
@@ -77,7 +77,9 @@ def _iter_samples(database: Database, clock: Clock) -> Iterator[tuple[str, list[
             yield "last_run_timestamp_seconds", labels, last_run.started.timestamp()
             yield "last_run_success", labels, float(last_run.outcome == ExitCode.OK.name)
             yield "last_run_nodes_failed", labels, run_store.count_failed_nodes([last_run.id]).get(last_run.id, 0)
-        for name, count in _iter_key_samples(TrackedNodeStore(database, environment_id).count_keys()):
+        key_counts = TrackedNodeStore(database, environment_id).count_keys()
+        yield "keys_pending", labels, key_counts.pending
+        for name, count in _iter_key_samples(key_counts):
             yield name, labels, count
         if environment_id in rounds_by_environment:
             counts_by_kind = counts_by_environment.get(environment_id, {})
@@ -110,8 +112,6 @@ def _iter_round_samples(
     yield "nodes", watch_round.nodes or 0
     yield "overrides", watch_round.overrides or 0
     yield "overrides_expiring", watch_round.expiring or 0
-    if watch_round.pending is not None:
-        yield "keys_pending", watch_round.pending
     no_findings = FindingCounts()
     yield "keys_drifted", counts_by_kind.get(FindingKind.DRIFT, no_findings).total
     yield "nodes_failed", counts_by_kind.get(FindingKind.NODE_FAILED, no_findings).findings

@@ -167,7 +167,6 @@ WATCH_ROUNDS = sa.Table(
     sa.Column("nodes", sa.Integer),
     sa.Column("overrides", sa.Integer),
     sa.Column("expiring", sa.Integer),
-    sa.Column("pending", sa.Integer),
 )
 """Each environment's last watch round. ``last_completed`` and the counts come from the last round with a plan."""
 
@@ -187,13 +186,14 @@ TRACKED_NODES = sa.Table(
     sa.Column("node", sa.Text, primary_key=True),
     sa.Column("body", EncryptedBytes, nullable=False),
     sa.Column("stamp", sa.Integer, nullable=False),
+    sa.Column("pending", sa.Integer, nullable=False),
     sa.Column("synced", sa.Integer, nullable=False),
     sa.Column("deployed", sa.Integer, nullable=False),
     sa.Column("waiting", sa.Integer, nullable=False),
     sa.Column("removed", sa.Integer, nullable=False),
     sa.Column("unknown", sa.Integer, nullable=False),
 )
-"""Which overridden keys are deployed on a node (U34). ``stamp`` is a random number that changes with the row."""
+"""Which keys are pending and deployed on a node (U34). ``stamp`` is a random number that changes with the row."""
 
 ROLLOUTS = sa.Table(
     "rollouts",

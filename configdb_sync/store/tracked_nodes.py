@@ -16,15 +16,16 @@ from configdb_sync.store.schema import TRACKED_NODES
 
 
 class DeploymentCounts(NamedTuple):
-    """Numbers of overridden keys that are in the nodes' files. A key counts once per node.
+    """Numbers of overridden keys. A key counts once per node.
 
     Attributes:
-        synced, deployed: As in ``KeyProgress``.
+        pending, synced, deployed: As in ``KeyProgress``.
         waiting: The synced keys that are known to wait for a deployment.
         removed: The waiting keys whose override was removed or has expired.
         unknown: Keys of which it is unknown whether they are deployed, including those of removed overrides.
     """
 
+    pending: int = 0
     synced: int = 0
     deployed: int = 0
     waiting: int = 0

@@ -16,11 +16,12 @@ from configdb_sync.common.names import LevelPath
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import DocumentAddress, Etags
 from configdb_sync.errors import ConfigDBSyncError, NodeFileError, UnexpectedResponseError
+from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.overrides.derived_values import GLOBALS
 from configdb_sync.overrides.ledger import Ledger
 from configdb_sync.overrides.node_data import Documents
 from configdb_sync.overrides.rendering import Rendering
-from configdb_sync.overrides.states import digest_overridden_keys
+from configdb_sync.overrides.states import digest_files, list_pending_keys
 from configdb_sync.store.records import Record
 from configdb_sync.sync.decision import Decision, FileAction
 from configdb_sync.sync.digest_records import RecordWriter
@@ -63,6 +64,7 @@ class _NodeApplier:
     is_ledger_changed: bool = False
     etags: Mapping[int, Etags] | None = None
     observation: NodeObservation | None = None
+    pending_keys: frozenset[KeyPath] = frozenset()
 
     def __post_init__(self) -> None:
         work = self.work
@@ -134,13 +136,13 @@ class _NodeApplier:
         rendering = self.work.rendering
         if rendering is None:
             return
-        documents = self.work.documents
-        before = {work.data_source: work.document.values if work.document else {} for work in documents}
+        documents, before = self.work.documents, self.work.files
         after = before | {
             work.data_source: work.decision.target for work in documents if work.data_source in self.written_sources
         }
         self.observation = self._observe_node(rendering, before, after)
-        synced_digests = digest_overridden_keys(rendering, {**rendering.data.values, **after})
+        synced_digests = digest_files(rendering, after, self.work.unread_sources)
+        self.pending_keys = list_pending_keys(rendering.assume_stored(Ledger(synced=synced_digests)))
         try:
             self._update_ledger(partial(replace, synced=synced_digests))
         except ConfigDBSyncError as error:
@@ -148,11 +150,11 @@ class _NodeApplier:
 
     def _observe_node(self, rendering: Rendering, before: Documents, after: Documents) -> NodeObservation:
         """Return what the tracker needs to know about the node's files (U34)."""
-        failed_sources = {problem.data_source for problem in self.work.plan.problems} - before.keys()
+        failed_sources = self.work.unread_sources
         unknown_keys = {
             key for source, record in self.work.records.items() if source in failed_sources for key in record.overridden
         }
-        unknown_keys.update(key for source in failed_sources for key in rendering.overrides.get(source or "", ()))
+        unknown_keys.update(key for source in failed_sources for key in rendering.overrides.get(source, ()))
         unknown_keys.update(raw.address.key for raw in rendering.data.raw if raw.address.data_source in failed_sources)
         keys = observe_keys(rendering, before, after, self.context.get_tracked_keys(self.node_id), unknown_keys)
         # Before its first deployment, a node has no globals.yaml.
@@ -295,6 +297,7 @@ class _NodeApplier:
             fingerprint=self._build_fingerprint(),
             transferred_bytes=self.transferred_bytes,
             observation=self.observation,
+            pending_keys=self.pending_keys,
         )
 
     def _build_fingerprint(self) -> NodeFingerprint | None:
@@ -314,7 +317,7 @@ class _NodeApplier:
             state=state,
             node=plan.inventory_node,
             rules_digest=self.context.rules.compute_digest(plan.inventory_node, self.work.rule_set),
-            unchanged_sources=(*plan.unchanged_sources, *(change.data_source for change in plan.changes)),
+            unchanged_sources=plan.examined_sources,
             undeclared_files=plan.undeclared_files,
             notes=plan.notes,
             required_sources=self.work.data_sources,

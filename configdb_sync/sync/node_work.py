@@ -105,6 +105,16 @@ class NodeWork:
     rule_set: RuleSet = NO_RULES
     rendering: Rendering | None = None
 
+    @property
+    def files(self) -> dict[str, Document]:
+        """The data in the node's files before the run, by data source."""
+        return {work.data_source: work.document.values if work.document else {} for work in self.documents}
+
+    @property
+    def unread_sources(self) -> set[str]:
+        """The data sources that could not be planned."""
+        return {problem.data_source for problem in self.plan.problems if problem.data_source} - self.files.keys()
+
 
 class DocumentSource(Protocol):
     """Turns what is read from a node into documents, and declares what a run may do with them."""

@@ -9,6 +9,7 @@ from configdb_sync.common.jsonvalues import hash_value, is_json_equal
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.inventory.keys import get_value
 from configdb_sync.overrides.node_data import Documents
+from configdb_sync.overrides.progress import KeyCheck
 from configdb_sync.overrides.rendering import Rendering
 from configdb_sync.overrides.service_options import ServiceOption, list_options
 from configdb_sync.overrides.states import NO_OVERRIDE, NOT_WRITTEN
@@ -46,8 +47,8 @@ class KeyTracker(Protocol):
     def load_digests(self) -> Mapping[str, Mapping[KeyPath, str]]:
         """Return the tracked keys by node ID, each with its ``KeyDeployment.digest``."""
 
-    def record(self, observations: Collection[NodeObservation], /) -> None:
-        """Take note of the nodes that a sync has examined."""
+    def record(self, observations: Collection[NodeObservation], checks: Mapping[str, KeyCheck], /) -> None:
+        """Take note of the nodes whose files a sync has examined. ``checks`` is keyed by node ID."""
 
 
 def hash_key_digests(digests: Mapping[KeyPath, str]) -> str:

@@ -8,12 +8,13 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from configdb_sync.common.jsonvalues import dumps_canonical
 from configdb_sync.common.names import natural_sort_key
 from configdb_sync.errors import ConfigDBSyncError, PlanChangedError
 from configdb_sync.inventory.nodes import Node
+from configdb_sync.overrides.ledger import KeyDigest
 from configdb_sync.overrides.warnings import OverrideWarning
 from configdb_sync.store.approvals import UnsafeChange, hash_unsafe_changes
 from configdb_sync.sync.decision import FileAction
@@ -102,6 +103,11 @@ class NodePlan:
         """Whether anything is uploaded or written for this node."""
         return bool(self.changes)
 
+    @property
+    def examined_sources(self) -> tuple[str, ...]:
+        """The data sources that were compared with ConfigDB. Empty if the node was skipped or failed as a whole."""
+        return (*self.unchanged_sources, *(change.data_source for change in self.changes))
+
 
 @dataclass(frozen=True)
 class EnvironmentChange:
@@ -123,6 +129,7 @@ class Plan:
         warnings: Warnings about overrides that belong to none of the nodes.
         missing_ids: The nodes that were synced before but were not found now. Empty if only some nodes were selected.
         default_source: The source that was read because the caller named none.
+        seen_digests: For each node with overrides whose files were parsed, what they hold; see ``KeyCheck.seen``.
     """
 
     environment: int
@@ -131,6 +138,7 @@ class Plan:
     warnings: tuple[OverrideWarning, ...] = ()
     missing_ids: tuple[str, ...] = ()
     default_source: str | None = None
+    seen_digests: Mapping[str, frozenset[KeyDigest] | None] = field(default_factory=dict, repr=False)
 
     def iter_changes(self) -> Iterator[tuple[NodePlan, DocumentChange]]:
         """Yield every document that changes, with its node."""

@@ -39,6 +39,7 @@ class NodeReport:
         fingerprint: Lets the next run skip the node. None unless the node is in sync.
         transferred_bytes: The total size of the uploaded values and the written files.
         observation: The keys that are or were overridden. None if the node has none, or was not examined.
+        pending_keys: Those of them that the run has left pending.
     """
 
     plan: NodePlan
@@ -48,6 +49,7 @@ class NodeReport:
     fingerprint: NodeFingerprint | None = None
     transferred_bytes: int = 0
     observation: NodeObservation | None = None
+    pending_keys: frozenset[KeyPath] = frozenset()
 
     @property
     def journal_entry(self) -> RunNode:
@@ -113,17 +115,6 @@ class Report:
             for node in self.nodes
             for entry in (node.observation.keys if node.observation else ())
             if entry.changed_sources
-        }
-
-    @property
-    def pending_keys(self) -> set[tuple[str, KeyPath]]:
-        """The node IDs and keys that the run should have written, but could not."""
-        return {
-            (node.plan.node, leaf.path)
-            for node in self.nodes
-            for change in node.plan.changes
-            if change.data_source not in node.written_sources
-            for leaf in change.file_changes
         }
 
     @property

@@ -23,10 +23,13 @@ from configdb_sync.inventory.nodes import Node, select_nodes
 from configdb_sync.inventory.storage import find_missing_ids, load_inventory
 from configdb_sync.nailgun.roster import Roster
 from configdb_sync.nodes.node_files import Nodes, NodeSnapshot
+from configdb_sync.overrides.ledger import KeyDigest
+from configdb_sync.overrides.progress import KeyCheck
+from configdb_sync.overrides.states import digest_files
 from configdb_sync.overrides.warnings import OverrideWarning
 from configdb_sync.store.approvals import Approvals, UnsafeChange
 from configdb_sync.store.database import Database
-from configdb_sync.store.findings import RESOLVED_BY_RUNS, FindingKind, FindingStore
+from configdb_sync.store.findings import FILE_KINDS, Finding, FindingKind, FindingStore
 from configdb_sync.store.lease import lock_environment
 from configdb_sync.store.records import RecordStore, load_fqdns
 from configdb_sync.store.runs import INTERRUPTED, Problem, RunInfo, RunJournal, RunStore
@@ -46,6 +49,16 @@ from configdb_sync.sync.report import NodeReport, NullListener, ProgressListener
 from configdb_sync.sync.run_options import ChangeHandling, RunOptions, Stage
 
 T = TypeVar("T")
+_RESOLVED_BY_RUNS = frozenset(
+    {
+        FindingKind.PENDING,
+        FindingKind.NODE_FAILED,
+        FindingKind.NODE_WITHOUT_RUN,
+        FindingKind.RUN_FAILED,
+        FindingKind.RUN_MISSING,
+    }
+)
+"""A run resolves these kinds for each node that it brings in sync, and for the environment if all nodes are."""
 
 
 @dataclass(frozen=True)
@@ -84,6 +97,11 @@ class Run:
         """Nailgun's status of each node before the run, by node ID (U14). None if Nailgun is not configured."""
         return None if self.roster is None else self.roster.statuses
 
+    def can_resolve_findings(self) -> bool:
+        """Return whether the run can close findings about nodes. Nailgun's data says nothing about their files."""
+        locations = RunStore(self.database, self.clock).list_sources(self.options.environment)
+        return self.source.supports_writes or set(locations) <= {self.nodes.location}
+
     def plan(self) -> Plan:
         """Return what a sync would do now, without changing anything (U20).
 
@@ -94,9 +112,14 @@ class Run:
         context, node_ids = self._create_context_and_select_nodes(all_node_ids)
         planner = NodePlanner(context)
         plans: list[NodePlan] = []
+        seen_digests: dict[str, frozenset[KeyDigest] | None] = {}
 
         def plan_node(snapshot: NodeSnapshot | NodeError) -> NodePlan:
-            return planner.plan_node(snapshot).plan
+            work = planner.plan_node(snapshot)
+            if work.rendering is not None and self.source.supports_writes:
+                digests = digest_files(work.rendering, work.files, work.unread_sources)
+                seen_digests[work.plan.node] = None if digests == work.rendering.data.ledger.synced else digests
+            return work.plan
 
         for node_id, outcome in process_nodes(self.nodes, node_ids, plan_node, context.deadline, self.options.parallel):
             if isinstance(outcome, ConfigDBSyncError):
@@ -106,7 +129,9 @@ class Run:
         warnings = self._find_orphan_warnings(context, plans, all_node_ids)
         missing_ids = self._find_missing_ids(context, plans, node_ids)
         change = context.remote.planned_change
-        return Plan(self.options.environment, change, sort_node_plans(plans), warnings, missing_ids)
+        return Plan(
+            self.options.environment, change, sort_node_plans(plans), warnings, missing_ids, seen_digests=seen_digests
+        )
 
     def sync(
         self, progress: RunProgress | None = None, approved_changes: frozenset[UnsafeChange] = frozenset()
@@ -151,10 +176,16 @@ class Run:
             if not outcome.plan.is_skipped and self.journal is not None:
                 problems = [Problem(error.data_source, error.message) for error in outcome.problems]
                 self.journal.record_node(outcome.journal_entry, problems)
-        if self.tracker is not None:
-            self.tracker.record([report.observation for report in progress.reports if report.observation])
         plans = [report.plan for report in progress.reports]
         progress.missing_ids = self._find_missing_ids(context, plans, node_ids)
+        if self.tracker is not None and self.source.supports_writes:
+            reports = [report for report in progress.reports if report.plan.inventory_node]
+            checks = {report.plan.node: KeyCheck(report.pending_keys) for report in reports}
+            checks |= dict.fromkeys(progress.missing_ids, KeyCheck(is_missing=True))
+            if self.roster is not None:
+                removed_ids = find_missing_ids(context.remote.root_bookkeeping, (), self.roster.by_id)
+                checks |= dict.fromkeys(removed_ids, KeyCheck(is_removed=True))
+            self.tracker.record([report.observation for report in reports if report.observation], checks)
         self._update_inventory(context, plans, progress, self._collect_found_ids(plans, node_ids))
         fingerprints = {
             report.plan.node: encode_fingerprint(report.fingerprint)
@@ -325,13 +356,25 @@ class RunSession:
 
     def _resolve_findings(self, report: Report) -> None:
         """Close the findings of ``watch`` that this run has fixed."""
-        synced_ids = {node.plan.node for node in report.nodes if not node.problems and not node.plan.is_skipped}
+        run = self.run
+        nodes = report.nodes if run.can_resolve_findings() else ()
+        synced = {
+            node.plan.node: node.plan.examined_sources
+            for node in nodes
+            if not node.problems and not node.plan.is_skipped
+        }
         # The value of an expired rule stays in every file that this run left out.
-        is_complete = self.run.options.stage is not Stage.PRE and synced_ids.issuperset(self.run.nodes.list_ids())
-        kinds = RESOLVED_BY_RUNS if is_complete else RESOLVED_BY_RUNS - {FindingKind.OVERRIDE_EXPIRED}
-        if report.exit_code is ExitCode.OK:
-            synced_ids.add("")  # Findings about the whole environment have an empty node ID.
-        FindingStore(self.run.database, self.run.clock).resolve(self.run.options.environment, kinds, synced_ids)
+        is_complete = run.options.stage is not Stage.PRE and synced.keys() >= set(run.nodes.list_ids())
+
+        def is_fixed(finding: Finding) -> bool:
+            if finding.kind is FindingKind.OVERRIDE_EXPIRED:
+                return is_complete
+            if finding.kind in FILE_KINDS and finding.node:
+                return finding.data_source in synced.get(finding.node, ())
+            is_clean = finding.node in synced if finding.node else report.exit_code is ExitCode.OK
+            return is_clean and finding.kind in _RESOLVED_BY_RUNS
+
+        FindingStore(run.database, run.clock).resolve(run.options.environment, is_fixed)
 
     def _is_invocation_error(self, exit_code: ExitCode) -> bool:
         """Return whether a manual run did nothing because of a wrong argument, such as a node, digest or environment.

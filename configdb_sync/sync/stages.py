@@ -126,7 +126,7 @@ def _format_override_progress(report: Report) -> str:
     summary = report.deployment
     if summary is None or not _has_overridden_keys(report):
         return ""
-    text = f"; overridden keys: {summary.count(report.pending_keys)}"
+    text = f"; overridden keys: {summary.progress}"
     if summary.unknown_reason:
         return f"{text} ({sanitize_line(summary.unknown_reason, _MAX_DETAIL_CHARS)})"
     if names := summary.list_waiting_names():
@@ -138,7 +138,7 @@ def _format_override_progress(report: Report) -> str:
 
 
 def _has_overridden_keys(report: Report) -> bool:
-    return report.deployment is not None and bool(report.deployment.keys or report.deployment.unknown_reason)
+    return report.deployment is not None and bool(report.deployment.progress)
 
 
 def format_note_log_line(node_ids: Collection[str], note: str) -> str:

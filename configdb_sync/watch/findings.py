@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime, timedelta
 
@@ -11,18 +12,21 @@ from configdb_sync.common.names import natural_sort_key, sanitize_line
 from configdb_sync.errors import BusError, ConfigDBError, ConfigDBSyncError, NailgunError, UnsafeError
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.overrides.expiry import format_time
+from configdb_sync.overrides.progress import KeyState
 from configdb_sync.overrides.rules import DamagedRulesError
+from configdb_sync.overrides.states import State
 from configdb_sync.store.findings import Finding, FindingKind
 from configdb_sync.store.runs import RUNNING, StoredRun
-from configdb_sync.sync.plan import DocumentChange, NodePlan, Plan
+from configdb_sync.sync.diff import LeafChange
+from configdb_sync.sync.plan import NodePlan, Plan
 from configdb_sync.sync.render.wording import format_leaf_change
 
 PLAN_FAILURE_KINDS = frozenset(
     {FindingKind.CONFIGDB_UNAVAILABLE, FindingKind.NODES_UNAVAILABLE, FindingKind.NOT_WATCHED}
 )
 """The findings that explain why no plan could be computed."""
-FIXED_BY_SYNC_KINDS = frozenset({FindingKind.DRIFT, FindingKind.OVERRIDE_EXPIRED})
-"""The findings that ``apply`` syncs for. A failed run is not one: an idle sync would only hide it from the operator."""
+FIXED_BY_SYNC_KINDS = frozenset({FindingKind.PENDING, FindingKind.OVERRIDE_EXPIRED})
+"""The findings that ``apply`` syncs for. An idle sync would only hide a failed run, and drift needs a decision."""
 _RUN_KINDS = frozenset({FindingKind.RUN_FAILED, FindingKind.RUN_MISSING})
 _MAX_LISTED_NAMES = 5
 _MAX_NAME_LENGTH = 60
@@ -31,9 +35,9 @@ _MAX_LINE_LENGTH = 200
 _MAX_TEXT_LENGTH = 500
 
 
-def collect_plan_findings(plan: Plan) -> list[Finding]:
-    """Return a plan's drift and failures. ``override_findings`` handles its warnings."""
-    return [*_find_drift(plan), *_find_withheld_and_failed(plan)]
+def collect_plan_findings(plan: Plan, key_states: Iterable[KeyState] = ()) -> list[Finding]:
+    """Return the pending and drifted files, and a plan's failures. ``override_findings`` handles its warnings."""
+    return [*_find_pending(plan, key_states), *_find_drifted(plan), *_find_withheld_and_failed(plan)]
 
 
 def collect_missing_node_findings(plan: Plan, *, can_forget: bool) -> list[Finding]:
@@ -96,7 +100,7 @@ def build_recheck_filter(plan: Plan | None) -> Callable[[Finding], bool]:
         # A plan says nothing about deployments. Their findings are resolved when Nailgun's history is read.
         if plan is None or finding.kind is FindingKind.NOT_DEPLOYED:
             return False
-        if finding.kind in {FindingKind.DRIFT, FindingKind.WITHHELD}:
+        if finding.kind in {FindingKind.DRIFT, FindingKind.WITHHELD} or finding.is_pending_without_keys:
             return finding.node not in unread_node_ids and (finding.node, finding.data_source) not in failed_documents
         return True
 
@@ -115,51 +119,43 @@ def get_findings_exit_code(findings: Iterable[Finding], failure: ConfigDBSyncErr
     return ExitCode.DRIFT if kinds else ExitCode.OK
 
 
-def _find_drift(plan: Plan) -> Iterator[Finding]:
-    """Yield a finding for missing data sources, and for each document with pending changes."""
-    environment = plan.environment
+def _find_pending(plan: Plan, key_states: Iterable[KeyState]) -> Iterator[Finding]:
+    """Yield a finding for missing data sources, and for each file that waits for a sync."""
     if plan.environment_change:
-        missing_sources = plan.environment_change.data_sources
-        text = (
-            f"ConfigDB lacks {abbreviate_names(missing_sources)}"
-            if missing_sources
-            else "ConfigDB does not have the environment"
-        )
-        yield Finding(environment, FindingKind.DRIFT, text, count=max(1, len(missing_sources)))
-    for node_plan in plan.nodes:
-        for change in node_plan.changes:
-            text, key_count = _summarize_drift(change)
-            lines = tuple(_format_change_lines(change))
-            yield Finding(
-                environment, FindingKind.DRIFT, text, node_plan.node, change.data_source, count=key_count, changes=lines
-            )
+        missing_sources = abbreviate_names(plan.environment_change.data_sources)
+        text = f"ConfigDB lacks {missing_sources or 'the environment'}"
+        yield Finding(plan.environment, FindingKind.PENDING, text, count=0)
+    keys_by_file: dict[tuple[str, str], list[str]] = defaultdict(list)
+    for entry in key_states:
+        for source in entry.data_sources if entry.state is State.PENDING else ():
+            keys_by_file[entry.node, source].append(format_key(entry.key))
+    changes = {(node.node, change.data_source): change for node, change in plan.iter_changes()}
+    for file, keys in keys_by_file.items():
+        text = f"waiting for a sync: {abbreviate_names(keys)}"
+        lines = _format_changes(changes[file].file_changes if file in changes else ())
+        yield Finding(plan.environment, FindingKind.PENDING, text, *file, count=len(keys), changes=lines)
+    # On a node that has drifted, other differences may just follow from that, as in a copied block.
+    drifted_ids = {node_id for (node_id, _), change in changes.items() if change.node_changes}
+    for (node_id, source), change in changes.items():
+        if (node_id, source) not in keys_by_file and node_id not in drifted_ids:
+            text = "not uploaded to ConfigDB yet" if change.is_first_upload else "differs from ConfigDB"
+            lines = () if change.is_first_upload else _format_changes((*change.value_changes, *change.file_changes))
+            yield Finding(plan.environment, FindingKind.PENDING, text, node_id, source, count=0, changes=lines)
 
 
-def _summarize_drift(change: DocumentChange) -> tuple[str, int]:
-    """Return how a document differs, and in how many keys."""
-    changed_paths = {leaf.path for leaf in change.value_changes}
-    written_paths = {leaf.path for leaf in change.file_changes}
-    key_count = max(1, len(changed_paths | written_paths))
-    # A file that an override creates has no values of its own to upload.
-    if change.is_first_upload and (changed_paths or not written_paths):
-        return "not uploaded to ConfigDB yet", key_count
-    texts = []
-    if changed_paths:
-        texts.append(f"changed on the node: {abbreviate_names(map(format_key, sorted(changed_paths)))}")
-    if pending_paths := written_paths - changed_paths:
-        texts.append(f"to be written to the node: {abbreviate_names(map(format_key, sorted(pending_paths)))}")
-    return "; ".join(texts) or "the file needs to be rewritten", key_count
+def _find_drifted(plan: Plan) -> Iterator[Finding]:
+    """Yield a finding for each file that was changed on its node."""
+    for node, change in plan.iter_changes():
+        if leaves := change.node_changes:
+            paths = sorted({leaf.path for leaf in leaves})
+            text = f"changed on the node: {abbreviate_names(map(format_key, paths))}"
+            file, lines = (node.node, change.data_source), _format_changes(leaves)
+            yield Finding(plan.environment, FindingKind.DRIFT, text, *file, count=len(paths), changes=lines)
 
 
-def _format_change_lines(change: DocumentChange) -> Iterator[str]:
-    if change.is_first_upload:
-        return
-    labeled_changes = [("on the node", leaf) for leaf in change.value_changes]
-    labeled_changes += [("to be written", leaf) for leaf in change.file_changes]
-    for label, leaf in labeled_changes[:_MAX_CHANGE_LINES]:
-        yield f"{label}: {sanitize_line(format_leaf_change(leaf), _MAX_LINE_LENGTH)}"
-    if len(labeled_changes) > _MAX_CHANGE_LINES:
-        yield f"and {len(labeled_changes) - _MAX_CHANGE_LINES} more"
+def _format_changes(leaves: Sequence[LeafChange]) -> tuple[str, ...]:
+    lines = tuple(sanitize_line(format_leaf_change(leaf), _MAX_LINE_LENGTH) for leaf in leaves[:_MAX_CHANGE_LINES])
+    return (*lines, f"and {len(leaves) - len(lines)} more") if len(leaves) > len(lines) else lines
 
 
 def _find_withheld_and_failed(plan: Plan) -> Iterator[Finding]:

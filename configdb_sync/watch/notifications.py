@@ -18,7 +18,8 @@ _MAX_TEXT_LENGTH = 160
 _DELAYS = {FindingKind.NOT_DEPLOYED: timedelta(hours=1)}
 """How long a finding must last before it is posted. Some time between a sync and its deployment is normal."""
 _HEADLINES = {
-    FindingKind.DRIFT: "settings differ from ConfigDB",
+    FindingKind.PENDING: "changes are waiting for a sync",
+    FindingKind.DRIFT: "files were changed on nodes",
     FindingKind.WITHHELD: "changes are waiting for approval",
     FindingKind.NODE_FAILED: "nodes cannot be synced",
     FindingKind.NODE_WITHOUT_RUN: "nodes have not been synced recently",

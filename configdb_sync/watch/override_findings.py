@@ -137,5 +137,4 @@ class OverrideFindings:
 
 def _was_examined_for_override(plan: NodePlan, override: _OverrideId) -> bool:
     """Return whether the node is in a raw override's scope, and the plan examined the override's data source on it."""
-    examined_sources = (*plan.unchanged_sources, *(change.data_source for change in plan.changes))
-    return override.data_source in examined_sources and override.may_reach(plan.inventory_node)
+    return override.data_source in plan.examined_sources and override.may_reach(plan.inventory_node)

@@ -7,7 +7,7 @@ so the environment is skipped if a sync is running or starts during the round.
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
@@ -15,14 +15,13 @@ from typing import Any
 
 from configdb_sync.common.clock import Clock
 from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.deploy.tracker import DeploymentTracker
 from configdb_sync.errors import ConfigDBSyncError
-from configdb_sync.inventory.storage import load_inventory
-from configdb_sync.overrides.progress import DeploymentSummary
-from configdb_sync.overrides.storage import OverrideStorage
+from configdb_sync.overrides.manager import OverrideManager
+from configdb_sync.overrides.progress import DeploymentSummary, KeyCheck, KeyState
 from configdb_sync.store.database import Database
-from configdb_sync.store.findings import SKIPPED, Finding, FindingStore, StoredFinding, WatchRound
+from configdb_sync.store.findings import SKIPPED, Finding, FindingKind, FindingStore, StoredFinding, WatchRound
 from configdb_sync.store.lease import Lease
-from configdb_sync.store.records import load_fqdns
 from configdb_sync.store.runs import RUNNING, RunStore, StoredRun
 from configdb_sync.sync.plan import Plan
 from configdb_sync.sync.run import Run
@@ -67,7 +66,7 @@ class WatchResult:
 
     @property
     def needs_sync(self) -> bool:
-        """Whether the nodes and ConfigDB differ, so that a sync has something to do."""
+        """Whether something is waiting for a sync."""
         return self.has_plan and any(entry.finding.kind in FIXED_BY_SYNC_KINDS for entry in self.findings)
 
 
@@ -87,13 +86,15 @@ class Watch:
     """Checks environments. ``open_run`` opens a run, which is only used for planning, by environment ID.
 
     ``refresh_deployments`` brings an environment's tracked keys up to date, and resolves their findings.
+    ``open_manager`` opens an environment's overrides for reading.
     """
 
     database: Database
     open_run: Callable[[int], AbstractContextManager[Run]]
     clock: Clock
-    limits: WatchLimits = WatchLimits()
-    refresh_deployments: Callable[[int], DeploymentSummary] = lambda _: DeploymentSummary({})
+    limits: WatchLimits
+    refresh_deployments: Callable[[int], DeploymentSummary]
+    open_manager: Callable[[int], AbstractContextManager[OverrideManager]]
 
     @contextmanager
     def lock(self, holder: str, host: str) -> Iterator[None]:
@@ -113,9 +114,9 @@ class Watch:
         run_before = _get_latest_run(run_store, environment_id)
         if run_before is not None and run_before.outcome == RUNNING:
             return self._save_skipped_round(environment_id, started_at, run_before)
-        plan_findings = self._plan_and_collect_findings(environment_id)
+        plan_findings = self._plan_and_collect_findings(environment_id, run_before)
         last_run = _get_latest_run(run_store, environment_id)
-        if last_run and (last_run.outcome == RUNNING or run_before is None or last_run.number != run_before.number):
+        if last_run is not None and last_run != run_before:
             return self._save_skipped_round(environment_id, started_at, last_run)
 
         now = self.clock.now()
@@ -145,17 +146,20 @@ class Watch:
     def _store(self) -> FindingStore:
         return FindingStore(self.database, self.clock)
 
-    def _plan_and_collect_findings(self, environment_id: int) -> _PlanFindings:
+    def _plan_and_collect_findings(self, environment_id: int, run_before: StoredRun | None) -> _PlanFindings:
         """Plan an environment. A failure to do so becomes a finding."""
         try:
             with self.open_run(environment_id) as run:
                 plan = run.plan()
-                overrides = _load_override_findings(run, plan)
-                findings = [*collect_plan_findings(plan), *overrides.collect()]
+                if _get_latest_run(RunStore(self.database, self.clock), environment_id) != run_before:
+                    return _PlanFindings([])  # What the plan saw is outdated, and the round is skipped.
+                overrides, key_states = self._check_overrides(run, plan)
+                findings = [*collect_plan_findings(plan, key_states), *overrides.collect()]
                 if run.roster is None:  # A node that Nailgun no longer lists was removed on purpose.
                     findings += collect_missing_node_findings(plan, can_forget=run.can_forget_nodes)
+                must_stay_open = overrides.must_stay_open if run.can_resolve_findings() else _needs_files
                 return _PlanFindings(
-                    findings, plan, self._count_nodes_and_overrides(overrides), must_stay_open=overrides.must_stay_open
+                    findings, plan, self._count_nodes_and_overrides(overrides), must_stay_open=must_stay_open
                 )
         except ConfigDBSyncError as error:
             failure = error.detach()
@@ -165,6 +169,23 @@ class Watch:
             hint = f"run `configdb-sync plan --env {environment_id}` for details"
             failure = ConfigDBSyncError(f"internal error: {type(error).__name__}", hint=hint)
         return _PlanFindings([build_error_finding(environment_id, failure)], failure=failure)
+
+    def _check_overrides(self, run: Run, plan: Plan) -> tuple[OverrideFindings, Sequence[KeyState]]:
+        """Store what a plan saw in the files. Return the overrides, and the key states as all outputs now have them."""
+        if plan.environment_change.creates_environment:
+            return OverrideFindings(plan), ()
+        tracker = DeploymentTracker(self.database, plan.environment)
+        read_ids = {node.node for node in plan.nodes if node.inventory_node and run.source.supports_writes}
+        tracker.record_seen({node_id: plan.seen_digests.get(node_id) for node_id in read_ids})
+        if run.roster is not None:
+            tracker.record_checks(dict.fromkeys({*plan.missing_ids} - {*run.roster.by_id}, KeyCheck(is_removed=True)))
+        with self.open_manager(plan.environment) as manager:
+            # The other nodes that were read have no overrides, or are just as a complete sync left them.
+            key_states = manager.list_key_states(skipped_ids=read_ids - plan.seen_digests.keys())
+            tracker.record_states(key_states, manager.inventory.missing_ids)
+            storage, inventory = manager.storage, manager.inventory
+            rules, raw_addresses = storage.read_rules().rules, storage.list_raw_addresses(inventory)
+        return OverrideFindings(plan, rules, raw_addresses, inventory.nodes), key_states
 
     def _save_skipped_round(self, environment_id: int, started_at: datetime, run: StoredRun) -> WatchResult:
         text = f"run {run.id} is in progress" if run.outcome == RUNNING else f"run {run.id} started during the check"
@@ -184,10 +205,6 @@ class Watch:
             "nodes": len(overrides.plan.nodes),
             "overrides": len(active_rules) + len(overrides.raw),
             "expiring": sum(rule.is_expired(now + self.limits.expiry_window) for rule in active_rules),
-            "pending": sum(
-                len({leaf.path for change in node.changes for leaf in change.file_changes})
-                for node in overrides.plan.nodes
-            ),
         }
 
 
@@ -195,12 +212,6 @@ def _get_latest_run(run_store: RunStore, environment_id: int) -> StoredRun | Non
     return next(iter(run_store.list_recent(environment_id, 1)), None)
 
 
-def _load_override_findings(run: Run, plan: Plan) -> OverrideFindings:
-    if plan.environment_change.creates_environment:
-        return OverrideFindings(plan)
-    options, fqdns = run.options, load_fqdns(run.database, plan.environment)
-    inventory = load_inventory(
-        run.client, plan.environment, levels=options.levels, data_sources=options.data_sources, fqdns=fqdns
-    )
-    storage = OverrideStorage.open(run.client, plan.environment)
-    return OverrideFindings(plan, storage.read_rules().rules, storage.list_raw_addresses(inventory), inventory.nodes)
+def _needs_files(finding: Finding) -> bool:
+    """Return whether only the nodes' files can show that a finding is resolved."""
+    return finding.kind is not FindingKind.PENDING and (bool(finding.node) or bool(finding.key))

@@ -38,12 +38,19 @@ groups:
         annotations:
           summary: "{{ $value }} nodes of environment {{ $labels.environment }} cannot be synced"
           description: Run `configdb-sync watch --last` to see the nodes and their errors.
-      - alert: ConfigDBSyncDrift
+      - alert: ConfigDBSyncPending
+        expr: max by (environment, tenant) (configdb_sync_findings{kind="pending"}) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} files of environment {{ $labels.environment }} are waiting for a sync"
+          description: Review them with `configdb-sync plan`, and apply them with `configdb-sync sync`.
+      - alert: ConfigDBSyncDrifted
         expr: max by (environment, tenant) (configdb_sync_keys_drifted) > 0
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} keys of environment {{ $labels.environment }} differ from ConfigDB"
+          summary: "{{ $value }} keys of environment {{ $labels.environment }} were changed on the nodes"
           description: Review them with `configdb-sync plan`, and apply them with `configdb-sync sync`.
       - alert: ConfigDBSyncChangesWithheld
         expr: max by (environment, tenant) (configdb_sync_findings{kind="withheld"}) > 0

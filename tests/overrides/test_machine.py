@@ -6,6 +6,7 @@ import json
 import re
 import shutil
 import tempfile
+from collections import Counter
 from collections.abc import Callable
 from contextlib import ExitStack, closing
 from datetime import timedelta
@@ -14,22 +15,35 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from hypothesis import HealthCheck, settings
+from hypothesis import HealthCheck, Phase, settings
 from hypothesis import strategies as st
-from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition, rule, run_state_machine_as_test
+from hypothesis.stateful import (
+    RuleBasedStateMachine,
+    initialize,
+    invariant,
+    precondition,
+    rule,
+    run_state_machine_as_test,
+)
 
 from configdb_sync.api import REMOVE, embedded
 from configdb_sync.common import failpoints
+from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.configdb_server.app import create_app
-from configdb_sync.errors import AmbiguousError
+from configdb_sync.errors import AmbiguousError, NodeFileError
 from configdb_sync.http.transport import InProcessTransport
+from configdb_sync.nodes.directory import DirectoryNodes
 from configdb_sync.overrides.node_data import RawOverride
 from configdb_sync.overrides.states import State
 from configdb_sync.sync.run_options import Stage
+from configdb_sync.sync.stages import StageResult, format_stage_log
+from tests.hiera.ruby_oracle import start_ruby_oracle
 from tests.overrides.interruptions import run_until_killed
 from tests.overrides.model import HIERARCHY, REMOVED, Model, Rule
+from tests.overrides.outputs import Outputs
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
 from tests.support.command_line import CommandLine
+from tests.support.nailgun import create_nailgun, serve_with_login
 
 pytestmark = pytest.mark.slow
 
@@ -91,6 +105,7 @@ class OverridesMachine(RuleBasedStateMachine):
         patch = self.resources.enter_context(pytest.MonkeyPatch.context())
         patch.setattr(embedded, "_create_transport", lambda *_: InProcessTransport(server))
         self.cloud = Cloud(self.directory / "nodes", CommandLine(self.directory / "state"), dict(DEFAULT_SETTINGS))
+        self.ruby = self.resources.enter_context(start_ruby_oracle())
         self.model = Model()
         self.previous_rules: list[Rule] = []
         self.synced_node_ids: list[int] = []
@@ -113,6 +128,12 @@ class OverridesMachine(RuleBasedStateMachine):
         for generated_rule in rules:
             self.set_rule(generated_rule, kill_after=None, sync=False)
         self.optionally_sync_and_check(sync=True)
+
+    @invariant()
+    def assert_outputs_agree(self) -> None:
+        now = self.cloud.clock.elapsed
+        expected = {node_id: self.model.predict_files(node_id, now) for node_id in self.model.fuel}
+        Outputs(self.cloud).assert_files_agree(self.ruby, expected, self.model.fuel)
 
     # Operators
 
@@ -218,6 +239,19 @@ class OverridesMachine(RuleBasedStateMachine):
                 lambda: self.cloud.env.nodes.replace(old_node_id, new_node_id, new_node=True), moved_rules, kill_after
             )
         self.optionally_sync_and_check(sync=True)
+
+    @rule(workers=st.sampled_from([None, -1, 7]), has_new_values=st.booleans(), sync=st.booleans())
+    def upload_from_nailgun(self, workers: int | None, has_new_values: bool, sync: bool) -> None:
+        """Nailgun has what the nodes will get, which may be a rule's very value."""
+        astutes = {node_id: files["astute"] for node_id, files in self.model.fuel.items()}
+        roles = {node_id: [astute["role"].removeprefix("primary-")] for node_id, astute in astutes.items()}
+        nailgun = create_nailgun("9.2", self.cloud.environment_id, roles)
+        changes = (self.generate_values() if has_new_values else {}) | ({"workers": workers} if workers else {})
+        nailgun.deployment = [astute | changes for astute in astutes.values()]
+        with serve_with_login(nailgun) as url:
+            result = self.cloud.cli("sync", "--from", "nailgun", "--nailgun", url)
+        assert result.code == ExitCode.OK or self.may_records_be_outdated, result.out + result.err
+        self.optionally_sync_and_check(sync)
 
     # Other tools
 
@@ -336,6 +370,24 @@ class OverridesMachine(RuleBasedStateMachine):
         self.set_rule(generated_rule, kill_after=1, sync=False)
         self.sync_until_killed(kill_after)
         self.optionally_sync_and_check(sync)
+
+    @rule(generated_rule=RULES, source=st.sampled_from(HIERARCHY), index=INDEXES)
+    def fail_write_in_post_stage(self, generated_rule: Rule, source: str, index: int) -> None:
+        self.set_rule(generated_rule, kill_after=None, sync=False)
+        failing_id, write = pick_item(self.model.fuel, index), DirectoryNodes.write
+
+        def write_or_fail(nodes: DirectoryNodes, node_id: str, path: str, *arguments: Any) -> Any:
+            if node_id == str(failing_id) and path.startswith(source):
+                raise NodeFileError("the disk is full")
+            return write(nodes, node_id, path, *arguments)
+
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setattr(DirectoryNodes, "write", write_or_fail)
+            report = self.cloud.env.sync(stage=Stage.POST)
+        *_, last_line = format_stage_log(report, StageResult(ExitCode.OK))
+        counts = Counter(entry.state for entry in Outputs(self.cloud).list_key_states())
+        expected_text = f"keys: {counts[State.PENDING]} pending, {counts[State.SYNCED]} synced"
+        assert expected_text in last_line or not (counts[State.PENDING] or counts[State.SYNCED] or "keys:" in last_line)
 
     @rule(sync=st.booleans())
     def delete_state_directory(self, sync: bool) -> None:
@@ -476,6 +528,7 @@ def test_node_files_match_the_model_after_random_operations(tmp_path: Path, exam
         stateful_step_count=20,
         derandomize=derandomize,
         database=None,
+        phases=[Phase.generate],  # Shrinking would repeat the slow steps for many minutes.
         report_multiple_bugs=False,
         suppress_health_check=list(HealthCheck),
     )

@@ -13,7 +13,7 @@ from configdb_sync.overrides.ledger import Ledger
 from configdb_sync.overrides.node_data import NodeData, RawAddress, RawOverride
 from configdb_sync.overrides.rendering import render
 from configdb_sync.overrides.rules import Rule
-from configdb_sync.overrides.states import State, compute_state, digest_overridden_keys
+from configdb_sync.overrides.states import State, compute_state, digest_files
 from tests.overrides.builders import CINDER, CONTROLLER, LATER, NODE, NODE_1, NOW, build_data, build_rule
 
 NOVA = {"port": 1, "hosts": ["a"]}
@@ -114,13 +114,11 @@ def test_rule_with_a_data_source_reports_what_shadows_it(rule: Rule, cause: str 
 def test_rules_on_the_same_block_have_separate_sync_states() -> None:
     port_rule, hosts_rule = build_rule("nova.port", 2), build_rule("nova.hosts", [])
     rendering = render(DATA, [port_rule], NOW)
-    synced_data = replace(
-        DATA, rendered=rendering.overrides, ledger=Ledger(synced=digest_overridden_keys(rendering, rendering.effective))
-    )
+    synced_data = rendering.assume_stored(Ledger(synced=digest_files(rendering, rendering.effective))).data
     assert list_states(synced_data, port_rule, hosts_rule) == ["synced", "pending"]
     assert list_states(replace(synced_data, rendered={}), port_rule) == ["pending"]
     assert list_states(synced_data, build_rule("nova.port", 1)) == ["pending"]
-    assert list_states(DATA, build_rule("nova.port", 1)) == ["synced"]
+    assert list_states(DATA, build_rule("nova.port", 1)) == ["pending"], "the values may not be those in the files"
 
 
 def test_a_raw_override_in_any_data_source_blocks_the_rules_on_its_key() -> None:

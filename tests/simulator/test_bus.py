@@ -210,9 +210,9 @@ def test_watch_reports_and_resolves_findings_over_the_bus(lab: Laboratory, cli: 
         file = simulation.trees["3"].get_entry(path)
         assert isinstance(file, File)
         simulation.trees["3"].put(path, dataclasses.replace(file, content=file.content + b"by_hand: 1\n"))
-        assert list_findings(ExitCode.DRIFT) == ["drift 3"]
+        assert list_findings(ExitCode.DRIFT) == ["drifted 3"]
         simulation.faults = {"3": parse_fault("mute")}
-        assert list_findings(ExitCode.PARTIAL, "--mco-timeout", SILENCE_SECONDS) == ["drift 3", "node-failed 3"]
+        assert list_findings(ExitCode.PARTIAL, "--mco-timeout", SILENCE_SECONDS) == ["drifted 3", "node-failed 3"]
         simulation.faults = {}
         assert [entry["status"] for entry in nailgun.notifications] == ["unread", "unread"]
         assert cli("sync", *bus_options).code == ExitCode.OK

@@ -39,11 +39,8 @@ def test_matrix_has_a_status_for_each_node_and_data_source(site: StatusSite) -> 
     matrix = site.admin.get(MATRIX).json
     names = [source["name"] for source in matrix["data_sources"]]
     # Nodes that need attention come first.
-    assert [(node["node"], node["marks"]) for node in matrix["nodes"]] == [
-        ("2", ["drifted", "overridden"]),
-        ("1", []),
-        ("3", []),
-    ]
+    assert [(node["node"], node["overridden"]) for node in matrix["nodes"]] == [("2", True), ("1", False), ("3", False)]
+    assert matrix["nodes"][0]["states"][names.index("globals")] == ["pending", "synced"]
     assert matrix["node_count"] == 3
     assert matrix["document_counts"]["ERROR"] == 0
     assert matrix["document_counts"]["ACTIVE"] == sum(node["statuses"].count("ACTIVE") for node in matrix["nodes"])
@@ -152,7 +149,7 @@ def test_lookup_shows_which_document_provides_the_value(site: StatusSite) -> Non
 def test_watch_findings_are_listed(site: StatusSite) -> None:
     page = site.admin.get(FINDINGS).json
     (finding,) = page["findings"]
-    assert (finding["kind"], finding["node"], finding["data_source"]) == ("drift", "2", "globals")
+    assert (finding["kind"], finding["node"], finding["data_source"]) == ("pending", "2", "globals")
     assert finding["resolved_at"] is None
     assert finding["first_seen_at"] == finding["last_seen_at"]
     assert any("+ hostile." in line for line in finding["changes"]), finding["changes"]

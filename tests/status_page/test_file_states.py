@@ -18,8 +18,8 @@ from configdb_sync.api.service import ServiceApi
 from configdb_sync.api.session import Session
 from configdb_sync.deploy.tracker import DeploymentTracker, _decode_nodes, _encode_node
 from configdb_sync.errors import ConfigDBError
-from configdb_sync.overrides.outstanding import OutstandingKey
-from configdb_sync.overrides.states import DeploymentState
+from configdb_sync.overrides.progress import KeyState
+from configdb_sync.overrides.states import DeploymentState, State
 from configdb_sync.settings.loader import read_settings
 from configdb_sync.status import file_states
 from configdb_sync.status.history import StatusHistory
@@ -27,7 +27,6 @@ from configdb_sync.status.parameters import MatrixQuery, OverridesQuery
 from configdb_sync.status.reader import StatusReader
 from configdb_sync.status.render.html import get_jinja_environment
 from configdb_sync.status.render.links import Links
-from configdb_sync.status.representations import FileProgress
 from configdb_sync.store.tracked_nodes import TrackedRow
 from tests.status_page.conftest import CLOUD
 from tests.support.clocks import ManualClock
@@ -55,10 +54,10 @@ class WatchedCloud:
         """Return the state of each file that is not current, by ``<node>/<data source>``."""
         view = self.reader.get_matrix(1, MatrixQuery()).view
         return {
-            f"{row.node}/{column.name}": state
+            f"{row.node}/{column.name}": " and ".join(states)
             for row in view.nodes
-            for column, state in zip(view.data_sources, row.states, strict=True)
-            if state not in {None, FileProgress.CURRENT}
+            for column, states in zip(view.data_sources, row.states, strict=True)
+            if states not in {(), (State.CURRENT,)}
         }
 
     def render_file(self) -> str:
@@ -85,7 +84,7 @@ def test_override_is_pending_then_synced_and_so_is_its_removal(cloud: WatchedClo
     assert cloud.list_unfinished_files() == {}
     cloud.run("override", "set", "max_overflow=40", "--node", 3)
     assert cloud.list_unfinished_files() == {"3/globals": "pending"}
-    matrix = cloud.reader.get_matrix(1, MatrixQuery(state=FileProgress.PENDING)).view
+    matrix = cloud.reader.get_matrix(1, MatrixQuery(state=State.PENDING)).view
     assert [(row.node, set(row.statuses)) for row in matrix.nodes] == [("3", {"ACTIVE", None})]
     environment_table = cloud.render_file().partition("</table>")[0]
     assert "1 pending" in environment_table
@@ -146,7 +145,7 @@ def test_expired_override_and_one_for_a_new_file_are_pending(cloud: WatchedCloud
     cloud.run("sync")
     cloud.run("override", "set", "motto=hi", "--new-key", "--node", 1)
     assert cloud.list_unfinished_files() == {"1/override/node": "pending", "3/globals": "synced"}
-    assert "to be written to the node: motto" in cloud.cli("watch", "--no-notify").out
+    assert "waiting for a sync: motto" in cloud.cli("watch", "--no-notify").out
     cloud.clock.advance(timedelta(hours=2).total_seconds())
     assert cloud.list_unfinished_files() == {"1/override/node": "pending", "3/globals": "pending"}
 
@@ -160,23 +159,23 @@ def test_watch_reveals_drifted_and_unreadable_files(cloud: WatchedCloud) -> None
     states = cloud.list_unfinished_files()
     assert [states[f"{node}/globals"] for node in "123"] == ["unknown", "pending", "drifted"]
     assert "3/astute" not in states
-    assert cloud.render_file().count('"tag drifted">drifted<') == 1, "a pending override is no drift"
+    assert cloud.render_file().count(">1 drifted<") == 2, "a pending override is no drift"
 
 
 def test_files_are_unknown_until_the_overrides_have_been_read(
     cloud: WatchedCloud, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     cloud.run("override", "set", "max_overflow=40", "--node", 3)
-    list_outstanding, may_finish, calls = ServiceApi.list_outstanding, threading.Event(), []
+    list_key_states, may_finish, calls = ServiceApi.list_key_states, threading.Event(), []
 
-    def fail_and_then_block(api: ServiceApi, environment_id: int) -> Sequence[OutstandingKey]:
+    def fail_and_then_block(api: ServiceApi, environment_id: int) -> Sequence[KeyState]:
         calls.append(environment_id)
         if len(calls) == 1:
             raise ConfigDBError("unavailable")
         may_finish.wait()
-        return list_outstanding(api, environment_id)
+        return list_key_states(api, environment_id)
 
-    monkeypatch.setattr(ServiceApi, "list_outstanding", fail_and_then_block)
+    monkeypatch.setattr(ServiceApi, "list_key_states", fail_and_then_block)
     assert cloud.reader.count_file_states(1)["current"] == 0
     monkeypatch.setattr(file_states, "MAX_AWAITED_NODES", 2)
     try:

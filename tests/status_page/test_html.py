@@ -15,11 +15,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 from jinja2 import UndefinedError
 
+from configdb_sync.overrides.states import State
 from configdb_sync.status.history import StampedCache
 from configdb_sync.status.render import html
 from configdb_sync.status.render.links import Links
 from configdb_sync.status.render.single_file import FileLinks
-from configdb_sync.status.representations import FileProgress, MatrixColumn, RunNodeItem, RunView, UnsafeChangeItem
+from configdb_sync.status.representations import MatrixColumn, RunNodeItem, RunView, UnsafeChangeItem
 from configdb_sync.sync.render.outputs import ProblemOutput
 from configdb_sync.tenants.representations import SelfLink
 
@@ -164,7 +165,7 @@ def test_cached_matrix_cells_link_to_the_level_of_their_row() -> None:
     columns: list[html.Column] = [
         (MatrixColumn(name=name), url) for name, url in [("a", "/a"), ("b", "/b"), ("c", None)]
     ]
-    states = (FileProgress.CURRENT, None, FileProgress.FAILED)
+    states = ((State.CURRENT,), (), (State.FAILED, State.PENDING))
     renderer = html.CellRenderer(columns, [states], "?level=")
     assert [source.name for source, _ in renderer.columns] == ["a", "c"]
     assert [source.name for source, _ in renderer.empty_columns] == ["b"]

@@ -25,13 +25,13 @@ def search(api: Api, **parameters: object) -> Any:
 def test_node_has_roles_files_overrides_and_changes(site: StatusSite) -> None:
     node = site.admin.get(f"{ENVIRONMENT}/nodes/2").json
     assert (node["fqdn"], node["roles"]) == ("node-2.cloud.example.com", ["compute"])
-    states = {file["data_source"]: file["state"] for file in node["files"]}
-    assert (states["globals"], states["astute"]) == ("pending", "current")
+    states = {file["data_source"]: file["states"] for file in node["files"]}
+    assert (states["globals"], states["astute"]) == (["pending", "synced"], ["current"])
     assert {item["key"][0]: item["states"][0]["state"] for item in node["overrides"]} == {
         "hostile": "pending",
         "debug": "synced",
     }
-    assert [finding["kind"] for finding in node["findings"]] == ["drift"]
+    assert [finding["kind"] for finding in node["findings"]] == ["pending"]
     assert [change["kind"] for change in node["changes"]][:3] == ["rules", "rules", "values"]
     debug_change = node["changes"][1]
     assert (debug_change["comment"], debug_change["changes"]) == (

@@ -12,11 +12,11 @@ import pytest
 import sqlalchemy as sa
 
 from configdb_sync.common.clock import SystemClock
+from configdb_sync.overrides.states import State
 from configdb_sync.status import queries
 from configdb_sync.status.history import StatusHistory
 from configdb_sync.status.parameters import MatrixQuery, SearchQuery
 from configdb_sync.status.reader import StatusReader
-from configdb_sync.status.representations import FileProgress
 from configdb_sync.store.bootstrap import open_store
 from configdb_sync.store.database import Database
 from configdb_sync.store.findings import Finding, FindingKind, FindingStore
@@ -70,7 +70,7 @@ def test_matrix_lists_failed_nodes_first(reader: StatusReader) -> None:
     assert (statuses["3"]["globals"], statuses["3"]["astute"]) == ("ERROR", "ACTIVE")
     assert statuses["7"]["override/node"] is None
     assert [row.node for row in reader.get_matrix(ENV, MatrixQuery(status="ERROR")).view.nodes] == ["3"]
-    assert [row.node for row in reader.get_matrix(ENV, MatrixQuery(state=FileProgress.FAILED)).view.nodes] == ["3"]
+    assert [row.node for row in reader.get_matrix(ENV, MatrixQuery(state=State.FAILED)).view.nodes] == ["3"]
     (problem,) = reader.get_matrix(ENV, MatrixQuery()).view.nodes[0].problems
     assert (problem.data_source, problem.message) == ("globals", "the file changed")
 
@@ -126,7 +126,7 @@ def test_findings_are_counted_and_listed_after_they_are_resolved(reader: StatusR
     store = FindingStore(database, clock)
     store.save(ENV, [Finding(ENV, FindingKind.RUN_FAILED, "text")], lambda _: True)
     assert reader.list_environments(NumberedPageQuery()).environments[0].finding_count == 1
-    store.resolve(ENV, tuple(FindingKind))
+    store.resolve(ENV, lambda _: True)
     assert reader.list_environments(NumberedPageQuery()).environments[0].finding_count == 0
     assert reader.list_findings(ENV, SearchQuery()).resolved == []
     (finding,) = replace(reader, clock=clock).list_findings(ENV, SearchQuery()).resolved

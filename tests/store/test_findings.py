@@ -56,12 +56,10 @@ def test_findings_are_counted_and_forgotten_per_environment(findings: FindingSto
     assert [stored.finding for stored in findings.list_open()] == [DRIFT]
 
 
-def test_resolve_filters_by_kind_and_node(findings: FindingStore) -> None:
+def test_resolve_closes_only_the_selected_findings(findings: FindingStore) -> None:
     findings.save(5, [DRIFT, OTHER_DRIFT, FAILED_RUN], should_resolve=lambda _: True)
-    findings.resolve(5, {FindingKind.DRIFT}, node_ids={"3"})
+    findings.resolve(5, lambda finding: finding.node == "3")
     assert [stored.finding for stored in findings.list_open()] == [FAILED_RUN, OTHER_DRIFT]
-    findings.resolve(5, {FindingKind.DRIFT, FindingKind.RUN_FAILED}, node_ids={""})  # findings without a node
-    assert [stored.finding for stored in findings.list_open()] == [OTHER_DRIFT]
 
 
 def test_notification_is_resolved_only_when_all_its_findings_are_resolved(findings: FindingStore) -> None:

@@ -52,6 +52,7 @@ def test_environment_without_a_watch_round_has_only_run_gauges(store_database: D
         "5 last_run_timestamp_seconds": clock.now().timestamp(),
         "5 last_run_success": 0,
         "5 last_run_nodes_failed": 1,
+        "5 keys_pending": 0,
     }
 
 
@@ -74,19 +75,20 @@ def test_round_and_open_findings_are_exported(
         "5 watch_success": 1,
         "5 nodes": 12,
         "5 nodes_failed": 1,
+        "5 keys_pending": 0,
         "5 keys_drifted": 5,
         "5 overrides": 8,
         "5 overrides_expiring": 2,
         "5 overrides_expired": 1,
         "5 overrides_without_effect": 1,
-        "5 findings drift": 2,
+        "5 findings drifted": 2,
         "5 findings override-without-effect": 1,
         "5 findings override-expired": 1,
         "5 findings node-failed": 1,
     }
     assert read_samples(store_database, clock) == expected
     clock.sleep(60)
-    findings.resolve(5, {FindingKind.DRIFT}, {"3", "4"})
+    findings.resolve(5, lambda finding: finding.kind is FindingKind.DRIFT)
     findings.save_round(WatchRound(5, now, clock.now(), "CONFIGDB", "unavailable"))
     after = read_samples(store_database, clock)
     assert after["5 keys_drifted"] == 0, "resolved findings must disappear without a complete round"

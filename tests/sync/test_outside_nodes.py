@@ -160,10 +160,10 @@ def test_watch_does_not_report_an_undeployed_node(cli: CommandLine, bus: dict[st
 
 
 @pytest.mark.slow
-def test_drift_finding_stays_open_while_its_node_is_skipped(cli: CommandLine, bus: dict[str, Tree]) -> None:
+def test_pending_finding_stays_open_while_its_node_is_skipped(cli: CommandLine, bus: dict[str, Tree]) -> None:
     run_stage(cli)
     assert cli("config", "override", "--env", ENV, "--level", "nodes=3", "--set", "debug=true").code == ExitCode.OK
     watch = ("watch", "--env", ENV, "--from", "mcollective")
-    assert "drift: node 3" in cli(*watch).out
+    assert "pending: node 3" in cli(*watch).out
     del bus["3"]
-    assert "drift: node 3" in cli(*watch).out
+    assert "pending: node 3" in cli(*watch).out

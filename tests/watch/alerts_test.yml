@@ -16,7 +16,7 @@ tests:
       - {eval_time: 8h, alertname: ConfigDBSyncWatchAbsent}
       - {eval_time: 8h, alertname: ConfigDBSyncNotWatched}
       - {eval_time: 8h, alertname: ConfigDBSyncRunFailed}
-      - {eval_time: 8h, alertname: ConfigDBSyncDrift}
+      - {eval_time: 8h, alertname: ConfigDBSyncDrifted}
       - {eval_time: 8h, alertname: ConfigDBSyncNodesFailed}
       - {eval_time: 8h, alertname: ConfigDBSyncOverridesExpired}
       - {eval_time: 8h, alertname: ConfigDBSyncChangesWithheld}
@@ -26,13 +26,26 @@ tests:
       - {series: 'configdb_sync_keys_drifted{environment="1",tenant="a",job="configdb"}', values: "0 4x40"}
       - {series: 'configdb_sync_keys_drifted{environment="1",tenant="a",job="tenants"}', values: "0 4x40"}
     alert_rule_test:
-      - {eval_time: 1h, alertname: ConfigDBSyncDrift}
+      - {eval_time: 1h, alertname: ConfigDBSyncDrifted}
       - eval_time: 70m
-        alertname: ConfigDBSyncDrift
+        alertname: ConfigDBSyncDrifted
         exp_alerts:
           - exp_labels: {severity: warning, environment: "1", tenant: a}
             exp_annotations:
-              summary: 4 keys of environment 1 differ from ConfigDB
+              summary: 4 keys of environment 1 were changed on the nodes
+              description: Review them with `configdb-sync plan`, and apply them with `configdb-sync sync`.
+  - name: files that wait for a sync have not drifted
+    interval: 5m
+    input_series:
+      - {series: 'configdb_sync_findings{environment="1",kind="pending"}', values: "2x40"}
+    alert_rule_test:
+      - {eval_time: 70m, alertname: ConfigDBSyncDrifted}
+      - eval_time: 70m
+        alertname: ConfigDBSyncPending
+        exp_alerts:
+          - exp_labels: {severity: warning, environment: "1"}
+            exp_annotations:
+              summary: 2 files of environment 1 are waiting for a sync
               description: Review them with `configdb-sync plan`, and apply them with `configdb-sync sync`.
   - name: the watch has stopped
     interval: 5m

@@ -12,6 +12,8 @@ import pytest
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.errors import AmbiguousError, BusError, ConfigDBSyncError, NodeError, UnavailableError, UnsafeError
 from configdb_sync.overrides.node_data import RawAddress
+from configdb_sync.overrides.progress import KeyState
+from configdb_sync.overrides.states import State
 from configdb_sync.overrides.warnings import OverrideWarning, WarningKind
 from configdb_sync.store.approvals import UnsafeChange
 from configdb_sync.store.findings import Finding, FindingKind
@@ -54,6 +56,7 @@ def build_change(
         FileAction.NONE,
         build_leaf_changes(*written_keys),
         digests,
+        node_changes=build_leaf_changes(*uploaded_keys),
     )
 
 
@@ -68,7 +71,7 @@ def format_findings(findings: Sequence[Finding]) -> list[str]:
     ]
 
 
-def test_changed_document_is_one_finding() -> None:
+def test_changed_document_has_one_finding_for_each_of_its_states() -> None:
     many_keys = [f"key{number}" for number in range(1000)]
     findings = collect_plan_findings(
         build_plan(
@@ -81,17 +84,19 @@ def test_changed_document_is_one_finding() -> None:
             ),
             NodePlan("4", changes=(build_change("globals", is_first_upload=True),), unchanged_sources=("astute",)),
             NodePlan("5", changes=(build_change("globals"),)),
-        )
+        ),
+        [KeyState("3", ("a",), ["astute"], State.PENDING), KeyState("3", ("b",), ["astute"], State.SYNCED)],
     )
     assert format_findings(findings) == [
-        "drift 3 astute 2: changed on the node: nova.debug; to be written to the node: a",
-        "drift 3 globals 1000: changed on the node: key0, key1, key10, key100, key101 and 995 more",
-        "drift 4 globals 1: not uploaded to ConfigDB yet",
-        "drift 5 globals 1: the file needs to be rewritten",
+        "pending 3 astute 1: waiting for a sync: a",
+        "pending 4 globals 0: not uploaded to ConfigDB yet",
+        "pending 5 globals 0: differs from ConfigDB",
+        "drifted 3 astute 1: changed on the node: nova.debug",
+        "drifted 3 globals 1000: changed on the node: key0, key1, key10, key100, key101 and 995 more",
     ]
-    assert [len(finding.changes) for finding in findings] == [3, 21, 0, 0]  # At most 20 lines, and "and N more".
-    assert findings[0].changes[0].startswith("on the node: ~ nova.debug: ")
-    assert findings[1].changes[-1] == "and 980 more"
+    assert [len(finding.changes) for finding in findings] == [2, 0, 0, 1, 21]  # At most 20 lines, and "and N more".
+    assert findings[3].changes[0].startswith("~ nova.debug: ")
+    assert findings[4].changes[-1] == "and 980 more"
     assert findings[0] == replace(findings[0], changes=()), "the changes do not count for equality"
     assert collect_plan_findings(build_plan(NodePlan("3"))) == []
 
@@ -100,7 +105,7 @@ def test_missing_data_sources_are_one_finding() -> None:
     (finding,) = collect_plan_findings(
         build_plan(environment=EnvironmentChange(True, "admin/5", ("astute", "globals")))
     )
-    assert format_findings([finding]) == ["drift   2: ConfigDB lacks astute, globals"]
+    assert format_findings([finding]) == ["pending   0: ConfigDB lacks astute, globals"]
 
 
 def test_node_problems_and_withheld_changes_are_separate_findings() -> None:

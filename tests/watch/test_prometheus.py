@@ -116,7 +116,7 @@ def test_drift_is_reported_and_cleared_everywhere(synced_cli: CommandLine, nodes
         edit_node_file(nodes_dir)
         check_watch(ExitCode.DRIFT, "1 of 1 open findings", ["unread"])
         prometheus.wait_for('configdb_sync_keys_drifted{environment="5"}', "1")
-        prometheus.wait_for('ALERTS{alertname="ConfigDBSyncDrift",environment="5"}', "1")
+        prometheus.wait_for('ALERTS{alertname="ConfigDBSyncDrifted",environment="5"}', "1")
         # Every dashboard query has a result now, except for rates, which need more requests.
         empty_queries = [
             query for query in QUERIES if prometheus.query_value(query.replace("$environment", ".*")) is None

@@ -56,12 +56,17 @@ def test_manual_edit_is_found_and_resolved_by_the_next_sync(synced_cli: CommandL
     (second_round,) = run_watch(synced_cli, nodes_dir, code=ExitCode.DRIFT)
     assert first_round["findings"] == second_round["findings"], "the finding keeps its first_seen"
     (finding,) = first_round["findings"]
-    assert (finding["kind"], finding["node"], finding["data_source"], finding["count"]) == ("drift", "1", "globals", 1)
+    assert (finding["kind"], finding["node"], finding["data_source"], finding["count"]) == (
+        "drifted",
+        "1",
+        "globals",
+        1,
+    )
     assert finding["text"] == "changed on the node: use_syslog"
     assert snapshot_contents(nodes_dir) == before
     assert synced_cli.pop_writes() == []
     result = synced_cli("watch", "--last")
-    assert "drift: node 1 globals: changed on the node: use_syslog; since " in result.out
+    assert "drifted: node 1 globals: changed on the node: use_syslog; since " in result.out
     assert result.code == ExitCode.DRIFT
     assert synced_cli("sync", "--env", 5, "--from", nodes_dir).code == ExitCode.OK
     assert synced_cli("watch", "--last").out == "environment 5: no findings\n", "the sync itself resolves the finding"
@@ -106,7 +111,7 @@ def test_failing_environment_does_not_affect_others(synced_cli: CommandLine, nod
     assert synced_cli("sync", "--env", 6, "--from", create_node_trees(tmp_path / "six", "7", env=6)).code == ExitCode.OK
     edit_node_file(nodes_dir)
     first_environment, second_environment = run_watch(synced_cli, nodes_dir, code=ExitCode.PARTIAL)
-    assert list_finding_labels(first_environment) == ["drift 1"]
+    assert list_finding_labels(first_environment) == ["drifted 1"]
     assert list_finding_labels(second_environment) == ["node-failed 1", "node-failed 2", "node-failed 7"]
 
 
@@ -126,12 +131,12 @@ def test_configdb_outage_is_a_finding_and_keeps_other_findings_open(synced_cli: 
 
     synced_cli.interceptor = raise_unavailable
     (environment,) = run_watch(synced_cli, nodes_dir, code=ExitCode.CONFIGDB)
-    assert list_finding_labels(environment) == ["configdb-unavailable", "drift 1"]
+    assert list_finding_labels(environment) == ["configdb-unavailable", "drifted 1"]
     assert environment["outcome"] == "CONFIGDB"
     assert environment["nodes"] == 2, "the count of the last successful round is kept"
     synced_cli.interceptor = None
     (environment,) = run_watch(synced_cli, nodes_dir, code=ExitCode.DRIFT)
-    assert list_finding_labels(environment) == ["drift 1"]
+    assert list_finding_labels(environment) == ["drifted 1"]
 
 
 @pytest.mark.slow
@@ -216,16 +221,19 @@ def test_only_one_watch_runs_at_a_time(synced_cli: CommandLine, nodes_dir: Path)
 
 
 @pytest.mark.slow
-def test_apply_syncs_only_after_drift(synced_cli: CommandLine, nodes_dir: Path) -> None:
+def test_apply_syncs_only_for_pending_files(synced_cli: CommandLine, nodes_dir: Path) -> None:
     assert run_watch(synced_cli, nodes_dir, "--apply", code=ExitCode.OK)[0]["sync"] is None
     assert len(synced_cli("history", "list", "-f", "json").json["entries"]) == 1, "there was nothing to do"
     edit_node_file(nodes_dir)
-    (environment,) = run_watch(synced_cli, nodes_dir, "--apply", code=ExitCode.OK)
-    assert (environment["findings"], environment["sync"]["uploads"], environment["sync"]["writes"]) == ([], 1, 0)
-    assert len(synced_cli("history", "list", "-f", "json").json["entries"]) == 2
+    assert run_watch(synced_cli, nodes_dir, "--apply", code=ExitCode.DRIFT)[0]["sync"] is None
+    assert synced_cli("override", "set", "use_syslog=false", "--node", 2).code == ExitCode.OK
+    (environment,) = run_watch(synced_cli, nodes_dir, "--apply", code=ExitCode.DRIFT)
+    assert (list_finding_labels(environment), environment["sync"]["uploads"]) == (["drifted 1"], 0)
+    assert environment["sync"]["writes"] == 1
+    assert len(synced_cli("history", "list", "-f", "json").json["entries"]) == 3
     assert (
         synced_cli("config", "get", "--env", 5, "-r", "globals", "--level", "nodes=1", "-k", "use_syslog").out
-        == "false\n"
+        == "true\n"
     )
 
 
@@ -280,7 +288,7 @@ def test_environment_removed_from_fuel_is_forgotten(synced_cli: CommandLine, nod
 
 @pytest.mark.slow
 def test_apply_counts_the_problems_of_a_node_once(synced_cli: CommandLine, nodes_dir: Path) -> None:
-    edit_node_file(nodes_dir)
+    assert synced_cli("override", "set", "use_syslog=false", "--node", 1).code == ExitCode.OK
     (nodes_dir / "node-2/etc/hiera/globals.yaml").write_text('a: "unclosed\n')
     result = synced_cli("watch", "--apply")
     assert result.err.count("node 2: 1 problem") == 1

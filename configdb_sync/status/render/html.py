@@ -22,21 +22,22 @@ from msgspec import UNSET
 
 from configdb_sync.common.names import format_names, parse_level_path, sanitize_line
 from configdb_sync.common.package import __version__
+from configdb_sync.overrides.states import State
 from configdb_sync.status.render.links import Links, Navigation, quote_level
-from configdb_sync.status.representations import FileProgress, MatrixColumn, MatrixView
+from configdb_sync.status.representations import FileStates, MatrixColumn, MatrixView
 from configdb_sync.sync.render.wording import format_count, format_printable_key
 
 TEMPLATE_DIRECTORY = Path(__file__).parent / "templates"
 MAX_VALUE_LENGTH = 400
 """Longer values are truncated and followed by their length."""
 FILE_STATE_DESCRIPTIONS = {
-    FileProgress.FAILED: "The last sync failed.",
-    FileProgress.SYNCING: "A sync is in progress.",
-    FileProgress.PENDING: "A changed override awaits the next sync.",
-    FileProgress.DRIFTED: "The watch found that the file differs from ConfigDB.",
-    FileProgress.SYNCED: "The file has changed, but is not known to be deployed.",
-    FileProgress.UNKNOWN: "The node or its overrides could not be checked yet.",
-    FileProgress.CURRENT: "Nothing is known to need a sync or a deployment.",
+    State.FAILED: "The last sync failed.",
+    State.SYNCING: "A sync is in progress.",
+    State.PENDING: "The file is waiting for a sync.",
+    State.DRIFTED: "The watch found that the file was changed on the node.",
+    State.SYNCED: "An override has changed the file, and is not known to be deployed.",
+    State.UNKNOWN: "The node or its overrides could not be checked yet.",
+    State.CURRENT: "Nothing is known to need a sync or a deployment.",
 }
 _AT_PUNCTUATION = re.compile(r"(?<=[/.,;=>@])|(?=\\)")
 _LONG_RUN = re.compile(r"(\S{25,})")
@@ -225,9 +226,7 @@ class CellRenderer:
     # NUL marks where each link needs the node's level. It is escaped everywhere else, so it cannot occur in the text.
     _LEVEL_PLACEHOLDER = Markup("\0")
 
-    def __init__(
-        self, columns: Sequence[Column], state_rows: Collection[tuple[FileProgress | None, ...]], level_separator: str
-    ) -> None:
+    def __init__(self, columns: Sequence[Column], state_rows: Collection[FileStates], level_separator: str) -> None:
         self._render_cells = _get_macro("cells.html", "cells")
         self._used_indexes = [index for index in range(len(columns)) if any(states[index] for states in state_rows)]
         self._level_separator = level_separator
@@ -235,7 +234,7 @@ class CellRenderer:
         self.columns = [columns[index] for index in self._used_indexes]
         self.empty_columns = [column for index, column in enumerate(columns) if index not in self._used_indexes]
 
-    def render(self, states: Sequence[FileProgress | None], encoded_level: str | None) -> Markup:
+    def render(self, states: FileStates, encoded_level: str | None) -> Markup:
         """Render the cells of a node. ``encoded_level`` is its percent-encoded level path, or None if unknown."""
         cache_key = (*states, encoded_level is None)
         if cache_key not in self._cache:

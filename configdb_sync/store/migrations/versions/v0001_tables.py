@@ -132,7 +132,7 @@ def _create_watch_tables() -> None:
         *_build_required_columns(environment=sa.Integer, started=sa.Double, finished=sa.Double),
         *_build_required_columns(outcome=sa.Text, text=sa.Text),
         *_build_optional_columns(last_completed=sa.Double, nodes=sa.Integer, overrides=sa.Integer),
-        *_build_optional_columns(expiring=sa.Integer, pending=sa.Integer),
+        *_build_optional_columns(expiring=sa.Integer),
         sa.PrimaryKeyConstraint("environment"),
     )
 
@@ -141,7 +141,7 @@ def _create_deployment_tables() -> None:
     op.create_table(
         "tracked_nodes",
         *_build_required_columns(environment=sa.Integer, node=sa.Text, body=sa.LargeBinary, stamp=sa.Integer),
-        *_build_required_columns(synced=sa.Integer, deployed=sa.Integer, waiting=sa.Integer),
+        *_build_required_columns(pending=sa.Integer, synced=sa.Integer, deployed=sa.Integer, waiting=sa.Integer),
         *_build_required_columns(removed=sa.Integer, unknown=sa.Integer),
         sa.PrimaryKeyConstraint("environment", "node"),
     )
