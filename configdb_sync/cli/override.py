@@ -50,6 +50,7 @@ from configdb_sync.inventory.keys import parse_assignment
 from configdb_sync.overrides.results import ChangeResult, OverrideOutput
 from configdb_sync.overrides.states import DeploymentState
 from configdb_sync.overrides.validation import Secret
+from configdb_sync.sync.render.wording import format_node_ids
 
 _USE_FILE_HINT = "use --from-file KEY=FILE, or --from-file KEY=- for standard input"
 _SYNC_SETTINGS = ("writable", "parallel", "unsafe_share", "time_limit", "keep_runs", *BUS_SETTINGS)
@@ -77,7 +78,7 @@ def _format_state_cell(row: OverrideOutput) -> str:
 
 
 def _format_state_notes(rows: Sequence[OverrideOutput]) -> Iterator[str]:
-    """Yield what the table has no room for: why keys are not deployed, and which may be shadowed."""
+    """Yield what the table has no room for: why keys are not deployed, which may be shadowed or equal Fuel's."""
     keys_by_note: dict[str, set[str]] = defaultdict(set)
     for row in rows:
         for group in row.states:
@@ -87,8 +88,10 @@ def _format_state_notes(rows: Sequence[OverrideOutput]) -> Iterator[str]:
                 keys_by_note[group.deployment].add(format_key(row.key))
             if group.may_be_shadowed:
                 keys_by_note["may be shadowed"].add(format_key(row.key))
+            if group.equals_fuel:
+                keys_by_note[f"equals Fuel's value on {format_node_ids(group.nodes)}"].add(format_key(row.key))
     for note, keys in keys_by_note.items():
-        yield f"{note.capitalize()}: {format_names(sorted(keys))}."
+        yield f"{note[0].upper()}{note[1:]}: {format_names(sorted(keys))}."
 
 
 _OVERRIDES = Table(

@@ -31,6 +31,7 @@ class NodeStateOutput(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     nodes: list[str]
     deployment: DeploymentState | None = None
     may_be_shadowed: bool = False
+    equals_fuel: bool = False
 
 
 class OverrideOutput(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -122,7 +123,9 @@ class OverrideStatus:
             state=summary or ("expired" if self.is_expired else "no node"),
             progress=self.progress,
             states=[
-                NodeStateOutput(state.state, state.cause, node_ids, state.deployment, state.may_be_shadowed)
+                NodeStateOutput(
+                    state.state, state.cause, node_ids, state.deployment, state.may_be_shadowed, state.equals_fuel
+                )
                 for state, node_ids in groups.items()
             ],
             expired=self.is_expired,

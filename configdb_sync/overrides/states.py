@@ -97,6 +97,7 @@ class NodeState:
         winner: The more specific rule or raw override that shadows it, if any.
         deployment: For a synced override, why it does not count as deployed. For a deployed one, ``quick`` or None.
         may_be_shadowed: It seems to have an effect, but a part of the hierarchy that was not read may hide it (U33).
+        equals_fuel: It changes nothing, because Fuel's own value is the same (U36).
     """
 
     state: State
@@ -104,6 +105,7 @@ class NodeState:
     winner: Rule | RawAddress | None = None
     deployment: DeploymentState | None = None
     may_be_shadowed: bool = False
+    equals_fuel: bool = False
 
     def __str__(self) -> str:
         return f"{self.state} by {self.cause}" if self.cause else str(self.state)
@@ -145,6 +147,9 @@ def compute_state(
     if blocked_or_shadowed:
         return blocked_or_shadowed
     state = compute_key_state(rendering, override.key, deployments)
+    documents = rendering.data.values, rendering.effective
+    if is_json_equal(*(_get_values_by_source(get_blocks(files, override.key[0]), override.key) for files in documents)):
+        state = replace(state, equals_fuel=True)
     gaps = rendering.data.find_unread_gaps(rendering.effective, override.key[0])
     return replace(state, may_be_shadowed=True) if gaps else state
 

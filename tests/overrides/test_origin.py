@@ -64,7 +64,10 @@ def test_password_that_fuel_has_taken_over_stays(cloud: Cloud, ending: str) -> N
     deploy(cloud, "retired")
     cloud.env.overrides.set(KEY, "new-secret", node=2, duration="1h")
     deploy(cloud, "retired")
+    assert "Fuel's value" not in cloud.cli("override", "list").err
     deploy(cloud, "new-secret")
+    assert f"Equals Fuel's value on node 2: {KEY}." in cloud.cli("override", "list").err
+    assert "equals Fuel's value" in cloud.cli("override", "list", "--details").out
     if ending == "unset":
         cloud.env.overrides.unset(KEY, node=2)
     else:

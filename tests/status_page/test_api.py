@@ -86,6 +86,7 @@ def test_overrides_have_value_reason_expiry_and_state(site: StatusSite) -> None:
                 "nodes": ["2"],
                 "deployment": "deployment unknown",
                 "may_be_shadowed": False,
+                "equals_fuel": False,
             }
         ],
     }
