@@ -70,13 +70,13 @@ from configdb_sync.store.findings import FindingStore
 from configdb_sync.store.records import load_fqdns
 from configdb_sync.store.runs import StoredRun
 from configdb_sync.store.sync_states import NodeRow, SyncMatrix
-from configdb_sync.sync.effective_leaves import list_leaves, read_levels
+from configdb_sync.sync.effective_leaves import list_leaves, read_levels, restrict_overrides
 from configdb_sync.sync.render.outputs import ReportOutput
 from configdb_sync.tenants.parameters import NumberedPageQuery, PageLimits, Query, parse_level
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.queries import Page, build_document_address, build_page
 from configdb_sync.tenants.registry import Registry
-from configdb_sync.tenants.representations import build_data_source_view
+from configdb_sync.tenants.representations import DataSourceView, build_data_source_view
 from configdb_sync.tenants.status_chain import DriverChain
 from configdb_sync.tenants.urls import build_next_url
 
@@ -364,6 +364,9 @@ class StatusReader:
         owner, address = self._locate_document(environment_id, data_source, query)
         client = self.require_document_reader().get_client()
         all_leaves = list_leaves(*read_levels(client, address.env, address.levels, address.definition))
+        if any(leaf.override_level for leaf in all_leaves) and (node := self._find_node(address)):
+            statuses = self.require_document_reader().list_overrides(environment_id, expiring=None, node=node.id)
+            all_leaves = restrict_overrides(all_leaves, [status.key for status in statuses])
         masker = self.require_document_reader().load_masker(address.env, address.levels)
         # Paths are masked first, because they also appear in the marker and could be searched letter by letter.
         leaves = [(masker.mask_path(leaf.path), leaf) for leaf in all_leaves]
@@ -372,7 +375,7 @@ class StatusReader:
         limit = self.limits.select_page_size(query.limit, self.limits.max_page_size)
         page = _paginate(leaves, query.marker, limit, lambda item: environment_lists.format_marker(item[0]))
         return LayersView(
-            **msgspec.structs.asdict(build_data_source_view(owner.tenant, owner.resource)),
+            **msgspec.structs.asdict(self._build_document_view(owner, address)),
             level=dict(address.levels),
             key_count=len(all_leaves),
             overridden_count=sum(leaf.is_overridden for leaf in all_leaves),
@@ -400,7 +403,7 @@ class StatusReader:
             limit=self.limits.select_page_size(query.limit, _VERSIONS_PER_PAGE),
         )
         return HistoryView(
-            **msgspec.structs.asdict(build_data_source_view(owner.tenant, owner.resource)),
+            **msgspec.structs.asdict(self._build_document_view(owner, address)),
             level=dict(address.levels),
             kind=query.kind,
             versions=[representations.build_version_item(version) for version in page.items],
@@ -425,6 +428,21 @@ class StatusReader:
             raise StatusNotFoundError(f"data source not found in environment {environment_id}")
         address = build_document_address(owner.resource, parse_level(query.level))
         return owner, self.require_document_reader().resolve(address)
+
+    def _find_node(self, address: DocumentAddress) -> Node | None:
+        """Return the node that a document belongs to, or None for an outer level."""
+        nodes = self._load_nodes(address.env).values() if address.levels else ()
+        return next((node for node in nodes if node.levels[-1:] == address.levels[-1:]), None)
+
+    def _build_document_view(self, owner: SourceOwner, address: DocumentAddress) -> DataSourceView:
+        """Return a data source with its status on the address's node, or on all nodes for an outer level."""
+        view = build_data_source_view(owner.tenant, owner.resource)
+        if view.status != "ERROR" or (node := self._find_node(address)) is None:
+            return view
+        _, matrix, _ = self._read_matrix(address.env)
+        problems = (problem for row in matrix.rows if row.node == node.id for problem in row.problems)
+        details = "; ".join(problem.message for problem in problems if problem.data_source in {None, view.name})
+        return msgspec.structs.replace(view, status="ERROR" if details else "ACTIVE", status_details=details or None)
 
     def _read_matrix(self, environment_id: int) -> tuple[dict[str, SourceOwner], SyncMatrix, object]:
         """Return the owners by data source, the matrix, and its stamp."""

@@ -5,14 +5,15 @@ This only compares documents. Whether an override has an effect is decided in ``
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass, field, replace
 
 from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, is_json_equal
 from configdb_sync.common.masking import Path
 from configdb_sync.common.names import LevelPath, format_level_path
 from configdb_sync.configdb import level_merge
 from configdb_sync.configdb.client import ConfigDBClient
+from configdb_sync.inventory.keys import is_overlapping
 
 
 @dataclass(frozen=True)
@@ -41,8 +42,8 @@ class Leaf:
 
     @property
     def is_overridden(self) -> bool:
-        """Whether the effective value differs from the node's own."""
-        return not is_json_equal(self.values, self.effective)
+        """Whether an override makes the effective value differ from the node's own."""
+        return self.override_level is not None and not is_json_equal(self.values, self.effective)
 
 
 def read_levels(
@@ -75,6 +76,22 @@ def list_leaves(levels: Sequence[StoredLevel], effective: Document) -> list[Leaf
         _, effective_level = origins.get(key, (ABSENT, None))
         leaf_values = _zip_leaves((key,), values.get(key, ABSENT), block, effective.get(key, ABSENT))
         leaves += [Leaf(*path_and_values, effective_level, override_level) for path_and_values in leaf_values]
+    return _sort_leaves(leaves)
+
+
+def restrict_overrides(leaves: Sequence[Leaf], keys: Collection[Path]) -> list[Leaf]:
+    """Return the leaves with an override only for these keys. A rendered block also has copies of their siblings."""
+    return _sort_leaves(
+        [
+            leaf
+            if any(is_overlapping(key, leaf.path) for key in keys)
+            else replace(leaf, override=ABSENT, override_level=None)
+            for leaf in leaves
+        ]
+    )
+
+
+def _sort_leaves(leaves: Sequence[Leaf]) -> list[Leaf]:
     return sorted(leaves, key=lambda leaf: (not leaf.is_overridden, leaf.override_level is None))
 
 

@@ -23,7 +23,7 @@ from configdb_sync.overrides.states import DeploymentState, State
 from configdb_sync.settings.loader import read_settings
 from configdb_sync.status import file_states
 from configdb_sync.status.history import StatusHistory
-from configdb_sync.status.parameters import MatrixQuery, OverridesQuery
+from configdb_sync.status.parameters import DocumentQuery, MatrixQuery, OverridesQuery
 from configdb_sync.status.reader import StatusReader
 from configdb_sync.status.render.html import get_jinja_environment
 from configdb_sync.status.render.links import Links
@@ -184,3 +184,25 @@ def test_files_are_unknown_until_the_overrides_have_been_read(
         may_finish.set()
     wait_until(lambda: cloud.list_unfinished_files() == {"3/globals": "pending"})
     assert len(calls) == 2, "a failure must not be cached, but a result must"
+
+
+def test_file_page_shows_only_the_problems_of_its_node(cloud: WatchedCloud) -> None:
+    (cloud.nodes / "node-1/etc/hiera/globals.yaml").write_text("[")
+    cloud.run("sync")
+    for read in (cloud.reader.get_layers, cloud.reader.get_history):
+        root, failed, healthy = (read(1, "globals", DocumentQuery(level=level)) for level in ("", "nodes=1", "nodes=2"))
+        assert (root.status, failed.status, healthy.status, healthy.status_details) == (
+            "ERROR",
+            "ERROR",
+            "ACTIVE",
+            None,
+        )
+        assert root.status_details == f"node 1: {failed.status_details}"
+
+
+@pytest.mark.parametrize("source", ["astute", "override/node"])
+def test_file_page_does_not_list_the_siblings_of_an_overridden_key(cloud: WatchedCloud, source: str) -> None:
+    cloud.run("override", "set", "rabbit.user=other", "--node", 2, "--data-source", source)
+    view = cloud.reader.get_layers(1, source, DocumentQuery(level="nodes=2", key="rabbit."))
+    assert len(view.leaves) > view.overridden_count == 1
+    assert [leaf.key for leaf in view.leaves if leaf.overridden or leaf.override_level] == [["rabbit", "user"]]
