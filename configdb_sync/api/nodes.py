@@ -11,6 +11,7 @@ from configdb_sync.api.arguments import Names, parse_names, parse_selection
 from configdb_sync.api.override_manager import open_manager
 from configdb_sync.api.session import Session
 from configdb_sync.api.sources import find_last_source, get_provider, list_nailgun_nodes
+from configdb_sync.api.tracking import is_deleted_in_fuel
 from configdb_sync.common.names import format_names
 from configdb_sync.errors import SettingsError
 from configdb_sync.inventory.discovery import has_environment_node
@@ -20,6 +21,7 @@ from configdb_sync.overrides.manager import ChangeRequest, OverrideManager
 from configdb_sync.overrides.node_data import RawAddress
 from configdb_sync.overrides.results import ChangeResult, OverrideStatus
 from configdb_sync.overrides.rules import Scope
+from configdb_sync.store.findings import FindingStore
 from configdb_sync.sync.forget import ExistingNodes, ForgetResult, RemovedNodeCleaner
 
 
@@ -123,7 +125,8 @@ class EnvironmentNodes:
 
         A node is gone if it is neither in Nailgun nor in the environment's source directory. Without either, the
         directory of the last sync is used. A node that has rules or raw overrides of its own is kept unless
-        ``remove_overrides`` is set. Failures to remove a document are part of the result.
+        ``remove_overrides`` is set. Failures to remove a document are part of the result. An environment that
+        was deleted in Fuel is forgotten with its last node: the status and the watch then omit it (U29).
         """
         names = parse_names(node, "node")
         if remove_overrides and not remove:
@@ -134,7 +137,14 @@ class EnvironmentNodes:
         ):
             # List the existing nodes under the lock, because the previous lock holder may have added some.
             cleaner = RemovedNodeCleaner(manager, database, self._list_existing_nodes())
-            return cleaner.forget(names, remove_overrides=remove_overrides) if remove else cleaner.find(names)
+            if not remove:
+                return cleaner.find(names)
+            result = cleaner.forget(names, remove_overrides=remove_overrides)
+            is_complete = not names and len(result.forgotten_ids or ()) == len(result.nodes)
+            if result.is_environment_gone and is_complete and is_deleted_in_fuel(self.session, self.environment_id):
+                FindingStore(database, self.session.clock).mark_deleted(self.environment_id, forget=True)
+                return replace(result, notes=(*result.notes, f"environment {self.environment_id} is forgotten"))
+            return result
 
     def _list_existing_nodes(self) -> ExistingNodes:
         """Return the nodes that exist now, according to Nailgun or a directory. Raises ``SettingsError``."""

@@ -9,13 +9,14 @@ from dataclasses import replace
 from configdb_sync.api.override_manager import build_manager
 from configdb_sync.api.service import ServiceApi
 from configdb_sync.api.session import Session
-from configdb_sync.api.tracking import refresh_deployments
+from configdb_sync.api.tracking import is_deleted_in_fuel, refresh_deployments
 from configdb_sync.errors import ConfigDBError, ConfigDBSyncError
 from configdb_sync.http.session import NO_RETRIES
 from configdb_sync.overrides.progress import DeploymentSummary, KeyProgress
 from configdb_sync.overrides.states import DeploymentState, State
 from configdb_sync.status.export import StatusExport, build_export
 from configdb_sync.status.history import StatusHistory
+from configdb_sync.store.findings import FindingStore
 from configdb_sync.store.runs import RunStore
 
 
@@ -30,15 +31,16 @@ def export_status(session: Session, environment_id: int | None, *, with_html: bo
         deployments = {
             synced_id: refresh_deployments(session, synced_id)
             for synced_id in run_store.list_environments()
-            if environment_id in {None, synced_id}
+            if environment_id in {None, synced_id} and not is_deleted_in_fuel(session, synced_id)
         }
         history = StatusHistory(registry.database, session.clock, session.settings.levels)
         service_api = ServiceApi(session, lambda: client)
         export = build_export(registry, history, service_api, environment_id, with_html=with_html)
         if not export.environments:
+            deleted_ids = FindingStore(registry.database, session.clock).list_deleted().keys()
             with suppress(ConfigDBError):  # The status must be available without ConfigDB.
-                stored_ids = sorted(environment.id for environment in client.list_environments() if environment.id > 0)
-                return replace(export, unlisted_ids=tuple(stored_ids))
+                stored_ids = {environment.id for environment in client.list_environments() if environment.id > 0}
+                return replace(export, unlisted_ids=tuple(sorted(stored_ids - deleted_ids)))
         progress = {synced_id: _count_keys(session, synced_id, summary) for synced_id, summary in deployments.items()}
         return replace(
             export, deployments=deployments, progress={key: counts for key, counts in progress.items() if counts}

@@ -1,10 +1,10 @@
-"""Connect a ``DeploymentTracker`` to a session's database and Nailgun (U34)."""
+"""Follow what Fuel does to an environment: its deployments (U34), and its deletion (U29)."""
 
 from __future__ import annotations
 
 import logging
 from collections.abc import Collection, Iterator, Mapping
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass
 
 from configdb_sync.api.session import Session
@@ -55,6 +55,25 @@ def refresh_deployments(session: Session, environment_id: int) -> DeploymentSumm
         summary = tracker.summarize()
         resolve_findings(session, tracker, summary)
         return summary
+
+
+def is_deleted_in_fuel(session: Session, environment_id: int) -> bool:
+    """Ask Nailgun whether an environment was deleted, and store that. Raises ``StateError``.
+
+    Without a clear reply, the last one stands (R8).
+    """
+    with closing(session.open_database()) as database:
+        store = FindingStore(database, session.clock)
+        is_deleted = was_deleted = environment_id in store.list_deleted()
+        with suppress(ConfigDBSyncError):
+            if nailgun := session.for_environment(environment_id, offline=True).connect_nailgun(fail_fast=True):
+                with nailgun:
+                    is_deleted = nailgun.is_cluster_deleted(environment_id)
+        if is_deleted and not was_deleted:
+            store.mark_deleted(environment_id)
+        elif was_deleted and not is_deleted:
+            store.forget_environment(environment_id)
+        return is_deleted
 
 
 def resolve_findings(session: Session, tracker: DeploymentTracker, summary: DeploymentSummary) -> None:

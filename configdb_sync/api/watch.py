@@ -16,17 +16,16 @@ from configdb_sync.api.override_manager import open_manager
 from configdb_sync.api.runs import build_run_options, open_run
 from configdb_sync.api.session import Session
 from configdb_sync.api.sources import MCOLLECTIVE, find_last_source
-from configdb_sync.api.tracking import refresh_deployments
+from configdb_sync.api.tracking import is_deleted_in_fuel, refresh_deployments
 from configdb_sync.common.clock import generate_run_id
 from configdb_sync.common.exit_codes import ExitCode, get_exit_code
-from configdb_sync.errors import ConfigDBSyncError, EnvironmentMismatchError, SettingsError
+from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.overrides.manager import OverrideManager
 from configdb_sync.plugin.dashboard_link import update_link
 from configdb_sync.store.database import Database
-from configdb_sync.store.findings import FindingStore
+from configdb_sync.store.findings import FORGOTTEN, FindingStore
 from configdb_sync.store.gauges import render_gauges
 from configdb_sync.store.runs import RunStore
-from configdb_sync.store.tracked_nodes import TrackedNodeStore
 from configdb_sync.sync.report import ProgressListener, Report
 from configdb_sync.sync.run import Run
 from configdb_sync.watch.findings import get_findings_exit_code
@@ -97,12 +96,15 @@ class Watcher:
 
     def check(self) -> WatchReport:
         """Check each environment once. Raises ``BusyError`` if another watch is running, and ``StateError``."""
-        checks = []
+        checks: list[EnvironmentCheck] = []
         with closing(self.session.open_database()) as database:
             refresh = partial(refresh_deployments, self.session)
             watch = Watch(database, self._open_run, self.session.clock, self.limits, refresh, self._open_manager)
             with watch.lock(self.session.run_id, socket.gethostname()):
-                for environment_id in self.environment_ids or self._list_environments_and_forget_removed(database):
+                for environment_id in self.environment_ids or self._list_environments(database):
+                    if is_deleted_in_fuel(self.session, environment_id):
+                        checks += replace(self, environment_ids=[environment_id]).read_stored_report().checks
+                        continue
                     checks.append(self._check_and_sync_if_needed(watch, environment_id))
                     if self.notify:
                         self._notify_fuel(database, environment_id, len(checks[-1].result.findings))
@@ -133,7 +135,7 @@ class Watcher:
         with closing(self.session.open_database()) as database:
             store = FindingStore(database, self.session.clock)
             for environment_id, watch_round in store.read_rounds().items():
-                if not self.environment_ids or environment_id in self.environment_ids:
+                if watch_round.outcome != FORGOTTEN and environment_id in (self.environment_ids or [environment_id]):
                     stored_findings = tuple(store.list_open(environment_id))
                     exit_code = get_findings_exit_code(stored_finding.finding for stored_finding in stored_findings)
                     checks.append(EnvironmentCheck(WatchResult(watch_round, stored_findings, exit_code)))
@@ -202,8 +204,8 @@ class Watcher:
         except ConfigDBSyncError as error:
             _LOG.warning("environment %s: cannot notify the Fuel UI: %s", environment_id, error)
 
-    def _list_environments_and_forget_removed(self, database: Database) -> list[int]:
-        """Return the environments to check, and delete the findings of those that were removed from Fuel.
+    def _list_environments(self, database: Database) -> list[int]:
+        """Return the environments to check.
 
         Raises ``ConfigDBError`` only if no run is recorded, so that an outage of ConfigDB becomes a finding.
         """
@@ -214,19 +216,4 @@ class Watcher:
         except ConfigDBSyncError:
             if not environment_ids:
                 raise
-        removed_ids = set(filter(self._is_removed_from_fuel, environment_ids))
-        for environment_id in removed_ids:
-            FindingStore(database, self.session.clock).forget_environment(environment_id)
-            TrackedNodeStore(database, environment_id).delete()
-        return sorted(environment_ids - removed_ids)
-
-    def _is_removed_from_fuel(self, environment_id: int) -> bool:
-        try:
-            nailgun = self.session.for_environment(environment_id).connect_nailgun(fail_fast=True)
-            if nailgun is not None:
-                with nailgun:
-                    nailgun.get_cluster(environment_id)
-        except ConfigDBSyncError as error:
-            # Any other error recurs during the check, where it becomes a finding.
-            return isinstance(error, EnvironmentMismatchError)
-        return False
+        return sorted(environment_ids)

@@ -16,6 +16,7 @@ from configdb_sync.inventory.nodes import is_node_id
 from configdb_sync.settings import parsers
 from configdb_sync.settings.loader import MAX_ENVIRONMENT_ID, check_setting_names
 from configdb_sync.store.approvals import Approvals
+from configdb_sync.store.findings import FindingStore
 from configdb_sync.store.runs import RunStore
 
 if TYPE_CHECKING:
@@ -86,9 +87,9 @@ class Workspace:
     def environment(self, id: int | None = None, source: str | Path | None = None) -> Environment:  # noqa: A002
         """Return an environment, which need not exist yet. On a Fuel master, its plugin settings apply (U3).
 
-        ``id`` defaults to the ``env`` setting, else to the only environment. ``source`` is ``"mcollective"``,
-        ``"nailgun"`` or a directory of node trees; a ``Path`` always means a directory. It defaults to the source of
-        the environment's last sync.
+        ``id`` defaults to the ``env`` setting, else to the only environment that was not deleted in Fuel. ``source`` is
+        ``"mcollective"``, ``"nailgun"`` or a directory of node trees; a ``Path`` always means a directory. It defaults
+        to the source of the environment's last sync.
 
         Raises ``SettingsError`` if an argument is invalid or there is no default environment, and ``ConfigDBError``
         if the environments must be listed and ConfigDB is unavailable.
@@ -140,11 +141,20 @@ class Workspace:
         return tuple(dict.fromkeys(identities))
 
     def _find_only_environment_id(self) -> int:
-        environment_ids = self.list_environment_ids()
+        with closing(self.session.open_database()) as database:
+            deleted_ids = FindingStore(database, self.session.clock).list_deleted()
+        environment_ids = [known_id for known_id in self.list_environment_ids() if known_id not in deleted_ids]
+        if len(environment_ids) > 1:
+            from configdb_sync.api.tracking import is_deleted_in_fuel
+
+            environment_ids = [
+                known_id for known_id in environment_ids if not is_deleted_in_fuel(self.session, known_id)
+            ]
         if len(environment_ids) == 1:
             return environment_ids[0]
-        id_list = ", ".join(map(str, environment_ids))
-        reason = f"there are several: {id_list}" if environment_ids else "no environment has been synced yet"
+        reason = "all were deleted in Fuel" if self.list_environment_ids() else "no environment has been synced yet"
+        if environment_ids:
+            reason = f"there are several: {', '.join(map(str, environment_ids))}"
         raise SettingsError(
             f"no environment was given, and {reason}",
             hint="give `env`, or set CONFIGDB_SYNC_ENV",

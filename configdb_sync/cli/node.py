@@ -226,6 +226,7 @@ def forget_nodes(
 
     Changes nothing without --remove. A node is gone if it is neither in Nailgun nor in the directory of --from.
     The original values of overridden keys are kept, in case the node comes back with overrides in its files.
+    An environment that was deleted in Fuel is forgotten with its last node.
     """
     result = replace(env, source=source).nodes.forget(names or None, **options)
     if output_format == "text":

@@ -164,6 +164,14 @@ class NailgunClient:
             )
         return cluster
 
+    def is_cluster_deleted(self, env: int) -> bool:
+        """Return whether Nailgun itself says that it has no such environment. A proxy's 404 is an error (R8)."""
+        path = f"/api/clusters/{env}"
+        response = self._send(self._get_session(), ApiCall("GET", path, idempotent=True, accept=frozenset({404})))
+        if response.status == 404 and json_bodies.extract_error_message(response) != "Cluster not found":
+            raise NailgunResponseError(f"GET {self._url}{path} returned 404", hint=_ADDRESS_HINT)
+        return response.status == 404
+
     def list_nodes(self, env: int) -> tuple[NailgunNode, ...]:
         """Return an environment's nodes, sorted by ID. Raises ``EnvironmentMismatchError`` if it does not exist."""
         nodes = self._get(f"/api/nodes?cluster_id={env}", lambda body: model.parse_nodes(body, env))

@@ -46,7 +46,7 @@ class StatusExport:
 def _has_failed(environment: EnvironmentStatus) -> bool:
     last_run = environment.last_run
     has_failed_run = last_run is not None and last_run.outcome not in {ExitCode.OK.name, RUNNING}
-    return has_failed_run or environment.status == "ERROR"
+    return environment.status != "DELETED" and (has_failed_run or environment.status == "ERROR")
 
 
 def build_export(
@@ -68,7 +68,7 @@ def build_export(
         if not environments:
             raise SettingsError(
                 f"environment {environment_id} has no status",
-                hint="it has not been synced, or its tenant is marked for deletion;"
+                hint="it has not been synced, was forgotten, or its tenant is marked for deletion;"
                 " run `configdb-sync status` to list the other environments",
             )
     return StatusExport(

@@ -66,7 +66,7 @@ from configdb_sync.status.representations import (
     build_document_url,
     build_environment_url,
 )
-from configdb_sync.store.findings import FindingStore
+from configdb_sync.store.findings import FORGOTTEN, FindingStore
 from configdb_sync.store.records import load_fqdns
 from configdb_sync.store.runs import StoredRun
 from configdb_sync.store.sync_states import NodeRow, SyncMatrix
@@ -140,7 +140,7 @@ class StatusReader:
         return FindingStore(self.history.database, self.clock)
 
     def list_environments(self, query: NumberedPageQuery) -> EnvironmentPage:
-        """Return a page of environments with their last runs."""
+        """Return a page of environments with their last runs. Forgotten ones are omitted."""
         limit = self.limits.select_page_size(query.limit)
         page = self.registry.read(lambda connection: queries.list_environments(connection, query.marker, limit))
         last_runs = self._read_last_runs([environment.environment_id for environment in page.items])
@@ -148,13 +148,16 @@ class StatusReader:
             environment_id: sum(count for count, _ in counts_by_kind.values())
             for environment_id, counts_by_kind in self._findings.count_open().items()
         }
+        deleted = self._findings.list_deleted()
         environments = [
             representations.build_environment_status(
                 environment,
                 last_runs.get(environment.environment_id),
                 finding_counts.get(environment.environment_id, 0),
+                is_deleted=environment.environment_id in deleted,
             )
             for environment in page.items
+            if deleted.get(environment.environment_id) != FORGOTTEN
         ]
         return EnvironmentPage(
             environments=environments, environments_next=build_next_url("/environments", page.marker, limit=limit)

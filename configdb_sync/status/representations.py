@@ -115,7 +115,7 @@ class EnvironmentStatus(Body, kw_only=True):
     """The status of an environment, with its last run and the number of open findings."""
 
     environment: Count
-    status: StatusName | None
+    status: StatusName | Literal["DELETED"] | None
     status_details: str | None
     data_source_count: Count
     tenants: list[TenantShare]
@@ -376,15 +376,15 @@ def build_document_url(environment_id: int, data_source: str) -> str:
 
 
 def build_environment_status(
-    environment: EnvironmentHoldings, last_run: RunItem | None, finding_count: int
+    environment: EnvironmentHoldings, last_run: RunItem | None, finding_count: int, *, is_deleted: bool
 ) -> EnvironmentStatus:
     """Return the status of an environment."""
     environment_id, counts = environment.environment_id, environment.counts
     url = build_environment_url(environment_id)
     return EnvironmentStatus(
         environment=environment_id,
-        status=format_status(counts.status),
-        status_details=counts.details or "no node files synced",
+        status="DELETED" if is_deleted else format_status(counts.status),
+        status_details="deleted in Fuel" if is_deleted else counts.details or "no node files synced",
         data_source_count=counts.size,
         tenants=[
             TenantShare(

@@ -23,7 +23,10 @@ from configdb_sync.store.database import Database
 from configdb_sync.store.schema import FINDING_CHANGES, FINDINGS, WATCH_ROUNDS
 
 SKIPPED = "SKIPPED"
-"""The outcome of a round that was skipped because a run was active. Other outcomes are names of exit codes."""
+"""The outcome of a round that was skipped because a run was active."""
+DELETED = "DELETED"
+"""The outcome for an environment that was deleted in Fuel, until it is ``FORGOTTEN``."""
+FORGOTTEN = "FORGOTTEN"
 _RETENTION = timedelta(days=30)
 _BATCH_SIZE = 500
 
@@ -46,6 +49,7 @@ class FindingKind(StrEnum):
     RUN_MISSING = "run-missing"
     CONFIGDB_UNAVAILABLE = "configdb-unavailable"
     NODES_UNAVAILABLE = "nodes-unavailable"
+    ENVIRONMENT_DELETED = "environment-deleted"
     NOT_WATCHED = "not-watched"
 
 
@@ -109,7 +113,7 @@ class StoredFinding:
 
 @dataclass(frozen=True)
 class WatchRound:
-    """An environment's last watch round. ``outcome`` is ``SKIPPED`` or an exit code's name, and ``text`` explains it.
+    """An environment's last watch round. ``outcome`` is an exit code's name or a constant above; ``text`` explains it.
 
     ``last_completed`` is the end of the last round that produced a plan, and the counts come from that round. They are
     None until there has been one. ``expiring`` counts the overrides that expire soon.
@@ -255,8 +259,20 @@ class FindingStore:
             for watch_round in sorted(rounds, key=lambda watch_round: watch_round.environment)
         }
 
+    def list_deleted(self) -> dict[int, str]:
+        """Return ``DELETED`` or ``FORGOTTEN`` for each environment that Fuel no longer has."""
+        rounds = self.read_rounds().values()
+        return {entry.environment: entry.outcome for entry in rounds if entry.outcome in {DELETED, FORGOTTEN}}
+
+    def mark_deleted(self, environment_id: int, *, forget: bool = False) -> None:
+        """Replace the findings of an environment that Fuel no longer has with one that says so, or with none."""
+        now, command = self.clock.now(), f"configdb-sync node forget --env {environment_id} --remove"
+        finding = Finding(environment_id, FindingKind.ENVIRONMENT_DELETED, f"it was deleted in Fuel; run `{command}`")
+        self.save(environment_id, [] if forget else [finding], lambda _: True)
+        self.save_round(WatchRound(environment_id, now, now, FORGOTTEN if forget else DELETED, finding.text))
+
     def forget_environment(self, environment_id: int) -> None:
-        """Resolve all findings of a deleted environment, and delete its round."""
+        """Resolve all findings of an environment, and delete its round."""
         self.resolve(environment_id, lambda _: True)
         in_environment = WATCH_ROUNDS.c.environment == environment_id
         self.database.write(lambda connection: connection.execute(sa.delete(WATCH_ROUNDS).where(in_environment)))

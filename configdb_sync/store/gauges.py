@@ -13,7 +13,7 @@ import sqlalchemy as sa
 from configdb_sync.common.clock import Clock
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.store.database import Database
-from configdb_sync.store.findings import SKIPPED, FindingCounts, FindingKind, FindingStore, WatchRound
+from configdb_sync.store.findings import DELETED, SKIPPED, FindingCounts, FindingKind, FindingStore, WatchRound
 from configdb_sync.store.runs import RUNNING, RunStore
 from configdb_sync.store.tenant_schema import HOLDINGS, TENANTS
 from configdb_sync.store.tracked_nodes import DeploymentCounts, TrackedNodeStore
@@ -69,8 +69,13 @@ def _iter_samples(database: Database, clock: Clock) -> Iterator[tuple[str, list[
     finding_store, run_store = FindingStore(database, clock), RunStore(database, clock)
     home_tenants = _read_home_tenants(database)
     rounds_by_environment, counts_by_environment = finding_store.read_rounds(), finding_store.count_open()
+    deleted_environments = finding_store.list_deleted()
     for environment_id in sorted({*run_store.list_environments(), *rounds_by_environment}):
         labels = [str(environment_id), home_tenants.get(environment_id, "")]
+        if environment_id in deleted_environments:
+            if deleted_environments[environment_id] == DELETED:
+                yield "findings", [*labels, FindingKind.ENVIRONMENT_DELETED.value], 1
+            continue
         recent_runs = run_store.list_recent(environment_id, limit=2)  # only the newest one can still be running
         last_run = next((run for run in recent_runs if run.outcome != RUNNING), None)
         if last_run is not None:

@@ -374,7 +374,10 @@ class RunSession:
             is_clean = finding.node in synced if finding.node else report.exit_code is ExitCode.OK
             return is_clean and finding.kind in _RESOLVED_BY_RUNS
 
-        FindingStore(run.database, run.clock).resolve(run.options.environment, is_fixed)
+        store = FindingStore(run.database, run.clock)
+        store.resolve(run.options.environment, is_fixed)
+        if synced and run.options.environment in store.list_deleted():  # It exists after all.
+            store.forget_environment(run.options.environment)
 
     def _is_invocation_error(self, exit_code: ExitCode) -> bool:
         """Return whether a manual run did nothing because of a wrong argument, such as a node, digest or environment.

@@ -33,6 +33,7 @@ _HEADLINES = {
     FindingKind.RUN_MISSING: "there has been no recent run",
     FindingKind.CONFIGDB_UNAVAILABLE: "ConfigDB is unavailable",
     FindingKind.NODES_UNAVAILABLE: "the nodes are unreachable",
+    FindingKind.ENVIRONMENT_DELETED: "the environment was deleted",
     FindingKind.NOT_WATCHED: "the environment cannot be checked",
 }
 

@@ -20,9 +20,7 @@ from configdb_sync.store.runs import LocalProcesses, RunInfo, RunJournal
 from configdb_sync.sync.plan import Plan
 from configdb_sync.sync.run import Run
 from configdb_sync.watch.round import LEASE_NAME
-from tests.nailgun.conftest import create_small_nailgun
 from tests.support.command_line import CommandLine, snapshot_contents
-from tests.support.nailgun import serve_with_login
 from tests.support.trees import create_node_trees
 from tests.watch.conftest import edit_node_file
 
@@ -275,15 +273,6 @@ def test_metrics_file_is_atomic_and_world_readable(synced_cli: CommandLine, node
     result = synced_cli("watch", "--from", nodes_dir, "--text-file", tmp_path / "none/x.prom")
     assert result.code == ExitCode.USAGE
     assert "--text-file" in result.err
-
-
-@pytest.mark.slow
-def test_environment_removed_from_fuel_is_forgotten(synced_cli: CommandLine, nodes_dir: Path) -> None:
-    edit_node_file(nodes_dir)
-    run_watch(synced_cli, nodes_dir, code=ExitCode.DRIFT)
-    with serve_with_login(create_small_nailgun(6)) as url:
-        assert run_watch(synced_cli, nodes_dir, "--nailgun", url, code=ExitCode.OK) == []
-    assert synced_cli("watch", "--last").out == "No environment has been checked yet.\n"
 
 
 @pytest.mark.slow
