@@ -279,7 +279,10 @@ def check_endpoint(services: Services, endpoint: str, credentials: Mapping[str, 
             if probe.tenant != "blue" and (kind == "operator" or probe.method == "HEAD"):
                 continue
             versions = services.databases.read_versions()
-            reply = send(getattr(services, endpoint), probe.method, probe.url, credential.environ, probe.body)
+            # A node's overrides can only be reverted together with their rendered blocks.
+            headers = {"HTTP_X_CONFIGDB_RENDERED": "include"} if probe.url.endswith("/revert") else {}
+            environ = {**credential.environ, **headers}
+            reply = send(getattr(services, endpoint), probe.method, probe.url, environ, probe.body)
             is_changed = services.databases.read_versions() != versions
             case = (name, probe.method, probe.url, reply.status, reply.body[-300:])
             if _EXPECTATIONS[endpoint](kind, probe):

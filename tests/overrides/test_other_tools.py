@@ -26,7 +26,7 @@ def test_environment_override_reaches_all_nodes_and_later_ones_until_it_is_remov
     cloud.sync()  # From now on, fingerprints or inferred digests let a sync skip the nodes.
     cloud.call_api("PUT", ENVIRONMENT, "overrides", {"nova": {"port": 9}})
     assert list_states(cloud) == {("raw", "nova"): ["pending", "pending"]}
-    assert cloud.cli("plan", "--exit-code").code == ExitCode.DRIFT
+    assert cloud.cli("status", "--exit-code").code == cloud.cli("plan", "--exit-code").code == ExitCode.DRIFT
 
     assert "Warning" not in str(cloud.sync())
     cloud.add_node(3)
@@ -106,7 +106,7 @@ def test_rule_is_pending_while_tuning_box_has_lost_its_value(cloud: Cloud) -> No
     cloud.call_api("PUT", 2, "overrides", {})
     assert cloud.read_effective(2)["nova"]["db_password"] == "old"
     assert list_states(cloud) == {("rule", "nova.db_password"): ["pending"]}
-    assert cloud.cli("plan", "--exit-code").code == ExitCode.DRIFT
+    assert cloud.cli("status", "--exit-code").code == cloud.cli("plan", "--exit-code").code == ExitCode.DRIFT
     cloud.sync()
     assert cloud.read_effective(2)["nova"]["db_password"] == cloud.read(2)["nova"]["db_password"] == "new"
     assert list_states(cloud) == {("rule", "nova.db_password"): ["synced"]}

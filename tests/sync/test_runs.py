@@ -242,7 +242,8 @@ class TestIdleSync:
         assert sync().code == ExitCode.OK
         assert len(sync().out.splitlines()) == 2
         for key in ("use_syslog", "glance"):
-            set_override(cli, "globals", None, key, False)
+            set_override(cli, "astute", None, key, False)
+        assert sync().code == ExitCode.OK
         _, warning_line, _ = sync().out.splitlines()
         assert "shadowed" in warning_line
         assert "1 more warning" in warning_line
