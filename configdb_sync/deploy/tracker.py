@@ -112,24 +112,21 @@ class DeploymentTracker:
 
     def record_states(self, states: Iterable[KeyState], missing_ids: Collection[str]) -> None:
         """Store which keys are pending or untracked. ``states`` must include all such keys of the environment."""
-        known_keys = {
+        # These already count as synced, with their deployment unknown.
+        counted_keys = {
             (node_id, entry.key)
-            for node_id, entries in self.list_keys().items()
+            for node_id, entries in self.list_shown_keys().items()
             for entry in entries
             if entry.state is DeploymentState.UNKNOWN
         }
-        checks = defaultdict(
-            KeyCheck,
-            {
-                node_id: KeyCheck(seen=check.seen, is_missing=node_id in missing_ids, is_removed=check.is_removed)
-                for node_id, check in self.list_checks().items()
-            },
-        )
+        checks: dict[str, KeyCheck] = defaultdict(KeyCheck)
+        for node_id, old in self.list_checks().items():
+            checks[node_id] = KeyCheck(seen=old.seen, is_missing=node_id in missing_ids, is_removed=old.is_removed)
         for entry in states:
             check = checks[entry.node]
             if entry.state is State.PENDING:
                 checks[entry.node] = replace(check, pending=check.pending | {entry.key})
-            elif entry.deployment is DeploymentState.UNKNOWN and (entry.node, entry.key) not in known_keys:
+            elif entry.deployment is DeploymentState.UNKNOWN and (entry.node, entry.key) not in counted_keys:
                 checks[entry.node] = replace(check, untracked=check.untracked | {entry.key})
         self.record_checks(checks)
 

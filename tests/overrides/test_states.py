@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from configdb_sync.api.tracking import SyncTracker
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.errors import NodeFileError
 from configdb_sync.nodes.directory import DirectoryNodes
@@ -106,3 +107,15 @@ def test_node_that_nailgun_no_longer_lists_counts_only_for_its_own_rules(cloud: 
     assert status.progress == "pending on 1 of 1"
     assert [status.progress for status in cloud.env.overrides.list()] == ["pending on 1 of 1", "missing on 1 of 1"]
     assert list_states(cloud) == ["1 workers pending"]
+
+
+def test_metrics_count_a_key_whose_sync_was_killed_before_it_was_tracked(cloud: Cloud) -> None:
+    cloud.env.overrides.set("workers", 9, node=1)
+    cloud.sync()
+    cloud.env.overrides.unset("workers", node=1)
+    cloud.sync()
+    cloud.env.overrides.set("workers", 8, node=1)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(SyncTracker, "record", lambda *_: None)
+        cloud.sync()
+    assert list_states(cloud) == ["1 workers synced"]
