@@ -10,7 +10,7 @@ from functools import partial
 
 from configdb_sync.api.readers import load_reader_map
 from configdb_sync.api.session import Session
-from configdb_sync.api.tracking import load_checks, load_shown_deployments
+from configdb_sync.api.tracking import load_checks, load_shown_deployments, record_pending_keys
 from configdb_sync.common.clock import generate_run_id
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.errors import ConfigDBSyncError
@@ -38,6 +38,7 @@ def open_manager(
         yield replace(
             build_manager(session, client, environment_id),
             check_writable=check_writable,
+            record_pending=partial(record_pending_keys, session, environment_id),
             reader_map=reader_map,
             has_nailgun=session.settings.nailgun is not None,
         )

@@ -33,6 +33,17 @@ def load_checks(session: Session, environment_id: int) -> Mapping[str, KeyCheck]
         return DeploymentTracker(database, environment_id).list_checks()
 
 
+def record_pending_keys(
+    session: Session,
+    environment_id: int,
+    pending_by_node: Mapping[str, frozenset[KeyPath]],
+    top_level_keys: Collection[str] | None,
+) -> None:
+    """Let the metrics show a change of the overrides at once. See ``DeploymentTracker.record_pending``."""
+    with log_tracking_errors(), closing(session.open_database()) as database:
+        DeploymentTracker(database, environment_id).record_pending(pending_by_node, top_level_keys)
+
+
 def load_shown_deployments(session: Session, environment_id: int) -> Deployments:
     """Return those of the tracked keys that lists and the status page show. Raises ``StateError``."""
     with closing(session.open_database()) as database:

@@ -15,6 +15,7 @@ from configdb_sync.deploy import tracking
 from configdb_sync.deploy.journal import RolloutJournal
 from configdb_sync.deploy.planning import Batch
 from configdb_sync.deploy.tracking import NodeHistory, NodeKeys
+from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.nailgun.model import MASTER_UID
 from configdb_sync.nailgun.roster import UNDEPLOYED_STATUSES
 from configdb_sync.nailgun.transactions import TaskStatus, Transaction
@@ -109,6 +110,17 @@ class DeploymentTracker:
                 for node_id, seen in seen_by_node.items()
             }
         )
+
+    def record_pending(
+        self, pending_by_node: Mapping[str, frozenset[KeyPath]], top_level_keys: Collection[str] | None
+    ) -> None:
+        """Store the pending keys after a change of the overrides, which affected only ``top_level_keys`` if given."""
+        stored, checks = self.list_checks(), {}
+        for node_id, pending in pending_by_node.items():
+            old = stored.get(node_id, KeyCheck())
+            unaffected = {key for key in old.pending if top_level_keys is not None and key[0] not in top_level_keys}
+            checks[node_id] = replace(old, pending=pending | unaffected, untracked=old.untracked - pending)
+        self.record_checks(checks)
 
     def record_states(self, states: Iterable[KeyState], missing_ids: Collection[str]) -> None:
         """Store which keys are pending or untracked. ``states`` must include all such keys of the environment."""

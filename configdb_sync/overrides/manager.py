@@ -28,7 +28,14 @@ from configdb_sync.overrides.results import ChangeResult, OverrideStatus, Remove
 from configdb_sync.overrides.rule_readers import find_reader_warnings, list_reading_tasks
 from configdb_sync.overrides.rules import NO_RULES, BlockChange, Change, DamagedRulesError, Rule, RuleSet, Scope
 from configdb_sync.overrides.secrets import is_secret_key
-from configdb_sync.overrides.states import KeyDeployment, NodeState, State, compute_key_states, compute_state
+from configdb_sync.overrides.states import (
+    KeyDeployment,
+    NodeState,
+    State,
+    compute_key_states,
+    compute_state,
+    list_pending_keys,
+)
 from configdb_sync.overrides.storage import OverrideStorage, check_rules_exist
 from configdb_sync.overrides.validation import InvalidRuleError, Proposal
 from configdb_sync.overrides.warnings import (
@@ -77,6 +84,8 @@ class OverrideManager:
         has_nailgun: Whether Nailgun is configured, so that these tasks can be run.
         load_deployments: Returns the tracked keys by node ID. It is called once, and only if states are needed.
         load_checks: Returns what the last sync or watch found, by node ID. It is called once.
+        record_pending: Receives the pending keys of each rendered node, and the top-level keys that were rendered,
+            or None for all.
     """
 
     storage: OverrideStorage
@@ -89,6 +98,7 @@ class OverrideManager:
     has_nailgun: bool = False
     load_deployments: Callable[[], Mapping[str, Sequence[KeyDeployment]]] = dict
     load_checks: Callable[[], Mapping[str, KeyCheck]] = dict
+    record_pending: Callable[[Mapping[str, frozenset[KeyPath]], Collection[str] | None], None] = lambda *_: None
 
     @cached_property
     def _checks(self) -> Mapping[str, KeyCheck]:
@@ -459,6 +469,7 @@ class OverrideManager:
         Starts over if a master that does not share our lock changes them at the same time.
         """
         conflicts: list[ConfigDBSyncError] = []
+        pending_by_node: dict[str, frozenset[KeyPath]] = {}
         try:
             for _ in range(_MAX_ATTEMPTS):
                 conflicts, nodes = [], []
@@ -472,14 +483,18 @@ class OverrideManager:
                             # No conditional write will show that the data, read before the rules changed, is current.
                             self.storage.check_unchanged(data)
                         self.storage.write_rendering(rendering, rule_set.revision, data.values)
+                        rendering = rendering.assume_stored(data.ledger)
                     except ConflictError as error:
                         conflicts.append(error.with_context(node=data.node.id))
+                    if data.node.id not in self._missing_ids:
+                        pending_by_node[data.node.id] = list_pending_keys(rendering)
                 latest_rule_set = self.storage.read_rules()
                 if latest_rule_set.revision == rule_set.revision and not conflicts:
                     break
                 node_data, rule_set = self.read_nodes(nodes, keys), latest_rule_set
         except ConfigDBSyncError as error:
-            return (*conflicts, error)
+            conflicts.append(error)
+        self.record_pending(pending_by_node, keys)
         return tuple(conflicts)
 
 

@@ -87,7 +87,7 @@ def _find_former_sources(data: NodeData, rule_set: RuleSet, key: KeyPath) -> lis
 
 
 class KeyCheck(msgspec.Struct, frozen=True, omit_defaults=True):
-    """What the last sync or watch found on a node. The metrics and the ``post`` stage count from this.
+    """What the last sync, watch or change found on a node. The metrics and the ``post`` stage count from this.
 
     Attributes:
         pending: The keys that were pending.

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections import Counter
+from collections.abc import Callable
 from typing import Any
 
 import pytest
@@ -10,6 +12,7 @@ from configdb_sync.api.tracking import SyncTracker
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.errors import NodeFileError
 from configdb_sync.nodes.directory import DirectoryNodes
+from configdb_sync.overrides.states import State
 from configdb_sync.sync.run_options import Stage
 from configdb_sync.sync.stages import StageResult, format_stage_log
 from tests.overrides.outputs import Outputs
@@ -119,3 +122,23 @@ def test_metrics_count_a_key_whose_sync_was_killed_before_it_was_tracked(cloud: 
         patch.setattr(SyncTracker, "record", lambda *_: None)
         cloud.sync()
     assert list_states(cloud) == ["1 workers synced"]
+
+
+@pytest.mark.slow
+def test_gauges_follow_a_change_without_waiting_for_the_watch(cloud: Cloud) -> None:
+    outputs, overrides = Outputs(cloud), cloud.env.overrides
+    cloud.sync()
+    steps: list[Callable[[], object]] = [
+        lambda: overrides.set("workers", 7, all_nodes=True),
+        lambda: overrides.set("nova.port", 7, node=1),
+        lambda: overrides.unset("workers", all_nodes=True),
+        cloud.sync,
+        lambda: overrides.set("nova.port", 8, node=1),
+        lambda: overrides.set("nova.port", 7, node=1),
+        lambda: cloud.env.config.override({"workers": 9}, node=1),
+        lambda: overrides.unset("nova.port", node=1),
+    ]
+    for number, step in enumerate(steps):
+        step()
+        counts, gauges = Counter(entry.state for entry in outputs.list_key_states()), outputs.read_gauges()
+        assert (gauges["keys_pending"], gauges["keys_synced"]) == (counts[State.PENDING], counts[State.SYNCED]), number
