@@ -148,7 +148,7 @@ def test_pages_have_no_accessibility_violations(
 def test_status_is_not_conveyed_by_color_alone(signed_in_browser: Chrome, base_url: str) -> None:
     symbols_script = (
         "return [...document.querySelectorAll(arguments[0])].map((element) =>"
-        " [element.textContent.split(' ').pop(), getComputedStyle(element, '::before').content])"
+        " [element.textContent.match(/[a-z]+/)[0], getComputedStyle(element, '::before').content])"
     )
     cell_symbols: dict[str, str] = {}
     for environment in (1, 7):
