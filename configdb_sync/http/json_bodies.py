@@ -74,7 +74,8 @@ def extract_error_message(response: HttpResponse, *, secrets: bytes | None = Non
     The server may echo the request, so words that occur in ``secrets`` (the request body) or in ``token`` are masked.
     """
     try:
-        text = _find_error_message(decode(response))
+        # The content type is ignored, because Nailgun labels its JSON errors as HTML.
+        text = _find_error_message(jsonvalues.loads(response.body))
     except ValueError:
         return ""
     text, *_ = re.split(r"\[(?:SQL|parameters)\b", text)  # SQLAlchemy appends the statement and its secret values

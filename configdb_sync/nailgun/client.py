@@ -421,9 +421,7 @@ class NailgunClient:
                 f"the tasks may or may not have started: {error.message}",
                 hint="run `fuel task` on the master to see whether a deployment is running",
             ) from None
-        # Nailgun labels its JSON errors as HTML.
-        relabeled_response = dataclasses.replace(response, headers={"content-type": "application/json"})
-        reason = json_bodies.extract_error_message(relabeled_response) or f"HTTP {response.status}"
+        reason = json_bodies.extract_error_message(response) or f"HTTP {response.status}"
         message = f"Nailgun refused to run tasks in environment {env}: {reason}"
         # Fuel 9.0 responds with 400.
         if response.status == 409 or "task is already" in reason:

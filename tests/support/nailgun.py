@@ -398,7 +398,7 @@ def _find_common_data(entries: list[dict[str, Any]]) -> dict[str, Any]:
 
 
 def _build_error(status: int, message: str) -> Response:
-    return _build_response({"message": message, "errors": []}, status)
+    return _convert_reply((status, {"message": message, "errors": []}))
 
 
 def _build_response(value: Any, status: int = 200) -> Response:
