@@ -31,13 +31,15 @@ class Marker(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 def read_marker(raw: bytes) -> Marker | None:
-    """Return the marker in a file's content, or None if there is none or it is malformed."""
+    """Return the marker in a file's content, or None. A malformed one has no keys, but shows that the line was kept."""
     match = _LINE.search(raw.removeprefix(BOM_UTF8)) if _PREFIX in raw else None
-    try:
-        marker = None if match is None else msgspec.convert(json.loads(match[1]), Marker)
-    except (ValueError, msgspec.ValidationError, RecursionError):
+    if match is None:
         return None
-    return marker if marker is not None and marker.keys and all(marker.keys) else None
+    try:
+        marker = msgspec.convert(json.loads(match[1]), Marker)
+    except (ValueError, msgspec.ValidationError, RecursionError):
+        return Marker()
+    return marker if all(marker.keys) else Marker()
 
 
 def replace_marker(raw: bytes, marker: Marker | None) -> bytes:

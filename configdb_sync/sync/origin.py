@@ -57,11 +57,17 @@ def find_origin(leaf: OverriddenLeaf, evidence: Evidence, *, was_unknown: bool =
     """Return who wrote the value of an overridden leaf. ``was_unknown`` means that an earlier run could not tell."""
     if not leaf.is_unchanged:
         return Origin.FUEL if evidence.is_rewritten else Origin.PERSON
+    if evidence.is_globals and _is_taken_over_in_base_file(leaf, evidence):
+        return Origin.FUEL
     if not evidence.is_rewritten and not was_unknown:
         return Origin.OVERRIDE
     # Either Fuel now has the override's very value, or a program has loaded and dumped the file.
-    if not evidence.is_base_file:
-        return _find_origin_from_base_files(leaf, evidence)
+    if evidence.is_base_file:
+        return _find_origin_from_nailgun(leaf, evidence)
+    return _find_origin_from_base_files(leaf, evidence)
+
+
+def _find_origin_from_nailgun(leaf: OverriddenLeaf, evidence: Evidence) -> Origin:
     if evidence.is_fuel_value(leaf.path, leaf.file_value):
         return Origin.FUEL
     if evidence.is_fuel_value(leaf.path, leaf.node_value):
@@ -76,19 +82,33 @@ def _find_origin_from_base_files(leaf: OverriddenLeaf, evidence: Evidence) -> Or
     may_be_our_copy = leaf.node_value is ABSENT and not evidence.is_globals
     if evidence.is_fuel_value(leaf.path, leaf.file_value) and not may_be_our_copy:
         return Origin.FUEL
-    if not _is_override_in_base_file(leaf, evidence):
+    if not _list_base_overrides(leaf, evidence):
         return Origin.UNKNOWN
     if evidence.is_globals:
         return Origin.COPY
     return Origin.OVERRIDE if evidence.is_fuel_value(leaf.path, leaf.node_value) else Origin.UNKNOWN
 
 
-def _is_override_in_base_file(leaf: OverriddenLeaf, evidence: Evidence) -> bool:
+def _is_taken_over_in_base_file(leaf: OverriddenLeaf, evidence: Evidence) -> bool:
+    """Return whether the value below an override is a copy of one that Fuel has just replaced with that override.
+
+    The copy must not come back, even if the deployment stops before it writes the file again.
+    """
+    base_leaves = _list_base_overrides(leaf, evidence)
+    is_copy = leaf.node_value is not ABSENT and any(
+        is_json_equal(base_leaf.node_value, leaf.node_value) for base_leaf in base_leaves
+    )
+    return is_copy and evidence.is_fuel_value(leaf.path, leaf.file_value)
+
+
+def _list_base_overrides(leaf: OverriddenLeaf, evidence: Evidence) -> list[OverriddenLeaf]:
+    """Return the leaves of base files to which earlier runs wrote the same key and value."""
     key = leaf.path[0]
-    return any(
-        base_leaf.path == leaf.path and is_json_equal(base_leaf.file_value, leaf.file_value)
+    return [
+        base_leaf
         for overridden in evidence.base_overrides
         if key in overridden
         for block in overridden[key].written_values
         for base_leaf in iter_overridden_leaves(key, overridden[key], block)
-    )
+        if base_leaf.path == leaf.path and is_json_equal(base_leaf.file_value, leaf.file_value)
+    ]

@@ -59,6 +59,28 @@ def count_data_requests(nailgun: Nailgun) -> int:
     return sum("deployment/defaults" in path for path, _ in nailgun.requests)
 
 
+def test_retired_password_stays_out_of_globals_if_the_deployment_stops_early(cloud: Cloud) -> None:
+    deploy(cloud, "retired")
+    cloud.env.overrides.set(KEY, "new-secret", node=2)
+    cloud.sync()
+    cloud.rewrite(2, nova={"db_password": "new-secret", "port": 1})
+    cloud.sync(stage=Stage.PRE)
+    cloud.env.overrides.unset(KEY, node=2)
+    cloud.sync()
+    assert (read_password(cloud), read_password(cloud, "globals")) == ("new-secret", "new-secret")
+
+
+def test_edit_that_damages_the_marker_is_still_an_edit(cloud: Cloud) -> None:
+    cloud.env.overrides.set("workers", 40, node=2)
+    cloud.sync()
+    cloud.edit(2, "astute", "]]}", "")
+    cloud.edit(2, "astute", "workers: 40", "workers: 77")
+    assert "was edited on the node" in str(cloud.sync())
+    cloud.env.overrides.unset("workers", node=2)
+    cloud.sync()
+    assert cloud.path(2).read_bytes() == cloud.read_original(2)
+
+
 @pytest.mark.parametrize("ending", ["unset", "expiry"])
 def test_password_that_fuel_has_taken_over_stays(cloud: Cloud, ending: str) -> None:
     deploy(cloud, "retired")
