@@ -29,6 +29,6 @@ def test_marker_is_found_below_lines_that_an_editor_has_added() -> None:
 
 
 @pytest.mark.parametrize("text", [b"", b"{}", b"\xff", b'{"added": [[]]}', b'{"added": 1}', b"[" * 100_000], ids=len)
-def test_malformed_marker_is_an_ordinary_comment(text: bytes) -> None:
+def test_malformed_marker_names_no_keys(text: bytes) -> None:
     prefix, _, _ = replace_marker(b"", MARKER).partition(b"{")
     assert read_marker(prefix + text + b"\na: 1\n") == Marker()
