@@ -171,8 +171,8 @@ def show_node(env: Environment, *, name: str, show_secrets: bool, output_format:
 def restore_nodes(env: Environment, *, dry_run: bool, yes: bool, **selection: Any) -> ExitCode:
     """Undo changes that were made to the nodes' files.
 
-    Shows the plan and asks for confirmation. The files get the values in ConfigDB, without the changes that a sync
-    outside a deployment has uploaded. What Fuel wrote in a deployment is kept.
+    Shows the plan and asks for confirmation. The files get the values in ConfigDB, without the edits that a sync has
+    uploaded. What Fuel wrote in a deployment is kept, and so are new files and secrets that Fuel may have changed.
     """
     writer = execution.ResultWriter()
     with create_progress() as listener:

@@ -79,6 +79,10 @@ class Roster:
         """Each node's status by node ID (U14)."""
         return {node.uid: node.status for node in self.nodes}
 
+    def is_deploying(self, uid: str) -> bool:
+        """Return whether a deployment is running tasks on a node."""
+        return uid in self.by_id and self.by_id[uid].status == DEPLOYING
+
     def find_ids_by_fqdn(self, fqdn: str) -> tuple[str, ...]:
         """Return the IDs of the nodes with this FQDN. There is at most one, unless Nailgun's data is inconsistent."""
         return tuple(node.uid for node in self._by_fqdn.get(fqdn.lower(), ()))

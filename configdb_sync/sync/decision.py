@@ -80,7 +80,7 @@ class NodeValues:
         unresolved: The state of each ambiguous key, which is recorded until the user picks a side.
         unknown_leaves: The overridden leaves whose value may be Fuel's own by now, with that value.
         edited_leaves: The overridden leaves that a person has changed. ``values`` ignores these changes.
-        is_changed_on_node: The values differ from the stored ones because the file has changed.
+        is_changed_on_node: The values differ from the stored ones because the file has changed, not by a deployment.
         kept_values: If the changes on the node are not uploaded, the values with them. ``values`` are the stored ones.
         values_before_edits: As in ``Record``.
     """

@@ -60,7 +60,7 @@ class FileSource:
             evidence=source.evidence,
             accept_unknown=options.accept,
         )
-        return handle_node_changes(source, node_values, remote, options), ()
+        return handle_node_changes(source, node_values, remote, options, context.rules.masker)
 
     def store_baseline_records(self, work: NodeWork, record_writer: RecordWriter) -> None:
         """Record new files before their first upload, and the values that the upload of an edit replaces.

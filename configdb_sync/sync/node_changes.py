@@ -2,16 +2,24 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Mapping
 from dataclasses import replace
 
-from configdb_sync.common.jsonvalues import ABSENT, EMPTY_DIGEST, Document, JsonOrAbsent, find_changed_paths
+from configdb_sync.common.jsonvalues import (
+    ABSENT,
+    EMPTY_DIGEST,
+    Document,
+    JsonOrAbsent,
+    find_changed_paths,
+    is_json_equal,
+)
 from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import format_names, sanitize_line
 from configdb_sync.errors import AmbiguousError
 from configdb_sync.hiera.documents import HieraDocument
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.hiera.marker import Marker
-from configdb_sync.inventory.keys import get_value, is_overlapping
+from configdb_sync.inventory.keys import get_value, is_overlapping, iter_leaves
 from configdb_sync.overrides.derived_values import GLOBALS
 from configdb_sync.sync.decision import Accept, NodeValues, compute_values_digest
 from configdb_sync.sync.digest_records import EMPTY_RECORD
@@ -23,45 +31,108 @@ from configdb_sync.sync.three_way_merge import replace_leaves
 
 _MAX_KEYS_LENGTH = 1000
 
+Leaves = Mapping[KeyPath, JsonOrAbsent]
+
 
 def handle_node_changes(
-    source: SourceDocument, node_values: NodeValues, remote: RemoteNode, options: RunOptions
-) -> NodeValues:
-    """Return the values to upload, given what the run does with changes on the node."""
+    source: SourceDocument, node_values: NodeValues, remote: RemoteNode, options: RunOptions, masker: Masker
+) -> tuple[NodeValues, tuple[str, ...]]:
+    """Return the values to upload, given what the run does with changes on the node, and notes for the plan."""
     record, stored_digest = source.record, remote.get_values_digest(source.data_source)
     uploaded_digest = None if record is None else record.values_digest
     is_changed = not source.is_new_node and node_values.digest not in {stored_digest, uploaded_digest}
-    values = node_values.values
+    values, evidence = node_values.values, source.evidence
+    edits = {} if record is None else record.values_before_edits
     if _is_written_by_deployment(source, options.stage):
-        return replace(node_values, is_changed_on_node=is_changed)
-    earlier_values = {} if record is None else record.values_before_edits
+        # The deployment may have skipped the task that writes the file. Then Fuel still has what an edit replaced.
+        edits = {path: value for path, value in edits.items() if evidence.is_fuel_value(path, value)}
+        return replace(node_values, values_before_edits=_omit_fuel_values(edits, values, evidence)), ()
     stored = remote.get_values(source.data_source) if is_changed else values
     # A file that ConfigDB has never had was not necessarily empty before.
     is_known = bool(stored) or (uploaded_digest == EMPTY_DIGEST and not source.is_recorded)
-    if options.node_changes is ChangeHandling.UNDO:
-        edits = _find_earlier_values(replace_leaves(stored, earlier_values, stored), values) if is_known else {}
-        edits = {
-            path: value
-            for path, value in edits.items()
-            if not source.evidence.is_fuel_value(path, get_value(values, path))
-        }
-        values = replace_leaves(values, edits, values)
-        return replace(node_values, values=values, digest=compute_values_digest(values, source.document))
-    if is_changed and options.node_changes is ChangeHandling.KEEP:
+    is_undo = options.node_changes is ChangeHandling.UNDO
+    if is_undo and is_known:
+        return _undo_edits(source, node_values, stored, replace_leaves(stored, edits, stored), masker)
+    if is_changed and options.node_changes is not ChangeHandling.UPLOAD:
         node_values = replace(node_values, values=stored, digest=stored_digest, kept_values=values)
     elif is_changed and is_known and stored_digest == uploaded_digest:
-        earlier_values = _find_earlier_values(replace_leaves(stored, earlier_values, stored), values)
-    return replace(node_values, is_changed_on_node=is_changed, values_before_edits=earlier_values)
+        edits = _find_earlier_values(replace_leaves(stored, edits, stored), values)
+        if options.stage is not None:
+            edits = _omit_fuel_values(edits, values, evidence)
+            is_changed = bool(edits)
+    return replace(node_values, is_changed_on_node=is_changed, values_before_edits=edits), ()
 
 
 def _is_written_by_deployment(source: SourceDocument, stage: Stage | None) -> bool:
-    """Return whether the running deployment has changed a file. Before ``pre``, it only uploads whole files."""
-    if stage is None or source.is_recorded:
+    """Return whether a file counts as the work of the running deployment, which leaves no marker in it."""
+    if stage is None or (source.document is not None and source.document.marker is not None):
         return False
-    return stage is not Stage.PRE or (source.is_rewritten and source.data_source != GLOBALS)
+    if stage is Stage.POST:
+        # A node is ready again after its last task, so its status says nothing. Nailgun can vouch for a base file.
+        return source.is_rewritten and (source.is_deploying or not source.evidence.is_base_file)
+    if source.data_source == GLOBALS:
+        # Even if it is unchanged: an attempt that failed before this stage may have written the same content.
+        return source.is_deploying and stage is Stage.MAIN
+    return source.is_deploying and source.is_rewritten
 
 
-def _find_earlier_values(before: Document, after: Document) -> dict[KeyPath, JsonOrAbsent]:
+def _omit_fuel_values(edits: Leaves, values: Document, evidence: Evidence) -> Leaves:
+    """Return the edits without the leaves whose present value is Fuel's."""
+    return {path: value for path, value in edits.items() if not evidence.is_fuel_value(path, get_value(values, path))}
+
+
+def _undo_edits(
+    source: SourceDocument, node_values: NodeValues, stored: Document, original: Document, masker: Masker
+) -> tuple[NodeValues, tuple[str, ...]]:
+    """Return the values with the ``original`` ones in place of edits, and notes. Secrets in doubt are left alone."""
+    values = node_values.values
+    edits = _omit_fuel_values(_find_earlier_values(original, values), values, source.evidence)
+    masker = masker.with_secrets_in([original, values])
+    secret_paths = [
+        path
+        for path, value in edits.items()
+        if masker.mask(path, value) != value and _may_be_retired(path, value, values, stored, source.evidence)
+    ]
+    file_values = replace_leaves(values, {path: edits[path] for path in edits if path not in secret_paths}, values)
+    uploaded = replace_leaves(file_values, {path: get_value(stored, path) for path in secret_paths}, file_values)
+    kept_values = None if is_json_equal(uploaded, file_values) else file_values
+    digest = compute_values_digest(uploaded, source.document)
+    notes = []
+    if secret_paths:
+        keys = _format_keys(secret_paths, masker)
+        notes.append(f"{source.path}: not restored, because Fuel may have replaced the earlier secret: {keys}")
+    return replace(node_values, values=uploaded, digest=digest, kept_values=kept_values), tuple(notes)
+
+
+def _may_be_retired(
+    path: KeyPath, secret: JsonOrAbsent, values: Document, stored: Document, evidence: Evidence
+) -> bool:
+    """Return whether Fuel may have replaced a secret with the one in ``values``. Tasks copy secrets to other keys."""
+    present = get_value(values, path)
+    was_just_deleted = present is ABSENT and is_json_equal(get_value(stored, path), secret)
+    if was_just_deleted or evidence.is_fuel_value(path, secret):
+        return False
+    fuel_values = [value for document in evidence.load_fuel_values() for _, value in iter_leaves(dict(document), ())]
+    return evidence.is_base_file or secret not in fuel_values or present in fuel_values
+
+
+def build_unrestored_error(source: SourceDocument, node_id: str, environment_id: int) -> AmbiguousError:
+    """Return the error for a file in which a restore leaves changes that ConfigDB does not have."""
+    return AmbiguousError(
+        "the file has changes that cannot be undone safely; they were neither removed nor uploaded",
+        hint="correct the file on the node, or delete it if it does not belong there; to accept it, run"
+        f" `configdb-sync sync --env {environment_id} --node {node_id}`",
+        node=node_id,
+        file=source.path,
+        data_source=source.data_source,
+    )
+
+
+def _format_keys(paths: Iterable[KeyPath], masker: Masker) -> str:
+    return sanitize_line(format_names(format_key(masker.mask_path(path)) for path in paths), _MAX_KEYS_LENGTH)
+
+
+def _find_earlier_values(before: Document, after: Document) -> Leaves:
     return {path: get_value(before, path) for path in find_changed_paths(dict(before), dict(after))}
 
 
@@ -96,8 +167,7 @@ def remove_unrecorded_overrides(
     if not lost_paths:
         values = replace_leaves(document.values, leaves | dict.fromkeys(marker.added, ABSENT), document.values)
         return NodeValues(values, compute_values_digest(values, document))
-    masker = masker.with_secrets_in([document.values])
-    keys = sanitize_line(format_names(format_key(masker.mask_path(path)) for path in lost_paths), _MAX_KEYS_LENGTH)
+    keys = _format_keys(lost_paths, masker.with_secrets_in([document.values]))
     command = f"`configdb-sync sync --env {options.environment} --accept-node`"
     remedy = (
         f"Fuel's values of these keys are unknown, so restore a backup, or run {command} and then deploy in Fuel"

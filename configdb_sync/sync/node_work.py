@@ -35,7 +35,7 @@ class SourceDocument:
     """One document as read from the source, before it is compared with ConfigDB.
 
     ``has_lost_record`` means that the file may contain overrides although no record of it exists. ``is_new_node``
-    means that nothing of the node has been uploaded yet.
+    means that nothing of the node has been uploaded yet. Without Nailgun, every node ``is_deploying``.
     """
 
     data_source: str
@@ -45,6 +45,7 @@ class SourceDocument:
     record: Record | None = field(repr=False)
     has_lost_record: bool
     is_new_node: bool = False
+    is_deploying: bool = True
     evidence: Evidence = field(default_factory=Evidence, repr=False)
 
     @property

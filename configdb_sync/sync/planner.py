@@ -43,6 +43,7 @@ from configdb_sync.sync.decision import (
 )
 from configdb_sync.sync.diff import DiffMemo, add_provenance
 from configdb_sync.sync.fingerprint import compute_files_digest, decode_fingerprint
+from configdb_sync.sync.node_changes import build_unrestored_error
 from configdb_sync.sync.node_hierarchy import read_hierarchy, record_hierarchy
 from configdb_sync.sync.node_identity import IdentityGuard, NodeIdentifier
 from configdb_sync.sync.node_overrides import add_stale_values_to_ledger
@@ -58,7 +59,7 @@ from configdb_sync.sync.record_recovery import (
     is_changed_externally,
 )
 from configdb_sync.sync.remote_node import RemoteNode
-from configdb_sync.sync.run_options import Stage
+from configdb_sync.sync.run_options import ChangeHandling, Stage
 from configdb_sync.sync.safety_checks import build_ambiguous_errors, build_unsafe_error, find_unsafe_change
 
 T = TypeVar("T")
@@ -335,6 +336,7 @@ class NodePlanner:
         source = replace(
             source,
             is_new_node=node.records.is_unknown_node and not node.has_lost_records,
+            is_deploying=context.roster is None or context.roster.is_deploying(node.plan.node),
             evidence=replace(evidence, is_rewritten=source.is_rewritten, is_globals=data_source == GLOBALS),
         )
         if node.is_new_document(source):
@@ -465,6 +467,8 @@ class NodePlanner:
             # There is no file to write: assume that it holds what is uploaded, whatever the overrides are.
             decision = replace(decision, file_action=FileAction.NONE, target=document.values, overridden={})
         plan.problems += build_ambiguous_errors(source, decision.ambiguous_keys, plan.node, context.options.environment)
+        if node_values.kept_values is not None and context.options.node_changes is ChangeHandling.UNDO:
+            plan.problems.append(build_unrestored_error(source, plan.node, context.options.environment))
         change = None
         if stored_digest != node_values.digest or decision.file_action is not FileAction.NONE or updates_overrides:
             change = build_document_change(source, remote, decision, get_masker(), self._diff_memo)

@@ -14,7 +14,7 @@ from configdb_sync.common.names import format_names, sanitize_line
 from configdb_sync.errors import AccessError, ConfigDBError, ConfigDBSyncError, UnavailableError
 from configdb_sync.nailgun.roster import DEPLOYING, READY
 from configdb_sync.sync.render.text import summarize_outcome
-from configdb_sync.sync.render.wording import find_shared_notes, format_count, format_warnings
+from configdb_sync.sync.render.wording import find_shared_notes, format_count, format_warnings, group_by_line
 from configdb_sync.sync.report import Report
 from configdb_sync.sync.run_options import Stage
 
@@ -105,6 +105,12 @@ def format_stage_log(report: Report, result: StageResult) -> Iterator[str]:
     for note, node_ids in find_shared_notes(skipped_plans, min_nodes=1).items():
         yield format_note_log_line(node_ids, note)
     warnings = format_warnings(node.plan for node in report.nodes)
+    warnings += group_by_line(
+        (node.plan.node, f"{change.path}: uploaded changes from the node, which this deployment did not make")
+        for node in report.nodes
+        for change in node.plan.changes
+        if change.node_changes and change.data_source in node.uploaded_sources
+    )
     for warning in warnings[:MAX_LOGGED_PROBLEMS]:
         yield sanitize_line(f"note: {warning}", MAX_LINE_CHARS)
     if len(warnings) > MAX_LOGGED_PROBLEMS:

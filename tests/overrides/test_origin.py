@@ -11,6 +11,7 @@ import yaml
 
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.sync.run_options import Stage
+from configdb_sync.sync.stages import StageResult, format_stage_log
 from tests.overrides.interruptions import run_until_killed
 from tests.overrides.test_watch_findings import run_watch
 from tests.support.cloud import Cloud
@@ -115,6 +116,7 @@ def test_globals_follows_the_value_below_an_overridden_input(cloud: Cloud) -> No
 def test_nailgun_tells_its_value_from_a_dumped_override(
     cloud: Cloud, nailgun: Nailgun, fuel_password: str, stage: Stage | None
 ) -> None:
+    nailgun.set_all_statuses("deploying")
     cloud.env.overrides.set(KEY, "ours", all_nodes=True)
     cloud.sync()
     cloud.rewrite(2, workers=3)
@@ -263,6 +265,7 @@ def test_edit_can_be_undone_wherever_its_sync_or_the_restore_is_killed(cloud: Cl
 
 
 def test_restore_keeps_what_fuel_wrote(cloud: Cloud, nailgun: Nailgun) -> None:
+    nailgun.get_node("2")["status"] = "deploying"
     deploy(cloud, "old")
     cloud.edit(2, "globals", "db_password: old", "db_password: edited")
     cloud.sync()
@@ -272,6 +275,98 @@ def test_restore_keeps_what_fuel_wrote(cloud: Cloud, nailgun: Nailgun) -> None:
     cloud.rewrite(1, workers=3)
     assert cloud.sync(node_changes="undo").writes == 0
     assert cloud.read_effective(1)["workers"] == 3
+
+
+def write_derived_globals(cloud: Cloud, password: str, threads: int = 1) -> None:
+    derived = {"nova_db_password": password, "sql_connection": f"mysql://nova:{password}@db/nova", "threads": threads}
+    cloud.write(2, "globals", {**FILLER, "debug": False, **derived})
+
+
+@pytest.mark.parametrize("stages", [[Stage.PRE, Stage.MAIN, Stage.POST], [None, Stage.MAIN], [None], []])
+def test_restore_never_puts_back_a_password_after_a_failed_deployment(cloud: Cloud, stages: list[Stage | None]) -> None:
+    write_derived_globals(cloud, "old")
+    cloud.sync()
+    cloud.rewrite(2, nova={"db_password": "rotated", "port": 1})
+    cloud.sync(stage=Stage.PRE)
+    write_derived_globals(cloud, "rotated", threads=2)
+    for stage in stages:
+        cloud.sync(stage=stage)
+    cloud.edit(2, "globals", "debug: false", "debug: true")
+    result = cloud.cli("node", "restore", "--yes")
+    assert cloud.read(2, "globals")["debug"] is False
+    assert "old" not in cloud.path(2, "globals").read_text()
+    assert result.code == (ExitCode.OK if stages else ExitCode.PARTIAL)
+    assert cloud.read_effective(2, "globals")["nova_db_password"] == ("rotated" if stages else "old")
+    if Stage.MAIN in stages:
+        assert cloud.path(2, "globals").read_bytes() == cloud.read_original(2, "globals")
+    else:
+        assert "Fuel may have replaced the earlier secret: nova_db_password, sql_connection" in result.out
+
+
+def test_restore_puts_back_a_password_that_fuel_still_has(cloud: Cloud, nailgun: Nailgun) -> None:
+    write_derived_globals(cloud, "old")
+    cloud.sync()
+    for source in ("astute", "globals"):
+        cloud.edit(2, source, "db_password: old", "db_password: edited")
+    cloud.sync(node_changes="undo")
+    assert read_password(cloud) == cloud.read(2, "globals")["nova_db_password"] == "old"
+
+
+def run_stages(cloud: Cloud, *stages: Stage) -> str:
+    """Run the stages, and return their log."""
+    reports = [cloud.sync(stage=stage) for stage in stages]
+    return "\n".join(line for report in reports for line in format_stage_log(report, StageResult(ExitCode.OK)))
+
+
+@pytest.mark.parametrize("stage", list(Stage))
+def test_edit_stays_undoable_if_another_node_is_deployed(cloud: Cloud, nailgun: Nailgun, stage: Stage) -> None:
+    cloud.sync()
+    cloud.edit(2, "astute", "port: 1", "port: 9")
+    cloud.sync()
+    cloud.edit(2, "astute", "workers: 2", "workers: 77")
+    nailgun.get_node("1")["status"] = "deploying"
+    cloud.rewrite(1, workers=3)
+    assert "uploaded changes from the node, which this deployment did not make (node 2)" in run_stages(cloud, stage)
+    assert cloud.read_effective(2)["workers"] == 77
+    assert cloud.sync(node_changes="undo").writes == 1
+    assert cloud.read(2) == yaml.safe_load(cloud.read_original(2))
+
+
+def test_upload_to_a_node_that_is_still_listed_as_ready_is_no_edit(cloud: Cloud, nailgun: Nailgun) -> None:
+    cloud.sync()
+    nailgun.get_deployment_data("2")["workers"] = 3
+    cloud.rewrite(2, workers=3)
+    assert "from the node" not in run_stages(cloud, Stage.PRE)
+    nailgun.get_deployment_data("2")["workers"] = 4
+    assert cloud.sync(node_changes="undo").writes == 0
+
+
+@pytest.mark.parametrize("stages", [[Stage.MAIN], [Stage.POST], list(Stage)])
+def test_edit_stays_undoable_if_the_deployment_skips_globals(cloud: Cloud, stages: list[Stage]) -> None:
+    cloud.write(2, "globals", {**FILLER, "workers": 2})
+    cloud.sync()
+    if Stage.PRE not in stages:  # Then only the marker tells.
+        cloud.env.overrides.set("a", 1, node=2, data_source="globals")
+        cloud.sync()
+    cloud.edit(2, "globals", "workers: 2", "workers: 77")
+    assert "globals.yaml: uploaded changes from the node" in run_stages(cloud, *stages)
+    cloud.sync(node_changes="undo")
+    assert cloud.read(2, "globals")["workers"] == 2
+
+
+def test_restore_neither_uploads_a_planted_file_nor_closes_its_finding(cloud: Cloud) -> None:
+    cloud.sync()
+    cloud.write(2, "override/node", {"debug": True})
+    run_watch(cloud, "--apply")
+    cloud.edit(2, "astute", "workers: 2", "workers: 77")
+    for _ in range(2):
+        result = cloud.cli("node", "restore", "--yes")
+        assert result.code == ExitCode.PARTIAL
+        assert "delete it if it does not belong there" in result.out + result.err
+        assert (cloud.read(2)["workers"], cloud.read_effective(2, "override/node")) == (2, {})
+    assert ("drifted", "override/node") in {
+        (item["kind"], item["data_source"]) for item in run_watch(cloud)["findings"]
+    }
 
 
 def override_and_lose_all_state(cloud: Cloud) -> None:
