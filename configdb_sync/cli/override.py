@@ -65,7 +65,7 @@ class OverrideList(msgspec.Struct):
 
 def _format_value_cell(row: OverrideOutput) -> str:
     if row.kind == "removed":
-        return "(no longer overridden)"
+        return "(reverted)"
     return "(removed)" if row.remove else format_value(row.value)
 
 

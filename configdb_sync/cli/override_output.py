@@ -122,7 +122,7 @@ def format_override_status(status: OverrideStatus) -> Iterator[str]:
         yield format_assignment(override, status.value)
         yield f"  {format_rule_author(override)}"
     elif isinstance(override, RemovedOverride):
-        yield f"{format_key(status.key)} is no longer overridden"
+        yield f"{format_key(status.key)} is reverted to the node's own value"
     else:
         yield f"{format_key(status.key)} = {format_value(status.value)} {override.address.location} (raw)"
         if version := status.last_write:

@@ -66,7 +66,7 @@ def _describe_changes(plan: RolloutPlan) -> Iterator[str]:
 
 
 def _describe_key(key: ChangedKey, plan: RolloutPlan) -> Iterator[str]:
-    text = f"{format_key(key.key)}, no longer overridden" if key.is_removed else format_key(key.key)
+    text = f"{format_key(key.key)}, reverted" if key.is_removed else format_key(key.key)
     if key.readers is None:
         yield text
     else:

@@ -146,8 +146,8 @@ class DeploymentSummary:
         return dict(sorted(groups.items()))
 
     def list_waiting_names(self) -> list[str]:
-        """Return the names of the waiting keys, with "(removed)" if no node has the override any more."""
+        """Return the names of the waiting keys, with "(reverted)" if no node has an override of them."""
         return [
-            format_key(key) + (" (removed)" if all(entry.is_removed for entry in entries.values()) else "")
+            format_key(key) + (" (reverted)" if all(entry.is_removed for entry in entries.values()) else "")
             for key, entries in self.group_waiting().items()
         ]

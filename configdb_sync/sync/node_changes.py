@@ -93,7 +93,8 @@ def _undo_edits(
         for path, value in edits.items()
         if masker.mask(path, value) != value and _may_be_retired(path, value, values, stored, source.evidence)
     ]
-    file_values = replace_leaves(values, {path: edits[path] for path in edits if path not in secret_paths}, values)
+    edits = {path: value for path, value in edits.items() if path not in secret_paths}
+    file_values = replace_leaves(values, edits, values)
     uploaded = replace_leaves(file_values, {path: get_value(stored, path) for path in secret_paths}, file_values)
     kept_values = None if is_json_equal(uploaded, file_values) else file_values
     digest = compute_values_digest(uploaded, source.document)
@@ -101,7 +102,22 @@ def _undo_edits(
     if secret_paths:
         keys = _format_keys(secret_paths, masker)
         notes.append(f"{source.path}: not restored, because Fuel may have replaced the earlier secret: {keys}")
+    # ConfigDB has a Ruby symbol as text, and only a symbol at the same place in the file gives it its type back.
+    symbol_paths = [
+        leaf_path
+        for path, value in edits.items()
+        for leaf_path, leaf in iter_leaves(value, path)
+        if _has_symbol_text(leaf) and not _has_symbol_text(get_value(values, leaf_path))
+    ]
+    if symbol_paths:
+        keys = _format_keys(symbol_paths, masker)
+        notes.append(f"{source.path}: Ruby symbols come back as strings; deploy the node in Fuel to correct: {keys}")
     return replace(node_values, values=uploaded, digest=digest, kept_values=kept_values), tuple(notes)
+
+
+def _has_symbol_text(value: JsonOrAbsent) -> bool:
+    items = value if isinstance(value, list) else [value]
+    return any(isinstance(item, str) and item.startswith(":") and item[1:].isidentifier() for item in items)
 
 
 def _may_be_retired(

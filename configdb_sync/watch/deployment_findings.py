@@ -13,7 +13,7 @@ def collect_deployment_findings(environment_id: int, summary: DeploymentSummary)
     findings = []
     for key, entries in summary.group_waiting().items():
         name = format_key(key)
-        subject = f"the removal of {name}" if all(entry.is_removed for entry in entries.values()) else name
+        subject = f"the reverted value of {name}" if all(entry.is_removed for entry in entries.values()) else name
         text = f"{format_node_ids(list(entries))}: {subject} is synced but not deployed"
         findings.append(Finding(environment_id, FindingKind.NOT_DEPLOYED, text, key=name, count=len(entries)))
     return findings

@@ -74,7 +74,7 @@ def test_override_and_its_expiry_pass_through_all_states(fuel: FuelCloud) -> Non
     fuel.cloud.sync()
     _, removed = fuel.cloud.cli("override", "list", "-f", "json").json["overrides"]
     assert (removed["kind"], removed["states"][0]["deployment"]) == ("removed", "not deployed")
-    assert "debug (removed)" in fuel.cloud.cli("status").err
+    assert "debug (reverted)" in fuel.cloud.cli("status").err
     assert read_gauges(fuel)["removals_undeployed"] == 2
     fuel.deploy()
     assert (list_progress(fuel), count_keys(fuel)) == (["expired"], None)

@@ -369,6 +369,20 @@ def test_restore_neither_uploads_a_planted_file_nor_closes_its_finding(cloud: Cl
     }
 
 
+def test_restore_warns_of_a_symbol_that_becomes_a_string(cloud: Cloud) -> None:
+    cloud.path(2, "globals").write_text("nova:\n  manager: !ruby/sym undef\nlisten: '::'\n")
+    cloud.sync()
+    cloud.path(2, "globals").unlink()
+    assert "to correct: nova.manager\n" in cloud.cli("node", "restore", "--dry-run").out
+
+
+def test_restored_key_is_not_described_as_a_removed_override(cloud: Cloud, nailgun: Nailgun) -> None:
+    cloud.sync()
+    cloud.edit(2, "astute", "workers: 2", "workers: 77")
+    cloud.sync(node_changes="undo")
+    assert "the reverted value of workers is synced but not deployed" in str(run_watch(cloud)["findings"])
+
+
 def override_and_lose_all_state(cloud: Cloud) -> None:
     deploy(cloud, "old")
     cloud.env.overrides.set(KEY, "for-an-hour", node=2, duration="1h")
