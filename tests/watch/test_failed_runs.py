@@ -9,7 +9,6 @@ import pytest
 from configdb_sync.common.exit_codes import ExitCode
 from tests.support.command_line import CommandLine
 from tests.support.trees import create_node_trees
-from tests.watch.conftest import edit_node_file
 
 pytestmark = pytest.mark.slow
 
@@ -29,7 +28,7 @@ def test_sync_in_which_every_node_fails_does_not_change_the_default_source(
     for command in ("plan", "sync"):
         result = synced_cli(command)
         assert (result.code, f"environment 5 from {nodes_dir}:" in result.out) == (ExitCode.OK, True)
-    edit_node_file(nodes_dir)
+    assert synced_cli("override", "set", "use_syslog=false", "--node", 1).code == ExitCode.OK
     assert f"synced from {nodes_dir} (OK)" in synced_cli("watch", "--apply").out
 
 
