@@ -8,6 +8,7 @@ import pytest
 
 from configdb_sync.common.exit_codes import ExitCode
 from tests.support.command_line import CommandLine
+from tests.support.nailgun import Nailgun, create_nailgun
 from tests.support.trees import create_node_trees
 
 
@@ -22,6 +23,11 @@ def synced_cli(cli: CommandLine, nodes_dir: Path) -> CommandLine:
     assert cli("sync", "--env", 5, "--from", nodes_dir).code == ExitCode.OK
     cli.requests.clear()
     return cli
+
+
+def create_matching_nailgun() -> Nailgun:
+    """Return a Nailgun that has the nodes of ``nodes_dir``, with the roles in their files."""
+    return create_nailgun("9.0.1", 5, dict.fromkeys((1, 2), ("compute", "ceph-osd")))
 
 
 def edit_node_file(nodes_dir: Path, node: str = "1") -> Path:

@@ -12,10 +12,9 @@ from werkzeug.wrappers import Response
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.store.findings import Finding, FindingKind
 from configdb_sync.watch.notifications import format_notification
-from tests.nailgun.conftest import create_small_nailgun
 from tests.support.command_line import CommandLine
 from tests.support.nailgun import Nailgun, serve_with_login
-from tests.watch.conftest import edit_node_file
+from tests.watch.conftest import create_matching_nailgun, edit_node_file
 
 DRIFT = Finding(5, FindingKind.DRIFT, "changed on the node: debug", node="3", data_source="globals", count=1000)
 
@@ -23,8 +22,7 @@ DRIFT = Finding(5, FindingKind.DRIFT, "changed on the node: debug", node="3", da
 @pytest.fixture
 def nailgun() -> Iterator[Nailgun]:
     """Environment 5 with the two nodes."""
-    nailgun = create_small_nailgun()
-    nailgun.nodes[:] = nailgun.nodes[:2]
+    nailgun = create_matching_nailgun()
     with serve_with_login(nailgun):
         yield nailgun
 

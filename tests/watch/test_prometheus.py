@@ -16,12 +16,11 @@ import pytest
 import yaml
 
 from configdb_sync.common.exit_codes import ExitCode
-from tests.nailgun.conftest import create_small_nailgun
 from tests.support.command_line import CommandLine
 from tests.support.nailgun import serve_with_login
 from tests.support.ports import find_free_port
 from tests.tenants.support import Api, run_tenant_service
-from tests.watch.conftest import edit_node_file
+from tests.watch.conftest import create_matching_nailgun, edit_node_file
 from tests.watch.test_monitoring import QUERIES, RULES
 
 TIMEOUT_SECONDS = 120.0
@@ -92,8 +91,7 @@ def run_prometheus(directory: Path, target: Api) -> Iterator[Prometheus]:
 
 @pytest.mark.needs("prometheus")
 def test_drift_is_reported_and_cleared_everywhere(synced_cli: CommandLine, nodes_dir: Path, tmp_path: Path) -> None:
-    nailgun = create_small_nailgun()
-    nailgun.nodes[:] = nailgun.nodes[:2]
+    nailgun = create_matching_nailgun()
     (tmp_path / "metrics.token").write_text(TOKEN)
     (tmp_path / "metrics.token").chmod(0o600)
     options = ("--drivers", "none", "--metrics-token-file", str(tmp_path / "metrics.token"))
