@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pip_directory
 from selenium.webdriver import Chrome, ChromeOptions, ChromeService
+from selenium.webdriver.remote.remote_connection import RemoteConnection
 
 from tests.peers.virtualenvs import CACHE, LOCK_DIRECTORY
 
@@ -27,6 +28,7 @@ FLAGS = (
     "--disable-dev-shm-usage",
     "--window-size=1400,1000",
 )
+SCRIPT_TIMEOUT_SECONDS = 900
 TIMEOUT_SECONDS = 120.0
 
 
@@ -54,7 +56,10 @@ def run_browser(profile: Path) -> Iterator[Chrome]:
     driver = Chrome(options=options, service=ChromeService(shutil.which("chromedriver")))
     try:
         driver.set_page_load_timeout(TIMEOUT_SECONDS)
-        driver.set_script_timeout(TIMEOUT_SECONDS)
+        # An accessibility check of a large page takes minutes on a busy machine, and the client has its own limit.
+        driver.set_script_timeout(SCRIPT_TIMEOUT_SECONDS)
+        assert isinstance(driver.command_executor, RemoteConnection)
+        driver.command_executor.client_config.timeout = SCRIPT_TIMEOUT_SECONDS
         yield driver
     finally:
         driver.quit()
