@@ -75,9 +75,9 @@ class ColumnCipher:
     def derive_address(self, digest: str) -> str:
         """Return the address for a blob with this SHA-256 digest.
 
-        With encryption enabled, this is an HMAC of the digest. An address that is already keyed is returned unchanged.
+        With encryption enabled, this is an HMAC of the digest.
         """
-        if not self.enabled or is_keyed(digest):
+        if not self.enabled:
             return digest
         assert self.keyring is not None
         return self.keyring.derive_address(digest)
