@@ -87,11 +87,9 @@ def _undo_edits(
     """Return the values with the ``original`` ones in place of edits, and notes. Secrets in doubt are left alone."""
     values = node_values.values
     edits = _omit_fuel_values(_find_earlier_values(original, values), values, source.evidence)
-    masker = masker.with_secrets_in([original, values])
+    masker = masker.with_secrets_in([original, values, *source.evidence.load_base_versions()])
     secret_paths = [
-        path
-        for path, value in edits.items()
-        if masker.mask(path, value) != value and _may_be_retired(path, value, values, stored, source.evidence)
+        path for path, value in edits.items() if _may_be_retired(path, value, values, stored, source.evidence, masker)
     ]
     edits = {path: value for path, value in edits.items() if path not in secret_paths}
     file_values = replace_leaves(values, edits, values)
@@ -121,15 +119,22 @@ def _has_symbol_text(value: JsonOrAbsent) -> bool:
 
 
 def _may_be_retired(
-    path: KeyPath, secret: JsonOrAbsent, values: Document, stored: Document, evidence: Evidence
+    path: KeyPath, earlier: JsonOrAbsent, values: Document, stored: Document, evidence: Evidence, masker: Masker
 ) -> bool:
-    """Return whether Fuel may have replaced a secret with the one in ``values``. Tasks copy secrets to other keys."""
+    """Return whether a leaf's ``earlier`` value is a secret that Fuel may have replaced with the one in ``values``."""
+    if evidence.is_fuel_value(path, earlier):
+        return False
+    if masker.mask_path(path) != path:
+        # The key itself is the secret, so its replacement looks like one deletion and one addition.
+        return True
     present = get_value(values, path)
-    was_just_deleted = present is ABSENT and is_json_equal(get_value(stored, path), secret)
-    if was_just_deleted or evidence.is_fuel_value(path, secret):
+    # Tasks copy secrets to other keys. Where a copy is now, there was one of the previous secret, which may be unknown.
+    is_secret = masker.with_keys_of_copies(present, path).mask(path, earlier) != earlier
+    was_just_deleted = present is ABSENT and is_json_equal(get_value(stored, path), earlier)
+    if was_just_deleted or not is_secret:
         return False
     fuel_values = [value for document in evidence.load_fuel_values() for _, value in iter_leaves(dict(document), ())]
-    return evidence.is_base_file or secret not in fuel_values or present in fuel_values
+    return evidence.is_base_file or earlier not in fuel_values or present in fuel_values
 
 
 def build_unrestored_error(source: SourceDocument, node_id: str, environment_id: int) -> AmbiguousError:

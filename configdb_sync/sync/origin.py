@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum
 
@@ -33,6 +33,8 @@ class Evidence:
         load_fuel_values: Returns what Fuel makes the file from, or nothing if that is unknown: Nailgun's data for a
             base file, and the node's own values in the base files for any other. It may send requests.
         base_overrides: For any other file, the overridden keys of each base file.
+        load_base_versions: For any other file, returns every known version of the base files. The file may have copies
+            of their secrets.
     """
 
     is_rewritten: bool = False
@@ -41,6 +43,7 @@ class Evidence:
     follows_upload: bool = False
     load_fuel_values: Callable[[], Sequence[Document]] = tuple
     base_overrides: Sequence[Mapping[str, OverriddenKey]] = ()
+    load_base_versions: Callable[[], Iterable[Document]] = tuple
 
     def get_fuel_value(self, path: KeyPath) -> JsonOrAbsent:
         """Return Fuel's value of a key, or ``ABSENT`` if it has none or is unknown."""

@@ -61,6 +61,7 @@ from configdb_sync.sync.record_recovery import (
 from configdb_sync.sync.remote_node import RemoteNode
 from configdb_sync.sync.run_options import ChangeHandling, Stage
 from configdb_sync.sync.safety_checks import build_ambiguous_errors, build_unsafe_error, find_unsafe_change
+from configdb_sync.sync.three_way_merge import replace_leaves
 
 T = TypeVar("T")
 
@@ -303,6 +304,7 @@ class NodePlanner:
         evidence = Evidence(
             load_fuel_values=lambda: [node_values.values_in_file for _, node_values in base],
             base_overrides=[source.record.overridden for source, _ in base if source.record],
+            load_base_versions=partial(_iter_node_documents, dict(loaded), node.remote, None),
         )
         other_paths = {name: path for name, path in paths.items() if name not in base_paths}
         loaded |= self._run_for_each_source(node, other_paths, partial(self._load_document, node, evidence))
@@ -509,6 +511,8 @@ def _iter_node_documents(
             yield remote.get_values(loaded.source.data_source)
         if loaded.source.document is not None:
             yield loaded.source.document.values
+        if loaded.source.record is not None and (edits := loaded.source.record.values_before_edits):
+            yield replace_leaves(loaded.node_values.values, edits, {})
     if rendering is not None:
         yield from rendering.effective.values()
 

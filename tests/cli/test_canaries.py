@@ -79,6 +79,8 @@ INVOCATIONS = {
     "admin dump": ["{new_directory}/dump"],
 }
 """The arguments with which each command is run: the first in each format, the others too in the long tests."""
+PARTLY_REFUSED = "node restore"
+"""Node 2 has new secrets, which a restore names and leaves alone because they may be Fuel's (U36)."""
 COMMANDS_WITHOUT_VALUES = re.compile(
     r"approve|serve (configdb|tenants)"
     r"|tenant (create|set|delete|recover|move|adopt|purge|repair|token|check|usage|policy)"
@@ -141,10 +143,11 @@ class Site:
     run_id: str
 
     def run(self, command: str) -> Result:
-        """Run a command, which must succeed. The output includes the file ``{directory}/output``."""
+        """Run a command and check its exit code. The output includes the file ``{directory}/output``."""
         fields = {"directory": self.directory, "new_directory": tempfile.mkdtemp(dir=self.directory)}
         result = self.cloud.cli(*shlex.split(command.format(run_id=self.run_id, **fields)))
-        assert result.code in {ExitCode.OK, ExitCode.DRIFT}, (command, result.out, result.err)
+        expected_codes = {ExitCode.PARTIAL} if command.startswith(PARTLY_REFUSED) else {ExitCode.OK, ExitCode.DRIFT}
+        assert result.code in expected_codes, (command, result.out, result.err)
         if "{directory}/output" in command:
             return Result(result.code, result.out + (self.directory / "output").read_text(), result.err)
         return result

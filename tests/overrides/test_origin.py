@@ -303,6 +303,25 @@ def test_restore_never_puts_back_a_password_after_a_failed_deployment(cloud: Clo
         assert "Fuel may have replaced the earlier secret: nova_db_password, sql_connection" in result.out
 
 
+@pytest.mark.parametrize("stages", [[], [None], [Stage.PRE]])
+def test_restore_neither_shows_nor_puts_back_a_copy_of_a_retired_password(
+    cloud: Cloud, stages: list[Stage | None]
+) -> None:
+    def write_password(password: str) -> None:
+        cloud.rewrite(2, nova={"db_password": password, "port": 1}, users={password: "nova"})
+        cloud.write(2, "globals", {**FILLER, "note": password, "arguments": ["login", password]})
+
+    write_password("Retired4Secret")
+    cloud.sync(stage=Stage.MAIN)
+    write_password("Rotated5Secret")
+    for stage in stages:
+        cloud.sync(stage=stage)
+    result = cloud.cli("node", "restore", "--yes")
+    assert "Retired4Secret" not in result.out + result.err
+    for source in ("astute", "globals"):
+        assert cloud.path(2, source).read_bytes() == cloud.read_original(2, source)
+
+
 def test_restore_puts_back_a_password_that_fuel_still_has(cloud: Cloud, nailgun: Nailgun) -> None:
     write_derived_globals(cloud, "old")
     cloud.sync()
