@@ -80,6 +80,7 @@ class NodeValues:
         unresolved: The state of each ambiguous key, which is recorded until the user picks a side.
         unknown_leaves: The overridden leaves whose value may be Fuel's own by now, with that value.
         edited_leaves: The overridden leaves that a person has changed. ``values`` ignores these changes.
+        taken_over_leaves: The overridden leaves whose value has become Fuel's own, with that value.
         is_changed_on_node: The values differ from the stored ones because the file has changed, not by a deployment.
         kept_values: If the changes on the node are not uploaded, the values with them. ``values`` are the stored ones.
         values_before_edits: As in ``Record``.
@@ -90,6 +91,7 @@ class NodeValues:
     unresolved: Mapping[str, OverriddenKey] = field(default_factory=dict, repr=False)
     unknown_leaves: Mapping[KeyPath, JsonOrAbsent] = field(default_factory=dict, repr=False)
     edited_leaves: Sequence[OverriddenLeaf] = field(default=(), repr=False)
+    taken_over_leaves: Mapping[KeyPath, JsonOrAbsent] = field(default_factory=dict, repr=False)
     is_changed_on_node: bool = False
     kept_values: Mapping[str, Json] | None = field(default=None, repr=False)
     values_before_edits: Mapping[KeyPath, JsonOrAbsent] = field(default_factory=dict, repr=False)
@@ -103,6 +105,11 @@ class NodeValues:
     def ambiguous_keys(self) -> tuple[str, ...]:
         """The keys for which it is unknown whether the node or ConfigDB has the newer value."""
         return tuple(self.unresolved)
+
+    @property
+    def doubtful_keys(self) -> list[KeyPath]:
+        """The ambiguous keys, and the leaves of unknown origin."""
+        return [*((key,) for key in self.unresolved), *self.unknown_leaves]
 
 
 def needs_stored_values(file: ParsedFile | None, record: Record | None) -> bool:
@@ -151,7 +158,7 @@ def derive_node_values(
             else:
                 node_value = resolution.node_values.get(key, resolution.values.get(key, ABSENT))
                 overridden[key] = OverriddenKey(node_value, (file.values.get(key, ABSENT),), unknown_paths)
-    unknown_leaves, edited_leaves = {}, []
+    unknown_leaves, edited_leaves, taken_over_leaves = {}, [], {}
     for key, overridden_key in overridden.items():
         key_evidence = replace(evidence, is_rewritten=True) if key in unmarked_keys else evidence
         for leaf in iter_overridden_leaves(key, overridden_key, file.values.get(key, ABSENT)):
@@ -160,6 +167,8 @@ def derive_node_values(
             leaves[leaf.path] = _choose_node_value(leaf, origin, evidence, accept_unknown)
             if origin is Origin.PERSON:
                 edited_leaves.append(leaf)
+            elif origin is Origin.FUEL and leaf.is_unchanged:
+                taken_over_leaves[leaf.path] = leaf.file_value
             # An edit reveals nothing about the value that it replaced.
             is_still_unknown = origin is Origin.PERSON and was_unknown
             if is_still_unknown or (origin is Origin.UNKNOWN and accept_unknown is Accept.NEITHER):
@@ -167,7 +176,8 @@ def derive_node_values(
     if not leaves:
         return NodeValues(file.values, file.digest)
     values = replace_leaves(file.values, leaves, {key: state.node_value for key, state in overridden.items()})
-    return NodeValues(values, compute_values_digest(values, file), unresolved, unknown_leaves, edited_leaves)
+    digest = compute_values_digest(values, file)
+    return NodeValues(values, digest, unresolved, unknown_leaves, edited_leaves, taken_over_leaves)
 
 
 def _choose_node_value(leaf: OverriddenLeaf, origin: Origin, evidence: Evidence, accept: Accept) -> JsonOrAbsent:

@@ -21,13 +21,14 @@ from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.hiera.marker import Marker
 from configdb_sync.inventory.keys import get_value, is_overlapping, iter_leaves
 from configdb_sync.overrides.derived_values import GLOBALS
+from configdb_sync.overrides.ledger import Ledger, compute_digest
 from configdb_sync.sync.decision import Accept, NodeValues, compute_values_digest
 from configdb_sync.sync.digest_records import EMPTY_RECORD
 from configdb_sync.sync.node_work import SourceDocument
-from configdb_sync.sync.origin import Evidence
+from configdb_sync.sync.origin import Evidence, Origin, find_origin
 from configdb_sync.sync.remote_node import RemoteNode
 from configdb_sync.sync.run_options import ChangeHandling, RunOptions, Stage
-from configdb_sync.sync.three_way_merge import replace_leaves
+from configdb_sync.sync.three_way_merge import OverriddenLeaf, replace_leaves
 
 _MAX_KEYS_LENGTH = 1000
 
@@ -48,6 +49,12 @@ def handle_node_changes(
         edits = {path: value for path, value in edits.items() if evidence.is_fuel_value(path, value)}
         return replace(node_values, values_before_edits=_omit_fuel_values(edits, values, evidence)), ()
     stored = remote.get_values(source.data_source) if is_changed else values
+    if is_changed and stored_digest == uploaded_digest:
+        # Neither an override that Fuel has taken over nor a discarded edit is a change to upload, keep or undo.
+        node_values = _discard_edits_of_equal_overrides(source, node_values, stored, remote.ledger)
+        values, stored = node_values.values, replace_leaves(stored, node_values.taken_over_leaves, stored)
+        stored_digest = uploaded_digest = compute_values_digest(stored, source.document)
+        is_changed = node_values.digest != stored_digest
     # A file that ConfigDB has never had was not necessarily empty before.
     is_known = bool(stored) or (uploaded_digest == EMPTY_DIGEST and not source.is_recorded)
     is_undo = options.node_changes is ChangeHandling.UNDO
@@ -61,6 +68,29 @@ def handle_node_changes(
             edits = _omit_fuel_values(edits, values, evidence)
             is_changed = bool(edits)
     return replace(node_values, is_changed_on_node=is_changed, values_before_edits=edits), ()
+
+
+def _discard_edits_of_equal_overrides(
+    source: SourceDocument, node_values: NodeValues, stored: Document, ledger: Ledger
+) -> NodeValues:
+    """Ignore a person's changes to keys whose override equals the node's own value, and therefore has no record."""
+    if source.document is None:
+        return node_values
+    leaves = (
+        OverriddenLeaf(key, value, (value,), get_value(source.document.values, key))
+        for key, data_source, digest in sorted(ledger.synced)
+        if data_source == source.data_source
+        and digest == compute_digest(value := get_value(stored, key))
+        and not is_json_equal(value, get_value(node_values.values, key))
+    )
+    edited_leaves = [leaf for leaf in leaves if find_origin(leaf, source.evidence) is Origin.PERSON]
+    if not edited_leaves:
+        return node_values
+    values = replace_leaves(node_values.values, {leaf.path: leaf.node_value for leaf in edited_leaves}, stored)
+    digest = compute_values_digest(values, source.document)
+    return replace(
+        node_values, values=values, digest=digest, edited_leaves=[*node_values.edited_leaves, *edited_leaves]
+    )
 
 
 def _is_written_by_deployment(source: SourceDocument, stage: Stage | None) -> bool:

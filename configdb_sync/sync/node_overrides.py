@@ -7,11 +7,11 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 from datetime import datetime
 
-from configdb_sync.common.jsonvalues import Document, find_changed_paths, hash_value
+from configdb_sync.common.jsonvalues import Document, JsonOrAbsent, find_changed_paths, hash_value, is_json_equal
 from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import format_level_path, format_names
-from configdb_sync.hiera.keys import format_key
-from configdb_sync.inventory.keys import get_value
+from configdb_sync.hiera.keys import KeyPath, format_key
+from configdb_sync.inventory.keys import get_value, is_prefix
 from configdb_sync.inventory.nodes import Inventory, Node, get_innermost_value
 from configdb_sync.overrides.derived_values import (
     GLOBALS,
@@ -50,6 +50,20 @@ class RunRules:
                 self._reload_rules(self._storage)
             check_rules_exist(self.rule_set, ledger)
             return self.rule_set
+
+    def has_secret_rule_ended(self, key: KeyPath, value: JsonOrAbsent) -> bool:
+        """Return whether a key is secret, and a rule that gave it this value was removed, replaced or has expired."""
+        if not self.masker.is_secret(key):
+            return False
+        rule_set = self.rule_set
+        past_rules = (rule for change in rule_set.history for rule in change.removed)
+        rules = [
+            rule
+            for rule in (*rule_set.rules, *past_rules)
+            if is_prefix(rule.key, key) and is_json_equal(get_value(rule.target, key[len(rule.key) :]), value)
+        ]
+        active_scopes = {rule.scope for rule in rules if rule in rule_set.rules and not rule.is_expired(self.now)}
+        return any(rule.scope not in active_scopes for rule in rules)
 
     def rerender_if_rules_changed(
         self, storage: OverrideStorage, rendering: Rendering, revision: int, data_sources: Collection[str]

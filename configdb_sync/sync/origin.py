@@ -8,7 +8,7 @@ from enum import Enum
 
 from configdb_sync.common.jsonvalues import ABSENT, Document, JsonOrAbsent, is_json_equal
 from configdb_sync.hiera.keys import KeyPath
-from configdb_sync.inventory.keys import get_value
+from configdb_sync.inventory.keys import get_value, is_prefix
 from configdb_sync.store.records import OverriddenKey
 from configdb_sync.sync.three_way_merge import OverriddenLeaf, iter_overridden_leaves
 
@@ -35,6 +35,8 @@ class Evidence:
         base_overrides: For any other file, the overridden keys of each base file.
         load_base_versions: For any other file, returns every known version of the base files. The file may have copies
             of their secrets.
+        doubtful_base_keys: For any other file, the keys of the base files that are ambiguous or of unknown origin.
+        has_secret_rule_ended: For a base file, as in ``RunRules``.
     """
 
     is_rewritten: bool = False
@@ -44,6 +46,8 @@ class Evidence:
     load_fuel_values: Callable[[], Sequence[Document]] = tuple
     base_overrides: Sequence[Mapping[str, OverriddenKey]] = ()
     load_base_versions: Callable[[], Iterable[Document]] = tuple
+    doubtful_base_keys: Sequence[KeyPath] = ()
+    has_secret_rule_ended: Callable[[KeyPath, JsonOrAbsent], bool] = lambda *_: False
 
     def get_fuel_value(self, path: KeyPath) -> JsonOrAbsent:
         """Return Fuel's value of a key, or ``ABSENT`` if it has none or is unknown."""
@@ -59,15 +63,28 @@ class Evidence:
 def find_origin(leaf: OverriddenLeaf, evidence: Evidence, *, was_unknown: bool = False) -> Origin:
     """Return who wrote the value of an overridden leaf. ``was_unknown`` means that an earlier run could not tell."""
     if not leaf.is_unchanged:
-        return Origin.FUEL if evidence.is_rewritten else Origin.PERSON
-    if evidence.is_globals and _is_taken_over_in_base_file(leaf, evidence):
-        return Origin.FUEL
+        return Origin.FUEL if evidence.is_rewritten and not _is_denied_by_nailgun(leaf, evidence) else Origin.PERSON
+    if evidence.is_globals and _mirrors_base_file(leaf, evidence):
+        # What the base file has given up must not come back here, even if the task has not written this file again.
+        if evidence.is_fuel_value(leaf.path, leaf.file_value):
+            return Origin.FUEL
+        if _is_doubtful_in_base_file(leaf, evidence):
+            return Origin.UNKNOWN
     if not evidence.is_rewritten and not was_unknown:
-        return Origin.OVERRIDE
+        # Fuel may have taken a password over without deploying this node yet. The one below it is retired then.
+        is_at_stake = evidence.has_secret_rule_ended(leaf.path, leaf.file_value)
+        return Origin.FUEL if is_at_stake and evidence.is_fuel_value(leaf.path, leaf.file_value) else Origin.OVERRIDE
     # Either Fuel now has the override's very value, or a program has loaded and dumped the file.
     if evidence.is_base_file:
         return _find_origin_from_nailgun(leaf, evidence)
     return _find_origin_from_base_files(leaf, evidence)
+
+
+def _is_denied_by_nailgun(leaf: OverriddenLeaf, evidence: Evidence) -> bool:
+    """Return whether a base file has a new value although Nailgun has the old one, as after an edit with a script."""
+    if not evidence.is_base_file or evidence.follows_upload or is_json_equal(leaf.file_value, leaf.node_value):
+        return False
+    return evidence.is_fuel_value(leaf.path, leaf.node_value)
 
 
 def _find_origin_from_nailgun(leaf: OverriddenLeaf, evidence: Evidence) -> Origin:
@@ -85,23 +102,22 @@ def _find_origin_from_base_files(leaf: OverriddenLeaf, evidence: Evidence) -> Or
     may_be_our_copy = leaf.node_value is ABSENT and not evidence.is_globals
     if evidence.is_fuel_value(leaf.path, leaf.file_value) and not may_be_our_copy:
         return Origin.FUEL
-    if not _list_base_overrides(leaf, evidence):
+    if not _list_base_overrides(leaf, evidence) or _is_doubtful_in_base_file(leaf, evidence):
         return Origin.UNKNOWN
     if evidence.is_globals:
         return Origin.COPY
     return Origin.OVERRIDE if evidence.is_fuel_value(leaf.path, leaf.node_value) else Origin.UNKNOWN
 
 
-def _is_taken_over_in_base_file(leaf: OverriddenLeaf, evidence: Evidence) -> bool:
-    """Return whether the value below an override is a copy of one that Fuel has just replaced with that override.
-
-    The copy must not come back, even if the deployment stops before it writes the file again.
-    """
-    base_leaves = _list_base_overrides(leaf, evidence)
-    is_copy = leaf.node_value is not ABSENT and any(
-        is_json_equal(base_leaf.node_value, leaf.node_value) for base_leaf in base_leaves
+def _mirrors_base_file(leaf: OverriddenLeaf, evidence: Evidence) -> bool:
+    """Return whether a base file had the same override, with the same value below it."""
+    return leaf.node_value is not ABSENT and any(
+        is_json_equal(base_leaf.node_value, leaf.node_value) for base_leaf in _list_base_overrides(leaf, evidence)
     )
-    return is_copy and evidence.is_fuel_value(leaf.path, leaf.file_value)
+
+
+def _is_doubtful_in_base_file(leaf: OverriddenLeaf, evidence: Evidence) -> bool:
+    return any(is_prefix(key, leaf.path) for key in evidence.doubtful_base_keys)
 
 
 def _list_base_overrides(leaf: OverriddenLeaf, evidence: Evidence) -> list[OverriddenLeaf]:

@@ -298,6 +298,7 @@ class NodePlanner:
             is_base_file=True,
             follows_upload=context.options.stage is Stage.PRE,
             load_fuel_values=partial(context.load_nailgun_data, node.plan.node),
+            has_secret_rule_ended=context.rules.has_secret_rule_ended,
         )
         loaded = self._run_for_each_source(node, base_paths, partial(self._load_document, node, evidence))
         base = list(filter(None, loaded.values()))
@@ -305,6 +306,7 @@ class NodePlanner:
             load_fuel_values=lambda: [node_values.values_in_file for _, node_values in base],
             base_overrides=[source.record.overridden for source, _ in base if source.record],
             load_base_versions=partial(_iter_node_documents, dict(loaded), node.remote, None),
+            doubtful_base_keys=[key for _, node_values in base for key in node_values.doubtful_keys],
         )
         other_paths = {name: path for name, path in paths.items() if name not in base_paths}
         loaded |= self._run_for_each_source(node, other_paths, partial(self._load_document, node, evidence))

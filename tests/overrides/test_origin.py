@@ -101,6 +101,62 @@ def test_password_that_fuel_has_taken_over_stays(cloud: Cloud, ending: str) -> N
         assert cloud.path(2, source).read_bytes() == cloud.read_original(2, source)
 
 
+@pytest.mark.parametrize("runs_globals", [True, False])
+@pytest.mark.parametrize(("side", "password"), [("node", "new-secret"), ("configdb", "retired")])
+def test_globals_waits_for_the_answer_about_its_base_file(
+    cloud: Cloud, side: str, password: str, runs_globals: bool
+) -> None:
+    deploy(cloud, "retired")
+    cloud.env.overrides.set(KEY, "new-secret", node=2)
+    cloud.sync()
+    cloud.rewrite(2, nova={"db_password": "new-secret", "port": 1})
+    if runs_globals:
+        run_globals_task(cloud)
+    cloud.sync()
+    cloud.env.overrides.unset(KEY, node=2)
+    assert cloud.env.sync().exit_code == ExitCode.PARTIAL
+    assert read_password(cloud) == read_password(cloud, "globals") == "new-secret"
+    cloud.sync(accept=side)
+    assert read_password(cloud) == read_password(cloud, "globals") == password
+
+
+@pytest.mark.parametrize("fuel_password", ["old", "new-secret"])
+@pytest.mark.parametrize("ending", ["unset", "expiry"])
+def test_node_that_fuel_has_not_redeployed_keeps_a_password_that_fuel_took_over(
+    cloud: Cloud, nailgun: Nailgun, ending: str, fuel_password: str
+) -> None:
+    run_globals_task(cloud)
+    cloud.sync()
+    cloud.env.overrides.set(KEY, "new-secret", node=2, duration="1h")
+    cloud.sync()
+    cloud.sync(stage=Stage.POST)
+    assert count_data_requests(nailgun) == 0
+    nailgun.get_deployment_data("2")["nova"]["db_password"] = fuel_password
+    if ending == "unset":
+        cloud.env.overrides.unset(KEY, node=2)
+        assert "from the node" not in str(cloud.sync())
+    else:
+        cloud.clock.advance(3600)
+        run_watch(cloud, "--apply")
+    for source in ("astute", "globals"):
+        assert read_password(cloud, source) == cloud.read_effective(2, source)["nova"]["db_password"] == fuel_password
+
+
+@pytest.mark.parametrize("rule_value", [40, 2], ids=["different", "equal to Fuel's"])
+@pytest.mark.parametrize("fuel_value", [2, 77])
+def test_nailgun_tells_its_new_value_from_an_edit_without_the_marker(
+    cloud: Cloud, nailgun: Nailgun, rule_value: int, fuel_value: int
+) -> None:
+    cloud.env.overrides.set("workers", rule_value, node=2)
+    cloud.sync()
+    nailgun.get_deployment_data("2")["workers"] = fuel_value
+    cloud.rewrite(2, workers=77)
+    assert ("was edited on the node" in str(cloud.sync())) == (fuel_value == 2)
+    cloud.env.overrides.unset("workers", node=2)
+    cloud.sync()
+    assert cloud.read(2)["workers"] == fuel_value
+
+
 def test_globals_follows_the_value_below_an_overridden_input(cloud: Cloud) -> None:
     deploy(cloud, "first")
     cloud.env.overrides.set(KEY, "ours", node=2)
