@@ -46,7 +46,7 @@ class FileSource:
             if not remote.get_values(data_source) and remote.get_effective_digest(data_source) != document.digest:
                 return remove_unrecorded_overrides(document, source.evidence, options, context.rules.masker), ()
             if record is not None:
-                record = replace(record, ambiguous_keys=(*record.ambiguous_keys, *unrecorded_keys))
+                record = replace(record, ambiguous_keys=(*record.ambiguous_keys, *(key[0] for key in unrecorded_keys)))
             source = replace(source, has_lost_record=True)
         stored, effective = None, {}
         if (record is not None or source.has_lost_record) and needs_stored_values(document, record):

@@ -26,11 +26,14 @@ from configdb_sync.sync.decision import Accept, NodeValues, compute_values_diges
 from configdb_sync.sync.digest_records import EMPTY_RECORD
 from configdb_sync.sync.node_work import SourceDocument
 from configdb_sync.sync.origin import Evidence, Origin, find_origin
+from configdb_sync.sync.record_recovery import is_changed_externally
 from configdb_sync.sync.remote_node import RemoteNode
 from configdb_sync.sync.run_options import ChangeHandling, RunOptions, Stage
 from configdb_sync.sync.three_way_merge import OverriddenLeaf, replace_leaves
 
 _MAX_KEYS_LENGTH = 1000
+_DEPLOYED_OVERRIDE_FILES = ("override/configuration", "override/plugins")
+"""The data sources below ``override/`` that belong to Fuel and its plugins. The others are there for operators."""
 
 Leaves = Mapping[KeyPath, JsonOrAbsent]
 
@@ -38,7 +41,10 @@ Leaves = Mapping[KeyPath, JsonOrAbsent]
 def handle_node_changes(
     source: SourceDocument, node_values: NodeValues, remote: RemoteNode, options: RunOptions, masker: Masker
 ) -> tuple[NodeValues, tuple[str, ...]]:
-    """Return the values to upload, given what the run does with changes on the node, and notes for the plan."""
+    """Return the values to upload, given what the run does with changes on the node, and notes for the plan.
+
+    Raises ``AmbiguousError`` if the changes must be kept or undone, but ConfigDB no longer has what preceded them.
+    """
     record, stored_digest = source.record, remote.get_values_digest(source.data_source)
     uploaded_digest = None if record is None else record.values_digest
     is_changed = not source.is_new_node and node_values.digest not in {stored_digest, uploaded_digest}
@@ -48,6 +54,16 @@ def handle_node_changes(
         # The deployment may have skipped the task that writes the file. Then Fuel still has what an edit replaced.
         edits = {path: value for path, value in edits.items() if evidence.is_fuel_value(path, value)}
         return replace(node_values, values_before_edits=_omit_fuel_values(edits, values, evidence)), ()
+    if is_changed and record is not None and is_changed_externally(stored_digest, node_values.digest, record):
+        # An upload from Nailgun has values that Fuel has not deployed yet, so they must not reach the file.
+        cause = "an upload from Nailgun or another tool has replaced its earlier values in ConfigDB"
+        if options.node_changes is not ChangeHandling.UPLOAD:
+            raise AmbiguousError(
+                f"the file was changed on the node, and {cause}; it was left alone",
+                hint=f"deploy the node in Fuel, or accept the file with `configdb-sync sync --env {options.environment}`",
+            )
+        note = f"{source.path}: its changes cannot be undone, because {cause}"
+        return replace(node_values, is_changed_on_node=True, values_before_edits=edits), (note,)
     stored = remote.get_values(source.data_source) if is_changed else values
     if is_changed and stored_digest == uploaded_digest:
         # Neither an override that Fuel has taken over nor a discarded edit is a change to upload, keep or undo.
@@ -100,6 +116,11 @@ def _is_written_by_deployment(source: SourceDocument, stage: Stage | None) -> bo
     if stage is Stage.POST:
         # A node is ready again after its last task, so its status says nothing. Nailgun can vouch for a base file.
         return source.is_rewritten and (source.is_deploying or not source.evidence.is_base_file)
+    is_operators = source.data_source.startswith("override/") and not source.data_source.startswith(
+        _DEPLOYED_OVERRIDE_FILES
+    )
+    if is_operators and stage is Stage.PRE:
+        return False
     if source.data_source == GLOBALS:
         # Even if it is unchanged: an attempt that failed before this stage may have written the same content.
         return source.is_deploying and stage is Stage.MAIN
@@ -140,7 +161,12 @@ def _undo_edits(
     if symbol_paths:
         keys = _format_keys(symbol_paths, masker)
         notes.append(f"{source.path}: Ruby symbols come back as strings; deploy the node in Fuel to correct: {keys}")
-    return replace(node_values, values=uploaded, digest=digest, kept_values=kept_values), tuple(notes)
+    # A later restore may know more, for example if Nailgun is unavailable now.
+    remaining_edits = {
+        path: value for path, value in _find_earlier_values(original, uploaded).items() if path in secret_paths
+    }
+    restored = replace(node_values, values=uploaded, digest=digest, kept_values=kept_values)
+    return replace(restored, values_before_edits=remaining_edits), tuple(notes)
 
 
 def _has_symbol_text(value: JsonOrAbsent) -> bool:
@@ -168,11 +194,11 @@ def _may_be_retired(
 
 
 def build_unrestored_error(source: SourceDocument, node_id: str, environment_id: int) -> AmbiguousError:
-    """Return the error for a file in which a restore leaves changes that ConfigDB does not have."""
+    """Return the error for a file in which a restore leaves changes."""
     return AmbiguousError(
-        "the file has changes that cannot be undone safely; they were neither removed nor uploaded",
-        hint="correct the file on the node, or delete it if it does not belong there; to accept it, run"
-        f" `configdb-sync sync --env {environment_id} --node {node_id}`",
+        "the file has changes that cannot be undone safely; they were left alone",
+        hint="deploy the node in Fuel, correct the file, or delete it if it does not belong there; to upload it as it"
+        f" is, run `configdb-sync sync --env {environment_id} --node {node_id}`",
         node=node_id,
         file=source.path,
         data_source=source.data_source,
@@ -187,8 +213,8 @@ def _find_earlier_values(before: Document, after: Document) -> Leaves:
     return {path: get_value(before, path) for path in find_changed_paths(dict(before), dict(after))}
 
 
-def find_unrecorded_keys(source: SourceDocument) -> list[str]:
-    """Return the top-level keys in which the file's marker names an override that its record lacks."""
+def find_unrecorded_keys(source: SourceDocument) -> list[KeyPath]:
+    """Return the overridden keys that the file's marker names, and that its record lacks."""
     if source.document is None or source.document.marker is None or source.is_recorded:
         return []
     record = source.record or EMPTY_RECORD
@@ -200,7 +226,7 @@ def find_unrecorded_keys(source: SourceDocument) -> list[str]:
     ]
     recorded_paths += [(key,) for key in record.ambiguous_keys if key in record.overridden]
     paths = source.document.marker.keys
-    return [path[0] for path in paths if not any(is_overlapping(path, other) for other in recorded_paths)]
+    return [path for path in paths if not any(is_overlapping(path, other) for other in recorded_paths)]
 
 
 def remove_unrecorded_overrides(

@@ -43,7 +43,7 @@ from configdb_sync.sync.decision import (
 )
 from configdb_sync.sync.diff import DiffMemo, add_provenance
 from configdb_sync.sync.fingerprint import compute_files_digest, decode_fingerprint
-from configdb_sync.sync.node_changes import build_unrestored_error
+from configdb_sync.sync.node_changes import build_unrestored_error, find_unrecorded_keys
 from configdb_sync.sync.node_hierarchy import read_hierarchy, record_hierarchy
 from configdb_sync.sync.node_identity import IdentityGuard, NodeIdentifier
 from configdb_sync.sync.node_overrides import add_stale_values_to_ledger
@@ -248,8 +248,12 @@ class NodePlanner:
 
         @cache  # Only documents that change need it.
         def get_masker() -> Masker:
-            documents = _iter_node_documents(loaded_documents, node.remote, rendering)
-            return self._context.rules.masker.with_secrets_in(documents)
+            masker = self._context.rules.masker
+            for loaded in filter(None, loaded_documents.values()):
+                # The rule that said whether such a key is sensitive may have been lost with the record.
+                if unrecorded_keys := find_unrecorded_keys(loaded.source):
+                    masker = masker.with_secrets(keys=unrecorded_keys)
+            return masker.with_secrets_in(_iter_node_documents(loaded_documents, node.remote, rendering))
 
         def plan_document(name: str, _path: str) -> DocumentWork | None:
             loaded = loaded_documents[name]
@@ -471,7 +475,8 @@ class NodePlanner:
             # There is no file to write: assume that it holds what is uploaded, whatever the overrides are.
             decision = replace(decision, file_action=FileAction.NONE, target=document.values, overridden={})
         plan.problems += build_ambiguous_errors(source, decision.ambiguous_keys, plan.node, context.options.environment)
-        if node_values.kept_values is not None and context.options.node_changes is ChangeHandling.UNDO:
+        has_node_changes = node_values.kept_values is not None or node_values.values_before_edits
+        if has_node_changes and context.options.node_changes is ChangeHandling.UNDO:
             plan.problems.append(build_unrestored_error(source, plan.node, context.options.environment))
         change = None
         if stored_digest != node_values.digest or decision.file_action is not FileAction.NONE or updates_overrides:

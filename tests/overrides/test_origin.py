@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 import yaml
 
+from configdb_sync.api import Secret
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.sync.run_options import Stage
 from configdb_sync.sync.stages import StageResult, format_stage_log
@@ -351,7 +352,7 @@ def test_restore_never_puts_back_a_password_after_a_failed_deployment(cloud: Clo
     result = cloud.cli("node", "restore", "--yes")
     assert cloud.read(2, "globals")["debug"] is False
     assert "old" not in cloud.path(2, "globals").read_text()
-    assert result.code == (ExitCode.OK if stages else ExitCode.PARTIAL)
+    assert result.code == (ExitCode.OK if Stage.MAIN in stages else ExitCode.PARTIAL)
     assert cloud.read_effective(2, "globals")["nova_db_password"] == ("rotated" if stages else "old")
     if Stage.MAIN in stages:
         assert cloud.path(2, "globals").read_bytes() == cloud.read_original(2, "globals")
@@ -385,6 +386,27 @@ def test_restore_puts_back_a_password_that_fuel_still_has(cloud: Cloud, nailgun:
         cloud.edit(2, source, "db_password: old", "db_password: edited")
     cloud.sync(node_changes="undo")
     assert read_password(cloud) == cloud.read(2, "globals")["nova_db_password"] == "old"
+
+
+def test_password_that_was_left_without_nailgun_is_restored_with_it(cloud: Cloud, nailgun: Nailgun) -> None:
+    url = cloud.settings.pop("nailgun")
+    cloud.edit(2, "astute", "db_password: old", "db_password: edited")
+    cloud.edit(2, "astute", "workers: 2", "workers: 77")
+    cloud.sync()
+    assert cloud.cli("node", "restore", "--yes").code == ExitCode.PARTIAL
+    cloud.settings["nailgun"] = url
+    assert cloud.cli("node", "restore", "--yes").code == ExitCode.OK
+    assert cloud.read(2) == nailgun.get_deployment_data("2")
+
+
+def test_restore_does_not_deploy_what_was_uploaded_from_nailgun(cloud: Cloud, nailgun: Nailgun) -> None:
+    nailgun.get_deployment_data("2")["nova"]["db_password"] = "undeployed"
+    assert cloud.cli("sync", "--from", "nailgun").code == ExitCode.OK
+    cloud.edit(2, "astute", "workers: 2", "workers: 77")
+    for node_changes in ("undo", "keep", "undo"):
+        assert cloud.env.sync(node_changes=node_changes).exit_code == ExitCode.PARTIAL
+        assert read_password(cloud) == "old"
+    assert "its changes cannot be undone" in str(cloud.sync())
 
 
 def run_stages(cloud: Cloud, *stages: Stage) -> str:
@@ -427,6 +449,16 @@ def test_edit_stays_undoable_if_the_deployment_skips_globals(cloud: Cloud, stage
     assert "globals.yaml: uploaded changes from the node" in run_stages(cloud, *stages)
     cloud.sync(node_changes="undo")
     assert cloud.read(2, "globals")["workers"] == 2
+
+
+def test_edit_of_an_operators_file_stays_undoable_after_a_deployment(cloud: Cloud) -> None:
+    for retries in (600, 7):
+        cloud.sync()
+        for source in ("override/node", "override/plugins"):
+            cloud.write(2, source, {"retries": retries})
+    assert run_stages(cloud, *Stage).count("uploaded changes from the node") == 1
+    cloud.sync(node_changes="undo")
+    assert (cloud.read(2, "override/node"), cloud.read(2, "override/plugins")) == ({"retries": 600}, {"retries": 7})
 
 
 def test_restore_neither_uploads_a_planted_file_nor_closes_its_finding(cloud: Cloud) -> None:
@@ -484,6 +516,17 @@ def test_overrides_without_any_record_can_be_restored_from_nailgun(cloud: Cloud,
     for source in ("astute", "globals", "override/node"):
         assert cloud.read(2, source) == (yaml.safe_load(cloud.read_original(2, source)) or {})
     assert cloud.sync().is_idle
+
+
+@pytest.mark.parametrize("command", ["node restore --yes", "sync --accept-node"])
+def test_override_without_any_record_may_be_sensitive(cloud: Cloud, nailgun: Nailgun, command: str) -> None:
+    cloud.env.overrides.set("nova.port", Secret("hidden"), node=2)
+    cloud.sync()
+    lose_all_state(cloud)
+    cloud.env.sync()
+    result = cloud.cli(*command.split())
+    assert result.code == ExitCode.OK
+    assert "hidden" not in result.out + result.err + cloud.cli("history", "show", "last", "-f", "json").out
 
 
 def test_overrides_without_any_record_can_only_be_accepted_without_nailgun(cloud: Cloud) -> None:
