@@ -6,7 +6,7 @@ import socket
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import replace
-from functools import partial
+from functools import cache, partial
 
 from configdb_sync.api.readers import load_reader_map
 from configdb_sync.api.session import Session
@@ -14,9 +14,11 @@ from configdb_sync.api.tracking import load_checks, load_shown_deployments, reco
 from configdb_sync.common.clock import generate_run_id
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.errors import ConfigDBSyncError
+from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.overrides.manager import OverrideManager
 from configdb_sync.overrides.storage import OverrideStorage
 from configdb_sync.store.lease import lock_environment
+from configdb_sync.store.records import load_edited_keys
 from configdb_sync.tenants.task import TaskOwners
 
 
@@ -54,7 +56,13 @@ def build_manager(session: Session, client: ConfigDBClient, environment_id: int)
         session.clock.now(),
         load_deployments=partial(load_shown_deployments, session, environment_id),
         load_checks=partial(load_checks, session, environment_id),
+        load_edited_keys=cache(partial(_load_edited_keys, session, environment_id)),
     )
+
+
+def _load_edited_keys(session: Session, environment_id: int, node_id: str) -> set[KeyPath]:
+    with closing(session.open_database()) as database:
+        return load_edited_keys(database, environment_id, node_id)
 
 
 @contextmanager

@@ -17,7 +17,7 @@ from configdb_sync.common.names import LevelPath
 from configdb_sync.errors import ConcurrentChangeError, ConfigDBSyncError, ConflictError
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.hiera.layers import LayerBuilder
-from configdb_sync.inventory.keys import get_value
+from configdb_sync.inventory.keys import get_value, is_overlapping
 from configdb_sync.inventory.nodes import Inventory, Node
 from configdb_sync.overrides import validation
 from configdb_sync.overrides.ledger import compute_digest
@@ -84,6 +84,7 @@ class OverrideManager:
         has_nailgun: Whether Nailgun is configured, so that these tasks can be run.
         load_deployments: Returns the tracked keys by node ID. It is called once, and only if states are needed.
         load_checks: Returns what the last sync or watch found, by node ID. It is called once.
+        load_edited_keys: Returns the keys of a node whose own values come from an edit.
         record_pending: Receives the pending keys of each rendered node, and the top-level keys that were rendered,
             or None for all.
     """
@@ -98,6 +99,7 @@ class OverrideManager:
     has_nailgun: bool = False
     load_deployments: Callable[[], Mapping[str, Sequence[KeyDeployment]]] = dict
     load_checks: Callable[[], Mapping[str, KeyCheck]] = dict
+    load_edited_keys: Callable[[str], Collection[KeyPath]] = lambda _: ()
     record_pending: Callable[[Mapping[str, frozenset[KeyPath]], Collection[str] | None], None] = lambda *_: None
 
     @cached_property
@@ -451,7 +453,11 @@ class OverrideManager:
         is_own = override.scope.kind == "node" if isinstance(override, Rule) else override.address.levels == node.levels
         if node.id in self._removed_ids and not is_own:
             return {}
-        return {node.id: compute_state(rendering, override, self._missing_ids, self._deployments.get(node.id, ()))}
+        state = compute_state(rendering, override, self._missing_ids, self._deployments.get(node.id, ()))
+        # A rule that repeats an edit is still needed, because Fuel's next deployment undoes the edit.
+        if state.equals_fuel and any(is_overlapping(key, override.key) for key in self.load_edited_keys(node.id)):
+            state = replace(state, equals_fuel=False)
+        return {node.id: state}
 
     def _build_status(self, rule: Rule, states_by_node_id: dict[str, NodeState], masker: Masker) -> OverrideStatus:
         return OverrideStatus(rule, masker.mask(rule.key, rule.target), states_by_node_id, rule.is_expired(self.now))

@@ -300,6 +300,18 @@ def load_environment_records(database: Database, environment_id: int) -> dict[st
     return database.read(read_rows)
 
 
+def load_edited_keys(database: Database, environment_id: int, node_id: str) -> set[KeyPath]:
+    """Return the keys of a node whose uploaded values come from an edit rather than from a deployment (U36)."""
+    query = (
+        sa.select(RECORDS.c.data_source, RECORDS.c.body)
+        .where(RECORDS.c.environment == environment_id, RECORDS.c.node == node_id)
+        .order_by(RECORDS.c.number)
+    )
+    rows = database.read(lambda connection: connection.execute(query).all())
+    newest_bodies = {row.data_source: row.body for row in rows}
+    return {key for body in newest_bodies.values() for key in decode_record(body).values_before_edits}
+
+
 def load_fqdns(database: Database, environment_id: int) -> dict[str, tuple[str, ...]]:
     """Return all FQDNs that runs have recorded for each node of an environment, by node ID."""
     query = sa.select(NODES.c.node, NODES.c.fqdn).where(NODES.c.environment == environment_id)

@@ -158,6 +158,13 @@ def test_nailgun_tells_its_new_value_from_an_edit_without_the_marker(
     assert cloud.read(2)["workers"] == fuel_value
 
 
+def test_rule_that_repeats_an_edit_does_not_equal_fuels_value(cloud: Cloud) -> None:
+    cloud.edit(2, "astute", "workers: 2", "workers: 77")
+    cloud.env.overrides.set("workers", 77, node=2)
+    cloud.sync()
+    assert "Fuel's value" not in cloud.cli("override", "list").err
+
+
 def test_globals_follows_the_value_below_an_overridden_input(cloud: Cloud) -> None:
     deploy(cloud, "first")
     cloud.env.overrides.set(KEY, "ours", node=2)
