@@ -53,7 +53,12 @@ from configdb_sync.configdb_server.messages import (
     no_content_response,
     not_modified_response,
 )
-from configdb_sync.configdb_server.rendered_blocks import check_revertible, hides_rendered_blocks, split_content
+from configdb_sync.configdb_server.rendered_blocks import (
+    check_revertible,
+    hides_rendered_blocks,
+    release_blocks,
+    split_content,
+)
 from configdb_sync.web.errors import http_error
 from configdb_sync.web.requests import is_conditional
 from configdb_sync.web.responses import ApiResponse, json_response
@@ -138,7 +143,10 @@ def _update_document(
         if not hides_rendered_blocks(request, path):
             return transform(lambda: read_content(connection, current))
         raw, rendered = split_content(request, connection, environment_id, path, read_content(connection, current))
-        return DocumentContent({**rendered.members, **transform(lambda: raw).members})
+        new_members = transform(lambda: raw).members
+        if replaced_keys := new_members.keys() & rendered.members.keys():
+            release_blocks(request, connection, environment_id, path, replaced_keys)
+        return DocumentContent({**rendered.members, **new_members})
 
     def write(connection: Connection) -> StoredDocument:
         return write_document(

@@ -58,6 +58,17 @@ def test_rules_and_raw_overrides_of_a_node_win_over_the_environment(cloud: Cloud
     assert list_states(cloud)["raw", "workers"] == ["synced", "shadowed"]
 
 
+@embedded_only
+def test_node_can_be_pinned_to_the_value_that_it_inherits(cloud: Cloud) -> None:
+    cloud.call_api("PUT", ENVIRONMENT, "overrides", {"workers": 33})
+    cloud.sync()
+    cloud.call_api("PUT", 2, "overrides", {"workers": 33})
+    assert cloud.call_api("GET", 2, "overrides") == {"workers": 33}
+    cloud.call_api("PUT", ENVIRONMENT, "overrides", {"workers": 99})
+    cloud.sync()
+    assert cloud.read_key("workers") == [99, 33]
+
+
 @sqlite_only
 def test_environment_override_cannot_give_the_nodes_another_identity(cloud: Cloud) -> None:
     cloud.call_api("PUT", ENVIRONMENT, "overrides", {"uid": "1"})
