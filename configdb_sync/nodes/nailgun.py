@@ -37,6 +37,9 @@ class NailgunNodes:
         self._roster = roster
         self._lock = threading.Lock()
         self._has_failed = False
+        self._requested_ids: set[str] = set()
+        self._data_by_node: dict[str, NodeData] = {}
+        self._values_by_hash: dict[str, Json] = {}
 
     @property
     def location(self) -> str:
@@ -56,28 +59,32 @@ class NailgunNodes:
     @cached_property
     def data(self) -> Mapping[str, NodeData]:
         """The deployment data by node ID, fetched on first use. Raises the errors of ``NailgunClient``."""
-        values_by_hash: dict[str, Json] = {}
-        data_by_node: dict[str, NodeData] = {}
         node_ids = self.list_ids()
         for start in range(0, len(node_ids), NODES_PER_REQUEST):
-            batch = self._client.get_deployment_data(
-                self._roster.environment, node_ids[start : start + NODES_PER_REQUEST]
-            )
-            for node_id, values in batch.items():
-                data_by_node[node_id] = {
-                    key: values_by_hash.setdefault(hash_value(value), value) for key, value in values.items()
-                }
-        return data_by_node
+            self._fetch_batch(node_ids, start)
+        return self._data_by_node
 
     def find_data(self, node_id: str) -> list[NodeData]:
-        """Return a list with the node's data, which is empty if Nailgun has none or fails. Thread-safe."""
+        """Return a list with the node's data, which is empty if Nailgun has none or fails. Thread-safe.
+
+        Nailgun computes the data for each request, so only the batch with this node is fetched.
+        """
         with self._lock:
             try:
-                return [self.data[node_id]] if not self._has_failed and node_id in self.data else []
+                if not self._has_failed and node_id not in self._requested_ids and node_id in (ids := self.list_ids()):
+                    self._fetch_batch(ids, ids.index(node_id) // NODES_PER_REQUEST * NODES_PER_REQUEST)
             except ConfigDBSyncError as error:
                 _LOG.warning("cannot ask Nailgun which values are Fuel's own: %s", error)
                 self._has_failed = True
-                return []
+            return [self._data_by_node[node_id]] if node_id in self._data_by_node else []
+
+    def _fetch_batch(self, node_ids: Sequence[str], start: int) -> None:
+        batch_ids = node_ids[start : start + NODES_PER_REQUEST]
+        self._requested_ids.update(batch_ids)
+        for node_id, values in self._client.get_deployment_data(self._roster.environment, batch_ids).items():
+            self._data_by_node[node_id] = {
+                key: self._values_by_hash.setdefault(hash_value(value), value) for key, value in values.items()
+            }
 
     def read(self, node_ids: Sequence[str]) -> Iterator[NodeSnapshot | NodeError]:
         """Yield a snapshot with a single file for each node."""

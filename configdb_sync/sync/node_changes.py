@@ -60,7 +60,8 @@ def handle_node_changes(
         if options.node_changes is not ChangeHandling.UPLOAD:
             raise AmbiguousError(
                 f"the file was changed on the node, and {cause}; it was left alone",
-                hint=f"deploy the node in Fuel, or accept the file with `configdb-sync sync --env {options.environment}`",
+                hint="deploy the node in Fuel, or accept the file with"
+                f" `configdb-sync sync --env {options.environment}`",
             )
         note = f"{source.path}: its changes cannot be undone, because {cause}"
         return replace(node_values, is_changed_on_node=True, values_before_edits=edits), (note,)
@@ -140,7 +141,9 @@ def _undo_edits(
     edits = _omit_fuel_values(_find_earlier_values(original, values), values, source.evidence)
     masker = masker.with_secrets_in([original, values, *source.evidence.load_base_versions()])
     secret_paths = [
-        path for path, value in edits.items() if _may_be_retired(path, value, values, stored, source.evidence, masker)
+        path
+        for path, value in edits.items()
+        if _may_be_retired(path, value, values, stored, source.evidence, masker=masker)
     ]
     edits = {path: value for path, value in edits.items() if path not in secret_paths}
     file_values = replace_leaves(values, edits, values)
@@ -175,7 +178,7 @@ def _has_symbol_text(value: JsonOrAbsent) -> bool:
 
 
 def _may_be_retired(
-    path: KeyPath, earlier: JsonOrAbsent, values: Document, stored: Document, evidence: Evidence, masker: Masker
+    path: KeyPath, earlier: JsonOrAbsent, values: Document, stored: Document, evidence: Evidence, *, masker: Masker
 ) -> bool:
     """Return whether a leaf's ``earlier`` value is a secret that Fuel may have replaced with the one in ``values``."""
     if evidence.is_fuel_value(path, earlier):

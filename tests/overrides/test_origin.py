@@ -196,6 +196,17 @@ def test_nailgun_tells_its_value_from_a_dumped_override(
     assert read_password(cloud) == fuel_password
 
 
+def test_question_about_one_node_does_not_fetch_all_nodes(
+    cloud: Cloud, nailgun: Nailgun, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("configdb_sync.nodes.nailgun.NODES_PER_REQUEST", 1)
+    cloud.env.overrides.set(KEY, "ours", node=2)
+    cloud.sync()
+    cloud.load_and_dump(2)
+    assert "you will be asked" not in str(cloud.sync())
+    assert count_data_requests(nailgun) == 1
+
+
 def test_dumped_override_is_no_upload_if_nailgun_has_a_third_value(cloud: Cloud, nailgun: Nailgun) -> None:
     cloud.env.overrides.set(KEY, "ours", node=2)
     cloud.sync()
