@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from typing import NamedTuple
@@ -106,16 +106,20 @@ class Roster:
                 hint="the node was not changed; check whether these files belong to a node that was replaced",
             )
 
-    def check_roles(self, uid: str, claimed_roles: Sequence[str]) -> RoleCheck:
+    def check_roles(self, uid: str, claimed_roles: Sequence[str], denied_roles: Collection[str] = ()) -> RoleCheck:
         """Compare the roles in a node's files with those that Nailgun has assigned to it (U4).
 
-        Nailgun's node list does not say which node is the primary one of a role, so the files decide that. A role that
-        is assigned but not yet deployed counts once the files have it.
+        Nailgun's node list does not say which node is the primary one of a role, so the files decide that, except
+        for ``denied_roles``. A role that is assigned but not yet deployed counts once the files have it.
         """
         node = self.by_id[uid]
         tags = self._list_tags(node.roles)
         allowed_names = {*tags, *node.roles, *self._list_tags(node.pending_roles), *node.pending_roles}
-        confirmed = [role for role in claimed_roles if {role, role.removeprefix("primary-")} & allowed_names]
+        confirmed = [
+            role
+            for role in claimed_roles
+            if {role, role.removeprefix("primary-")} & allowed_names and role not in denied_roles
+        ]
         confirmed_names = {*confirmed, *(role.removeprefix("primary-") for role in confirmed)}
         return RoleCheck(
             roles=(*confirmed, *(name for name in dict.fromkeys((*node.roles, *tags)) if name not in confirmed_names)),

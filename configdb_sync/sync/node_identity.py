@@ -6,7 +6,7 @@ never remove the override.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from configdb_sync.common.jsonvalues import Document, Json
@@ -18,6 +18,7 @@ from configdb_sync.hiera.layouts import Layout, NodeFacts, extract_facts, would_
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.nailgun.roster import Roster
 from configdb_sync.nodes.node_files import NodeSnapshot
+from configdb_sync.overrides.rules import Rule
 from configdb_sync.overrides.warnings import OverrideWarning, WarningKind
 from configdb_sync.sync.decision import Decision, FileAction
 from configdb_sync.sync.run_options import RunOptions
@@ -25,10 +26,14 @@ from configdb_sync.sync.run_options import RunOptions
 
 @dataclass(frozen=True)
 class NodeIdentifier:
-    """Checks and interprets the facts of nodes, using the run's options and, if available, Nailgun's roster."""
+    """Checks and interprets the facts of nodes, using the run's options and, if available, Nailgun's roster.
+
+    ``load_nailgun_data`` is as in ``RunContext``.
+    """
 
     options: RunOptions
     roster: Roster | None = None
+    load_nailgun_data: Callable[[str], Sequence[Document]] = lambda _: ()
 
     def check(self, snapshot: NodeSnapshot, facts: NodeFacts, layout: Layout) -> None:
         """Raise ``NodeError`` or ``EnvironmentMismatchError`` if the facts contradict where the node was found."""
@@ -55,7 +60,9 @@ class NodeIdentifier:
                     file=base_files,
                 )
 
-    def build_node(self, facts: NodeFacts, levels: LevelPath) -> tuple[Node, list[OverrideWarning]]:
+    def build_node(
+        self, facts: NodeFacts, levels: LevelPath, rules: Iterable[Rule]
+    ) -> tuple[Node, list[OverrideWarning]]:
         """Return the node that rules are matched against, and a warning if its files have other roles than Nailgun.
 
         Anyone who controls a node can edit its files, so its name and roles come from Nailgun if that is available.
@@ -63,7 +70,8 @@ class NodeIdentifier:
         node = Node.from_facts(facts, levels)
         if self.roster is None:
             return node, []
-        roles, unassigned, omitted = self.roster.check_roles(node.id, node.roles)
+        denied_roles = self._find_false_primary_roles(node, rules)
+        roles, unassigned, omitted = self.roster.check_roles(node.id, node.roles, denied_roles)
         node = replace(node, name=self.roster.by_id[node.id].name, roles=roles)
         differences = [
             f"{verb} {format_names(names)}" for verb, names in (("add", unassigned), ("omit", omitted)) if names
@@ -73,6 +81,20 @@ class NodeIdentifier:
             " Nailgun's roles; find out who changed the files, and redeploy the node"
         )
         return node, [OverrideWarning(WarningKind.ROLE_MISMATCH, ("roles",), message)] if differences else []
+
+    def _find_false_primary_roles(self, node: Node, rules: Iterable[Rule]) -> list[str]:
+        """Return the primary roles that a node's files claim, and that Nailgun would not deploy to it.
+
+        That request is slow, so only the roles that a rule names are checked.
+        """
+        named_roles = {rule.scope.name for rule in rules if rule.scope.kind == "role"}
+        return [
+            role
+            for role in named_roles.intersection(node.roles)
+            if role.startswith("primary-")
+            for data in self.load_nailgun_data(node.id)
+            if isinstance(data.get("roles"), list) and role not in data["roles"]
+        ]
 
     def list_data_sources(self, layout: Layout, facts: Mapping[str, Json]) -> tuple[DataSource, ...]:
         """Return the data sources of a node with these facts. Raises ``SettingsError`` for an invalid entry."""

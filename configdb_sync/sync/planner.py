@@ -109,7 +109,7 @@ class NodePlanner:
         self._context = context
         self._diff_memo = DiffMemo()
         self._fingerprints = context.records.load_fingerprints()
-        self._identifier = NodeIdentifier(context.options, context.roster)
+        self._identifier = NodeIdentifier(context.options, context.roster, context.load_nailgun_data)
 
     def plan_node(self, snapshot: NodeSnapshot | NodeError) -> NodeWork:
         """Return the work for one node.
@@ -240,7 +240,9 @@ class NodePlanner:
         with suppress(NodeError):
             # Roles come from Fuel's values, so that a rule cannot change which rules apply.
             facts = extract_facts(node.guard.layout, {**node.guard.base, **own_values})
-        plan.inventory_node, role_warnings = self._identifier.build_node(facts, node.remote.levels)
+        plan.inventory_node, role_warnings = self._identifier.build_node(
+            facts, node.remote.levels, self._context.rules.rule_set.rules
+        )
         plan.warnings += role_warnings
         rule_set, rendering = self._render_rules(
             node, plan.inventory_node, {**node_map.sources, **source_paths}, loaded_documents

@@ -31,6 +31,7 @@ def cloud(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Cloud]:
 @pytest.fixture
 def nailgun(cloud: Cloud) -> Iterator[Nailgun]:
     server = create_nailgun("9.2", cloud.environment_id, {1: ["controller"], 2: ["compute"]})
+    server.deployment = [cloud.read(1), cloud.read(2)]
     with serve_with_login(server) as url:
         cloud.settings["nailgun"] = url
         yield server
@@ -61,6 +62,17 @@ def test_node_that_claims_a_role_does_not_get_its_overrides(cloud: Cloud, claime
     cloud.rewrite(2, roles=["compute"])
     cloud.sync()
     assert "role-mismatch" not in cloud.cli("watch").out
+
+
+@pytest.mark.slow
+def test_controller_cannot_make_itself_the_primary_one(cloud: Cloud, nailgun: Nailgun) -> None:
+    nailgun.get_node("2")["roles"] = nailgun.get_deployment_data("2")["roles"] = ["controller"]
+    cloud.rewrite(2, role=None, roles=["primary-controller"])
+    cloud.sync()
+    cloud.env.overrides.set("workers", 9, role="primary-controller")
+    cloud.sync()
+    assert cloud.read_key("workers") == [9, 2]
+    assert list_mismatches(cloud) == ["2"]
 
 
 @pytest.mark.usefixtures("nailgun")
