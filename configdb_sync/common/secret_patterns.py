@@ -23,7 +23,7 @@ _SECRET_NAME = re.compile(
     # An SNMP community is a password, and a BGP community is not.
     r"|snmp[_\W]?community|community[_\W]?(?:string|name)|(?<!bgp_)communit(?:y|ies)(?:$|_?r[ow]$|_?\d)"
     # As in Galera's `wsrep_sst_auth`, which holds `user:password`.
-    r"|authorization$|(?<=[^\W_])_auth(?:_blob)?$",
+    r"|authorization$|(?<=[^\W_])_auth(?:_blob)?$|swift_hash_(?:path_)?(?:pre|suf)fix$",
     re.IGNORECASE,
 )
 _METADATA_SUFFIX = re.compile(

@@ -43,7 +43,15 @@ def test_declared_secrets_are_masked() -> None:
     assert [name for name in DECLARED_SECRETS if not is_masked(f"DEFAULT/{name}")] == []
 
 
-@pytest.mark.parametrize("title", ["mysqld/wsrep_sst_auth", "keystone_authtoken/password", "database/connection"])
+@pytest.mark.parametrize(
+    "title",
+    [
+        "mysqld/wsrep_sst_auth",
+        "keystone_authtoken/password",
+        "database/connection",
+        "swift-hash/swift_hash_path_suffix",
+    ],
+)
 def test_secret_option_is_masked_in_any_section(title: str) -> None:
     assert is_masked(title)
 
