@@ -25,12 +25,14 @@ from configdb_sync.overrides.ledger import Ledger
 from configdb_sync.overrides.node_data import NodeData
 from configdb_sync.overrides.rendering import Rendering, find_base_source, get_blocks, render
 from configdb_sync.overrides.rules import RuleSet, select_active_rules
+from configdb_sync.overrides.states import find_pending_sources
 from configdb_sync.overrides.warnings import (
     OverrideWarning,
     WarningKind,
     find_expiry_warnings,
     find_gap_warnings,
     find_globals_input_warnings,
+    find_interpolation_warnings,
     find_stale_value_warnings,
     find_state_warnings,
 )
@@ -415,6 +417,10 @@ class NodePlanner:
         yield from find_state_warnings(rendering)
         yield from dict.fromkeys(find_gap_warnings(rendering, [*rendering.rules, *rendering.data.raw]))
         yield from find_stale_value_warnings(rendering)
+        # Our commands warn when an override is set. That of another tool is first seen here.
+        yield from find_interpolation_warnings(
+            override for override in rendering.data.raw if find_pending_sources(rendering, override.key)
+        )
         # In the pre stage, Fuel's globals task has not run yet.
         if GLOBALS in file_values and self._context.options.stage is not Stage.PRE:
             yield from find_globals_input_warnings(

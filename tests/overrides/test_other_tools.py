@@ -70,6 +70,13 @@ def test_node_can_be_pinned_to_the_value_that_it_inherits(cloud: Cloud) -> None:
 
 
 @sqlite_only
+def test_sync_warns_once_of_a_value_that_hiera_would_expand(cloud: Cloud) -> None:
+    cloud.call_api("PUT", ENVIRONMENT, "overrides", {"workers": "a%{b}"})
+    assert "contains %{" in str(cloud.sync())
+    assert "contains %{" not in str(cloud.sync())
+
+
+@sqlite_only
 def test_environment_override_cannot_give_the_nodes_another_identity(cloud: Cloud) -> None:
     cloud.call_api("PUT", ENVIRONMENT, "overrides", {"uid": "1"})
     assert cloud.env.sync().exit_code != ExitCode.OK
