@@ -21,6 +21,7 @@ from configdb_sync.common.clock import generate_run_id
 from configdb_sync.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.overrides.manager import OverrideManager
+from configdb_sync.overrides.warnings import WarningKind
 from configdb_sync.plugin.dashboard_link import update_link
 from configdb_sync.store.database import Database
 from configdb_sync.store.findings import FORGOTTEN, FindingStore
@@ -44,6 +45,16 @@ class EnvironmentCheck:
     result: WatchResult
     sync_report: Report | None = None
     sync_error: ConfigDBSyncError | None = None
+
+    @property
+    def discarded_edits(self) -> list[tuple[str, str]]:
+        """The node ID and the warning for each edit that the sync overwrote. The findings no longer show it (U36)."""
+        return [
+            (node.plan.node, warning.message)
+            for node in (() if self.sync_report is None else self.sync_report.nodes)
+            for warning in node.plan.warnings
+            if warning.kind is WarningKind.EDITED
+        ]
 
     @property
     def exit_code(self) -> ExitCode:

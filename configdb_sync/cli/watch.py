@@ -170,6 +170,8 @@ def _show_report(report: WatchReport, output: TableOutput) -> ExitCode:
     for check in report.checks:
         if check.sync_error is not None:
             _show_error_with_flags(f"cannot sync environment {check.result.round.environment}: {check.sync_error}")
+        for node_id, message in check.discarded_edits:
+            show_error(sanitize_line(f"environment {check.result.round.environment}, node {node_id}: {message}"))
     environments = [_build_watched_environment(check) for check in report.checks]
     if output.is_text:
         lines = [line for environment in environments for line in _format_environment(environment)]

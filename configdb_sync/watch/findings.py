@@ -121,9 +121,11 @@ def get_findings_exit_code(findings: Iterable[Finding], failure: ConfigDBSyncErr
 
 def _find_pending(plan: Plan, key_states: Iterable[KeyState]) -> Iterator[Finding]:
     """Yield a finding for missing data sources, and for each file that waits for a sync."""
-    if plan.environment_change:
-        missing_sources = abbreviate_names(plan.environment_change.data_sources)
-        text = f"ConfigDB lacks {missing_sources or 'the environment'}"
+    # The data source of a file that someone has added to a node waits for a decision, not for a sync.
+    drifted_sources = {change.data_source for _, change in plan.iter_changes() if change.node_changes}
+    missing_sources = [name for name in plan.environment_change.data_sources if name not in drifted_sources]
+    if missing_sources or plan.environment_change.creates_environment:
+        text = f"ConfigDB lacks {abbreviate_names(missing_sources) or 'the environment'}"
         yield Finding(plan.environment, FindingKind.PENDING, text, count=0)
     keys_by_file: dict[tuple[str, str], list[str]] = defaultdict(list)
     for entry in key_states:

@@ -292,6 +292,18 @@ def test_edit_never_replaces_the_value_below_an_override(cloud: Cloud, syncs_fir
     assert cloud.path(2).read_bytes() == cloud.read_original(2)
 
 
+def test_watch_names_the_edit_that_it_overwrites(cloud: Cloud) -> None:
+    cloud.env.overrides.set("workers", 40, node=2)
+    cloud.sync()
+    cloud.edit(2, "astute", "workers: 40", "workers: 77")
+    assert "node 2: astute.yaml: workers was edited on the node" in cloud.cli("watch", "--apply").err
+
+
+def test_file_of_a_new_data_source_is_only_drifted(cloud: Cloud) -> None:
+    cloud.write(2, "plugins/planted", {"debug": True})
+    assert [finding["kind"] for finding in run_watch(cloud, "--apply")["findings"]] == ["drifted"]
+
+
 def test_watch_applies_overrides_but_does_not_adopt_an_edit(cloud: Cloud) -> None:
     deploy(cloud, "old")
     cloud.env.overrides.set(KEY, "ours", node=2, duration="1h")
