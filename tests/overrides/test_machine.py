@@ -58,8 +58,8 @@ VALUES: dict[str, list[Any]] = {
     "new.leaf": ["a", "b"],
 }
 RAW_VALUES = {"nova": {"port": -9, "db": {"host": "raw"}}, "workers": -9, "new": {"raw": True}}
-# These differ from the nodes' raw overrides, because a block that equals the rendered one does not become raw.
-ENVIRONMENT_VALUES = {"nova": {"port": -8, "db": {"host": "all"}}, "workers": -8, "new": {"all": True}}
+# With ``workers``, a node's raw override pins the very value that it inherits.
+ENVIRONMENT_VALUES = {"nova": {"port": -8, "db": {"host": "all"}}, "workers": -9, "new": {"all": True}}
 
 # An index picks one of the nodes or rules that exist when the step runs.
 INDEXES = st.integers(0, 5)
@@ -110,9 +110,10 @@ class OverridesMachine(RuleBasedStateMachine):
         self.previous_rules: list[Rule] = []
         self.synced_node_ids: list[int] = []
         self.node_ids, self.fresh_values = count(1), count(100)
-        self.was_state_ever_lost = self.may_records_be_outdated = self.has_fuel_written = False
+        self.was_state_ever_lost = self.may_records_be_outdated = self.has_file_changed = False
         self.has_fuel_dropped_key = False
         self.restyled_files: set[tuple[int, str]] = set()
+        self.edited_values: set[int] = set()
 
     def teardown(self) -> None:
         self.cloud.close()
@@ -310,15 +311,15 @@ class OverridesMachine(RuleBasedStateMachine):
         if takes_over:
             astute["workers"], astute["nova"]["port"] = file["workers"], file["nova"].get("port", 0)
         self.write_file(node_id, "astute", astute)
-        self.cloud.sync(stage=Stage.PRE)
+        self.run_stage(Stage.PRE)
         document = dict.fromkeys("abcd", 0) | self.generate_values() | {"workers": self.cloud.read(node_id)["workers"]}
         own_document = self.model.predict_own_globals(node_id, self.cloud.clock.elapsed, document)
         self.write_file(node_id, "globals", document)
         self.model.fuel[node_id]["globals"] = own_document
         if own_document != document:
             self.restyled_files.add((node_id, "globals"))
-        self.cloud.sync(stage=Stage.MAIN)
-        self.cloud.sync(stage=Stage.POST)
+        self.run_stage(Stage.MAIN)
+        self.run_stage(Stage.POST)
         self.assert_files_match_model()
 
     @rule(index=INDEXES, source=st.sampled_from(["astute", "override/node"]), stage=st.sampled_from([None, Stage.POST]))
@@ -336,19 +337,26 @@ class OverridesMachine(RuleBasedStateMachine):
     @rule(index=INDEXES, source=st.sampled_from(["astute", "globals"]), is_uploaded=st.booleans())
     def edit_and_restore(self, index: int, source: str, is_uploaded: bool) -> None:
         self.run_deployment(index, takes_over=False)
-        node_id, number = pick_item(self.model.fuel, index), next(self.fresh_values)
-        own_document, path = self.model.fuel[node_id][source], self.cloud.path(node_id, source)
-        is_overridden = self.cloud.read(node_id, source)["workers"] != own_document["workers"]
-        path.write_text(re.sub(r"(?m)^workers:.*$", f"workers: {number}", path.read_text()))
-        self.restyled_files.add((node_id, source))
+        node_id = pick_item(self.model.fuel, index)
+        own_document = self.model.fuel[node_id][source]
+        is_overridden = self.edit_workers(node_id, source)
+        self.assert_outputs_agree()
         report = self.cloud.sync(node_changes="upload" if is_uploaded else "keep")
         assert ("was edited on the node" in str(report)) == is_overridden
+        self.assert_outputs_agree()
         if is_uploaded:
-            self.model.fuel[node_id][source] = own_document | ({} if is_overridden else {"workers": number})
             self.assert_files_match_model()
-            self.model.fuel[node_id][source] = own_document
+        self.model.fuel[node_id][source] = own_document
         self.cloud.sync(node=node_id, node_changes="undo")
         self.optionally_sync_and_check(sync=True)
+
+    @rule(index=INDEXES, sync=st.booleans())
+    def edit_and_leave(self, index: int, sync: bool) -> None:
+        """Unlike in ``edit_and_restore``, any other steps may come between the edit and the next sync."""
+        self.optionally_sync_and_check(sync=True)
+        self.edit_workers(pick_item(self.model.fuel, index), "astute")
+        self.has_file_changed = True
+        self.optionally_sync_and_check(sync)
 
     @precondition(lambda self: len(self.model.fuel) < MAX_NODES)
     @rule(role=st.sampled_from(["compute", "controller"]), sync=st.booleans())
@@ -394,6 +402,10 @@ class OverridesMachine(RuleBasedStateMachine):
         self.cloud.close()
         shutil.rmtree(self.cloud.command_line.state, ignore_errors=True)
         self.was_state_ever_lost = self.may_records_be_outdated = True
+        # The sync now asks about an edit that it has not seen, instead of discarding it. This operator accepts it.
+        for node_id, files in self.model.fuel.items():
+            if (workers := self.cloud.read(node_id)["workers"]) in self.edited_values:
+                files["astute"]["workers"] = workers
         self.optionally_sync_and_check(sync)
 
     @rule()
@@ -418,6 +430,24 @@ class OverridesMachine(RuleBasedStateMachine):
 
     # Helpers
 
+    def run_stage(self, stage: Stage) -> None:
+        self.cloud.sync(stage=stage)
+        self.assert_outputs_agree()
+
+    def edit_workers(self, node_id: int, source: str) -> bool:
+        """Give ``workers`` in a synced file a new value, as an editor would. Return whether a sync must discard it."""
+        files, path, number = self.model.fuel[node_id], self.cloud.path(node_id, source), next(self.fresh_values)
+        path.write_text(re.sub(r"(?m)^workers:.*$", f"workers: {number}", path.read_text()))
+        self.restyled_files.add((node_id, source))
+        self.edited_values.add(number)
+        own_document, files[source] = files[source], files[source] | {"workers": number}
+        is_overridden: bool = self.model.predict_files(node_id, self.cloud.clock.elapsed)[source]["workers"] != number
+        # An override that equals Fuel's value leaves no marker. Without Nailgun, the edit then looks like Fuel's.
+        is_overridden &= "# Overridden" in path.read_text()
+        if is_overridden:
+            files[source] = own_document
+        return is_overridden
+
     def generate_values(self) -> dict[str, Any]:
         number = next(self.fresh_values)
         nova = {"port": number, "password": number, "db": {"host": f"h{number}", "user": "u"}, "ips": [f"i{number}"]}
@@ -432,7 +462,7 @@ class OverridesMachine(RuleBasedStateMachine):
     def write_file(self, node_id: int, source: str, document: dict[str, Any]) -> None:
         self.cloud.write(node_id, source, document)
         self.model.fuel[node_id][source] = document
-        self.has_fuel_written = True
+        self.has_file_changed = True
         self.restyled_files.discard((node_id, source))
 
     def put_raw_document(self, node_id: int | None, source: str, changed_key: str) -> None:
@@ -481,12 +511,12 @@ class OverridesMachine(RuleBasedStateMachine):
             return
         # If an override has removed the key too, only the user knows that Fuel no longer has it (U36).
         report = self.cloud.env.sync(accept="node" if self.has_fuel_dropped_key else None)
-        if report.exit_code and self.may_records_be_outdated and self.has_fuel_written:
+        if report.exit_code and self.may_records_be_outdated and self.has_file_changed:
             # Without reliable records, the sync asks who changed an overridden block rather than guess (U18).
             assert {type(problem) for node in report.nodes for problem in node.problems} == {AmbiguousError}
             report = self.cloud.env.sync(accept="node")
         assert report.exit_code == 0, str(report)
-        self.may_records_be_outdated = self.has_fuel_written = self.has_fuel_dropped_key = False
+        self.may_records_be_outdated = self.has_file_changed = self.has_fuel_dropped_key = False
         self.synced_node_ids = list(self.model.fuel)
         self.assert_files_match_model()
         self.assert_listing_matches_model()

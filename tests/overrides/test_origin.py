@@ -104,7 +104,7 @@ def test_password_that_fuel_has_taken_over_stays(cloud: Cloud, ending: str) -> N
 
 @pytest.mark.parametrize("runs_globals", [True, False])
 @pytest.mark.parametrize(("side", "password"), [("node", "new-secret"), ("configdb", "retired")])
-def test_globals_waits_for_the_answer_about_its_base_file(
+def test_globals_waits_for_the_decision_about_its_base_file(
     cloud: Cloud, side: str, password: str, runs_globals: bool
 ) -> None:
     deploy(cloud, "retired")
@@ -550,7 +550,7 @@ def test_overrides_without_any_record_can_be_restored_from_nailgun(cloud: Cloud,
 
 @pytest.mark.parametrize("command", ["node restore --yes", "sync --accept-node"])
 def test_override_without_any_record_may_be_sensitive(cloud: Cloud, nailgun: Nailgun, command: str) -> None:
-    cloud.env.overrides.set("nova.port", Secret("hidden"), node=2)
+    cloud.env.overrides.set("nova.port", Secret("hidden"), node=2, change_type=True)
     cloud.sync()
     lose_all_state(cloud)
     cloud.env.sync()
