@@ -26,7 +26,16 @@ from configdb_sync.overrides.progress import KeyCheck, KeyState, iter_key_states
 from configdb_sync.overrides.rendering import Rendering, render
 from configdb_sync.overrides.results import ChangeResult, OverrideStatus, RemovedOverride, ValueChange
 from configdb_sync.overrides.rule_readers import find_reader_warnings, list_reading_tasks
-from configdb_sync.overrides.rules import NO_RULES, BlockChange, Change, DamagedRulesError, Rule, RuleSet, Scope
+from configdb_sync.overrides.rules import (
+    NO_RULES,
+    BlockChange,
+    Change,
+    DamagedRulesError,
+    Rule,
+    RuleSet,
+    Scope,
+    select_active_rules,
+)
 from configdb_sync.overrides.secrets import is_secret_key
 from configdb_sync.overrides.states import (
     KeyDeployment,
@@ -205,8 +214,7 @@ class OverrideManager:
             KeyState(node.id, rule.key, (), State.MISSING)
             for node in nodes
             if node.id in self._missing_ids
-            for rule in rule_set.rules
-            if rule.scope.matches(node)
+            for rule in select_active_rules(rule_set.rules, node, self.now)
         ]
 
     def change(self, request: ChangeRequest, *, dry_run: bool = False) -> ChangeResult:

@@ -142,3 +142,12 @@ def test_gauges_follow_a_change_without_waiting_for_the_watch(cloud: Cloud) -> N
         step()
         counts, gauges = Counter(entry.state for entry in outputs.list_key_states()), outputs.read_gauges()
         assert (gauges["keys_pending"], gauges["keys_synced"]) == (counts[State.PENDING], counts[State.SYNCED]), number
+
+
+def test_expired_rule_has_no_state_on_a_missing_node(cloud: Cloud) -> None:
+    cloud.env.overrides.set("workers", 9, role="compute", duration="1h")
+    cloud.remove_node(2)
+    cloud.sync()
+    assert [entry.state for entry in Outputs(cloud).list_key_states()] == [State.MISSING]
+    cloud.clock.advance(3600)
+    assert Outputs(cloud).list_key_states() == []
