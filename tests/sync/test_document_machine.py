@@ -25,6 +25,7 @@ from configdb_sync.configdb.level_merge import merge_levels
 from configdb_sync.errors import AmbiguousError
 from configdb_sync.hiera.documents import HieraReader
 from configdb_sync.nodes.node_files import NodeFile
+from configdb_sync.overrides.ledger import Ledger
 from configdb_sync.overrides.rules import NO_RULES
 from configdb_sync.store.records import Record, decode_record, encode_record
 from configdb_sync.sync.decision import (
@@ -58,6 +59,7 @@ class Environment:
     overrides: dict[str, Any] = field(default_factory=dict)
     digest_records: dict[str, Any] = field(default_factory=dict)
     has_values: bool = False
+    ledger: Ledger = field(default_factory=Ledger)
 
     def get_records(self) -> dict[str, Any]:
         return self.digest_records
