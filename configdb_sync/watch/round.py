@@ -1,7 +1,8 @@
 """One round of the watch: plan an environment without changing it, and store the findings (U29).
 
 A round does not lock the environment, so it never delays a sync. A plan would mistake a half-finished sync for drift,
-so the environment is skipped if a sync is running or starts during the round.
+so the environment is skipped if a sync is running or starts during the round. The same goes for the files that Fuel
+writes between the stages of a deployment.
 """
 
 from __future__ import annotations
@@ -72,12 +73,13 @@ class WatchResult:
 
 @dataclass(frozen=True)
 class _PlanFindings:
-    """The findings of a plan with the counts for ``WatchRound``, or the error that prevented planning."""
+    """The findings of a plan with the counts for ``WatchRound``, or what prevented planning."""
 
     findings: list[Finding]
     plan: Plan | None = None
     counts: Mapping[str, Any] = field(default_factory=dict)
     failure: ConfigDBSyncError | None = None
+    skip_reason: str | None = None
     must_stay_open: Callable[[Finding], bool] = lambda _: False
 
 
@@ -113,11 +115,13 @@ class Watch:
         run_store = RunStore(self.database, self.clock)
         run_before = _get_latest_run(run_store, environment_id)
         if run_before is not None and run_before.outcome == RUNNING:
-            return self._save_skipped_round(environment_id, started_at, run_before)
+            return self._save_skipped_round(environment_id, started_at, _describe_run(run_before))
         plan_findings = self._plan_and_collect_findings(environment_id, run_before)
         last_run = _get_latest_run(run_store, environment_id)
         if last_run is not None and last_run != run_before:
-            return self._save_skipped_round(environment_id, started_at, last_run)
+            return self._save_skipped_round(environment_id, started_at, _describe_run(last_run))
+        if plan_findings.skip_reason is not None:
+            return self._save_skipped_round(environment_id, started_at, plan_findings.skip_reason)
 
         now = self.clock.now()
         sync_times = run_store.get_last_sync_times(environment_id)
@@ -150,6 +154,8 @@ class Watch:
         """Plan an environment. A failure to do so becomes a finding."""
         try:
             with self.open_run(environment_id) as run:
+                if run.roster is not None and any(map(run.roster.is_deploying, run.roster.by_id)):
+                    return _PlanFindings([], skip_reason="Fuel is deploying nodes")
                 plan = run.plan()
                 if _get_latest_run(RunStore(self.database, self.clock), environment_id) != run_before:
                     return _PlanFindings([])  # What the plan saw is outdated, and the round is skipped.
@@ -187,8 +193,7 @@ class Watch:
             rules, raw_addresses = storage.read_rules().rules, storage.list_raw_addresses(inventory)
         return OverrideFindings(plan, rules, raw_addresses, inventory.nodes), key_states
 
-    def _save_skipped_round(self, environment_id: int, started_at: datetime, run: StoredRun) -> WatchResult:
-        text = f"run {run.id} is in progress" if run.outcome == RUNNING else f"run {run.id} started during the check"
+    def _save_skipped_round(self, environment_id: int, started_at: datetime, text: str) -> WatchResult:
         return self._save_round(WatchRound(environment_id, started_at, self.clock.now(), SKIPPED, text), ExitCode.OK)
 
     def _save_round(self, watch_round: WatchRound, exit_code: ExitCode) -> WatchResult:
@@ -206,6 +211,10 @@ class Watch:
             "overrides": len(active_rules) + len(overrides.raw),
             "expiring": sum(rule.is_expired(now + self.limits.expiry_window) for rule in active_rules),
         }
+
+
+def _describe_run(run: StoredRun) -> str:
+    return f"run {run.id} is in progress" if run.outcome == RUNNING else f"run {run.id} started during the check"
 
 
 def _get_latest_run(run_store: RunStore, environment_id: int) -> StoredRun | None:

@@ -292,6 +292,12 @@ def test_edit_never_replaces_the_value_below_an_override(cloud: Cloud, syncs_fir
     assert cloud.path(2).read_bytes() == cloud.read_original(2)
 
 
+def test_watch_does_not_take_a_running_deployment_for_drift(cloud: Cloud, nailgun: Nailgun) -> None:
+    nailgun.get_node("2")["status"] = "deploying"
+    cloud.rewrite(2, workers=3)
+    assert "no findings (skipped: Fuel is deploying nodes)" in cloud.cli("watch").out
+
+
 def test_watch_names_the_edit_that_it_overwrites(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 40, node=2)
     cloud.sync()
