@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from fnmatch import fnmatchcase
 
-from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, is_json_equal
+from configdb_sync.common.jsonvalues import ABSENT, Document, JsonOrAbsent, is_json_equal
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.hiera.layers import BASE_SOURCES
 from configdb_sync.inventory.keys import get_value, iter_leaves
@@ -101,9 +101,7 @@ def find_values_copied_to_globals(
         is_derived = any(fnmatchcase(globals_key, pattern) for pattern in patterns)
         if globals_key != key[0] and not is_derived:
             continue
-        paths = {
-            path for path, leaf in iter_leaves(block, (globals_key,)) if is_derived and _contains_substring(leaf, value)
-        }
+        paths = {path for path, leaf in iter_leaves(block, (globals_key,)) if is_derived and contains_copy(leaf, value)}
         same_path = (globals_key, *key[1:])
         if isinstance(get_value(globals_after, same_path[:-1]), Mapping) and is_json_equal(
             get_value(globals_after, same_path), value
@@ -123,7 +121,13 @@ def find_values_copied_to_globals(
                 yield CopiedValue(path, compute_digest(copy), source, key, compute_digest(value))
 
 
-def _contains_substring(leaf: Json, value: JsonOrAbsent) -> bool:
+def list_input_keys(derived_key: str) -> list[str]:
+    """Return the top-level keys of the base files from which the task derives a differently named key."""
+    return [key for key, patterns in DERIVED_KEYS.items() if any(fnmatchcase(derived_key, name) for name in patterns)]
+
+
+def contains_copy(leaf: JsonOrAbsent, value: JsonOrAbsent) -> bool:
+    """Return whether a leaf is or includes a string, as a connection URL includes a password."""
     return isinstance(leaf, str) and isinstance(value, str) and len(value) >= _MIN_SUBSTRING_LENGTH and value in leaf
 
 

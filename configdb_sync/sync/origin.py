@@ -7,8 +7,10 @@ from dataclasses import dataclass
 from enum import Enum
 
 from configdb_sync.common.jsonvalues import ABSENT, Document, JsonOrAbsent, is_json_equal
+from configdb_sync.common.masking import is_secret_path
 from configdb_sync.hiera.keys import KeyPath
-from configdb_sync.inventory.keys import get_value, is_prefix
+from configdb_sync.inventory.keys import get_value, is_prefix, iter_leaves
+from configdb_sync.overrides.derived_values import contains_copy, list_input_keys
 from configdb_sync.store.records import OverriddenKey
 from configdb_sync.sync.three_way_merge import OverriddenLeaf, iter_overridden_leaves
 
@@ -68,7 +70,7 @@ def find_origin(leaf: OverriddenLeaf, evidence: Evidence, *, was_unknown: bool =
         # What the base file has given up must not come back here, even if the task has not written this file again.
         if evidence.is_fuel_value(leaf.path, leaf.file_value):
             return Origin.FUEL
-        if _is_doubtful_in_base_file(leaf, evidence):
+        if _is_doubtful_in_base_file(leaf.path, evidence):
             return Origin.UNKNOWN
     if not evidence.is_rewritten and not was_unknown:
         # Fuel may have taken a password over without deploying this node yet. The one below it is retired then.
@@ -102,11 +104,26 @@ def _find_origin_from_base_files(leaf: OverriddenLeaf, evidence: Evidence) -> Or
     may_be_our_copy = leaf.node_value is ABSENT and not evidence.is_globals
     if evidence.is_fuel_value(leaf.path, leaf.file_value) and not may_be_our_copy:
         return Origin.FUEL
-    if not _list_base_overrides(leaf, evidence) or _is_doubtful_in_base_file(leaf, evidence):
+    if _is_doubtful_in_base_file(leaf.path, evidence):
         return Origin.UNKNOWN
+    if not _list_base_overrides(leaf, evidence):
+        return _find_origin_from_secrets(leaf, evidence) if evidence.is_globals else Origin.UNKNOWN
     if evidence.is_globals:
         return Origin.COPY
     return Origin.OVERRIDE if evidence.is_fuel_value(leaf.path, leaf.node_value) else Origin.UNKNOWN
+
+
+def _find_origin_from_secrets(leaf: OverriddenLeaf, evidence: Evidence) -> Origin:
+    """Return the origin of a derived key, such as ``sql_connection``, by which of its values has Fuel's password."""
+    origins = {
+        Origin.FUEL if contains_copy(leaf.file_value, secret) else Origin.OVERRIDE
+        for key in list_input_keys(leaf.path[0])
+        for path, secret in iter_leaves(evidence.get_fuel_value((key,)), (key,))
+        if contains_copy(leaf.file_value, secret) != contains_copy(leaf.node_value, secret)
+        and is_secret_path(path)
+        and not _is_doubtful_in_base_file(path, evidence)
+    }
+    return origins.pop() if len(origins) == 1 else Origin.UNKNOWN
 
 
 def _mirrors_base_file(leaf: OverriddenLeaf, evidence: Evidence) -> bool:
@@ -116,8 +133,8 @@ def _mirrors_base_file(leaf: OverriddenLeaf, evidence: Evidence) -> bool:
     )
 
 
-def _is_doubtful_in_base_file(leaf: OverriddenLeaf, evidence: Evidence) -> bool:
-    return any(is_prefix(key, leaf.path) for key in evidence.doubtful_base_keys)
+def _is_doubtful_in_base_file(path: KeyPath, evidence: Evidence) -> bool:
+    return any(is_prefix(key, path) for key in evidence.doubtful_base_keys)
 
 
 def _list_base_overrides(leaf: OverriddenLeaf, evidence: Evidence) -> list[OverriddenLeaf]:

@@ -375,6 +375,27 @@ def write_derived_globals(cloud: Cloud, password: str, threads: int = 1) -> None
     cloud.write(2, "globals", {**FILLER, "debug": False, **derived})
 
 
+@pytest.mark.parametrize("fuel_password", ["first", "rotated", "third"])
+def test_rules_on_a_password_and_its_derived_copies_can_end(cloud: Cloud, fuel_password: str) -> None:
+    def deploy_derived(password: str) -> None:
+        cloud.rewrite(2, nova={"db_password": password, "port": 1})
+        cloud.sync(stage=Stage.PRE)
+        write_derived_globals(cloud, read_password(cloud))
+        cloud.sync(stage=Stage.MAIN)
+
+    rules = {KEY: "rotated", "nova_db_password": "rotated", "sql_connection": "mysql://nova:rotated@db/nova"}
+    deploy_derived("first")
+    cloud.env.overrides.set_many(rules, node=2, duration="1h")
+    deploy_derived(fuel_password)
+    cloud.clock.advance(3600)
+    if fuel_password == "third":  # Only the task can compute the copies of a password that it has never seen.
+        assert cloud.env.sync().exit_code == ExitCode.PARTIAL
+        deploy_derived(fuel_password)
+    cloud.sync()
+    assert cloud.read(2, "globals")["nova_db_password"] == fuel_password
+    assert cloud.read(2, "globals")["sql_connection"] == f"mysql://nova:{fuel_password}@db/nova"
+
+
 @pytest.mark.parametrize("stages", [[Stage.PRE, Stage.MAIN, Stage.POST], [None, Stage.MAIN], [None], []])
 def test_restore_never_puts_back_a_password_after_a_failed_deployment(cloud: Cloud, stages: list[Stage | None]) -> None:
     write_derived_globals(cloud, "old")
