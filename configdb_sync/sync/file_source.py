@@ -11,9 +11,15 @@ from configdb_sync.overrides.rules import RuleSet
 from configdb_sync.store.records import Record
 from configdb_sync.sync.decision import NodeValues, derive_node_values, needs_stored_values
 from configdb_sync.sync.digest_records import RecordWriter
-from configdb_sync.sync.node_changes import find_unrecorded_keys, handle_node_changes, remove_unrecorded_overrides
+from configdb_sync.sync.node_changes import (
+    find_unrecorded_keys,
+    handle_node_changes,
+    is_globals_due,
+    remove_unrecorded_overrides,
+)
 from configdb_sync.sync.node_work import NodeWork, RunContext, SourceDocument
 from configdb_sync.sync.remote_node import RemoteNode
+from configdb_sync.sync.run_options import Stage
 
 
 class FileSource:
@@ -60,6 +66,7 @@ class FileSource:
             evidence=source.evidence,
             accept_unknown=options.accept,
         )
+        node_values = replace(node_values, is_due=options.stage is not Stage.MAIN and is_globals_due(source))
         return handle_node_changes(source, node_values, remote, options, context.rules.masker)
 
     def store_baseline_records(self, work: NodeWork, record_writer: RecordWriter) -> None:

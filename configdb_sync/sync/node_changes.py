@@ -123,9 +123,16 @@ def _is_written_by_deployment(source: SourceDocument, stage: Stage | None) -> bo
     if is_operators and stage is Stage.PRE:
         return False
     if source.data_source == GLOBALS:
-        # Even if it is unchanged: an attempt that failed before this stage may have written the same content.
-        return source.is_deploying and stage is Stage.MAIN
+        # Fuel skips the task unless the file is due. If it is, an attempt that failed may have written it already.
+        return source.is_deploying and stage is Stage.MAIN and (source.is_rewritten or is_globals_due(source))
     return source.is_deploying and source.is_rewritten
+
+
+def is_globals_due(source: SourceDocument) -> bool:
+    """Return whether a file is ``globals``, and Fuel has changed its inputs since the last stage ``main``."""
+    if source.data_source != GLOBALS or source.record is None or source.file is None:
+        return False
+    return source.record.is_due or source.evidence.has_new_inputs
 
 
 def _omit_fuel_values(edits: Leaves, values: Document, evidence: Evidence) -> Leaves:

@@ -37,6 +37,7 @@ class Evidence:
         base_overrides: For any other file, the overridden keys of each base file.
         load_base_versions: For any other file, returns every known version of the base files. The file may have copies
             of their secrets.
+        has_new_inputs: For any other file, whether Fuel has changed the base files since the last run.
         doubtful_base_keys: For any other file, the keys of the base files that are ambiguous or of unknown origin.
         has_secret_rule_ended: For a base file, as in ``RunRules``.
     """
@@ -48,6 +49,7 @@ class Evidence:
     load_fuel_values: Callable[[], Sequence[Document]] = tuple
     base_overrides: Sequence[Mapping[str, OverriddenKey]] = ()
     load_base_versions: Callable[[], Iterable[Document]] = tuple
+    has_new_inputs: bool = False
     doubtful_base_keys: Sequence[KeyPath] = ()
     has_secret_rule_ended: Callable[[KeyPath, JsonOrAbsent], bool] = lambda *_: False
 

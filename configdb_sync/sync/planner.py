@@ -314,6 +314,12 @@ class NodePlanner:
             load_fuel_values=lambda: [node_values.values_in_file for _, node_values in base],
             base_overrides=[source.record.overridden for source, _ in base if source.record],
             load_base_versions=partial(_iter_node_documents, dict(loaded), node.remote, None),
+            has_new_inputs=any(
+                source.record
+                and source.record.values_digest != node_values.digest
+                and not node_values.is_changed_on_node
+                for source, node_values in base
+            ),
             doubtful_base_keys=[key for _, node_values in base for key in node_values.doubtful_keys],
         )
         other_paths = {name: path for name, path in paths.items() if name not in base_paths}

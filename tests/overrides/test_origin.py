@@ -508,6 +508,14 @@ def test_edit_stays_undoable_if_the_deployment_skips_globals(cloud: Cloud, stage
     assert cloud.read(2, "globals")["workers"] == 2
 
 
+def test_edit_of_a_derived_key_stays_undoable_after_a_deployment_without_changes(cloud: Cloud) -> None:
+    deploy(cloud, "new")
+    cloud.edit(2, "globals", "a: 0", "a: 77")
+    run_stages(cloud, *Stage)
+    cloud.sync(node_changes="undo")
+    assert cloud.read(2, "globals")["a"] == 0
+
+
 def test_edit_of_an_operators_file_stays_undoable_after_a_deployment(cloud: Cloud) -> None:
     for retries in (600, 7):
         cloud.sync()
