@@ -79,6 +79,11 @@ class Roster:
         """Each node's status by node ID (U14)."""
         return {node.uid: node.status for node in self.nodes}
 
+    @property
+    def has_running_deployment(self) -> bool:
+        """Whether any node is being deployed. One that went offline in a deployment may keep that status for long."""
+        return any(node.online and node.status == DEPLOYING for node in self.nodes)
+
     def is_deploying(self, uid: str) -> bool:
         """Return whether a deployment is running tasks on a node."""
         return uid in self.by_id and self.by_id[uid].status == DEPLOYING

@@ -488,7 +488,7 @@ class NodePlanner:
         elif document is not None:
             # There is no file to write: assume that it holds what is uploaded, whatever the overrides are.
             decision = replace(decision, file_action=FileAction.NONE, target=document.values, overridden={})
-        # Fuel's task is about to write globals anew, which settles an unknown origin. If not, the next stage asks.
+        # Fuel's task is about to write globals again, which settles an unknown origin. If not, the next stage asks.
         can_wait = data_source == GLOBALS and context.options.stage is Stage.PRE
         ambiguous_keys = node_values.ambiguous_keys if can_wait else decision.ambiguous_keys
         plan.problems += build_ambiguous_errors(source, ambiguous_keys, plan.node, context.options.environment)

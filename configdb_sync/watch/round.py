@@ -154,7 +154,7 @@ class Watch:
         """Plan an environment. A failure to do so becomes a finding."""
         try:
             with self.open_run(environment_id) as run:
-                if run.roster is not None and any(map(run.roster.is_deploying, run.roster.by_id)):
+                if run.roster is not None and run.roster.has_running_deployment:
                     return _PlanFindings([], skip_reason="Fuel is deploying nodes")
                 plan = run.plan()
                 if _get_latest_run(RunStore(self.database, self.clock), environment_id) != run_before:

@@ -296,6 +296,8 @@ def test_watch_does_not_take_a_running_deployment_for_drift(cloud: Cloud, nailgu
     nailgun.get_node("2")["status"] = "deploying"
     cloud.rewrite(2, workers=3)
     assert "no findings (skipped: Fuel is deploying nodes)" in cloud.cli("watch").out
+    nailgun.get_node("2")["online"] = False
+    assert "Fuel is deploying" not in cloud.cli("watch").out
 
 
 def test_watch_names_the_edit_that_it_overwrites(cloud: Cloud) -> None:
