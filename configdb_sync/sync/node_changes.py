@@ -112,6 +112,9 @@ def _discard_edits_of_equal_overrides(
 
 def _is_written_by_deployment(source: SourceDocument, stage: Stage | None) -> bool:
     """Return whether a file counts as the work of the running deployment, which leaves no marker in it."""
+    if stage is Stage.MAIN and source.is_recorded and is_globals_due(source):
+        # An attempt that failed before this stage has written the file, and an earlier run took that for an edit.
+        return source.is_deploying
     if stage is None or (source.document is not None and source.document.marker is not None):
         return False
     if stage is Stage.POST:
@@ -123,8 +126,7 @@ def _is_written_by_deployment(source: SourceDocument, stage: Stage | None) -> bo
     if is_operators and stage is Stage.PRE:
         return False
     if source.data_source == GLOBALS:
-        # Fuel skips the task unless the file is due. If it is, an attempt that failed may have written it already.
-        return source.is_deploying and stage is Stage.MAIN and (source.is_rewritten or is_globals_due(source))
+        return source.is_deploying and stage is Stage.MAIN and source.is_rewritten
     return source.is_deploying and source.is_rewritten
 
 
@@ -203,12 +205,16 @@ def _may_be_retired(
     return evidence.is_base_file or earlier not in fuel_values or present in fuel_values
 
 
-def build_unrestored_error(source: SourceDocument, node_id: str, environment_id: int) -> AmbiguousError:
+def build_unrestored_error(
+    source: SourceDocument, node_id: str, environment_id: int, *, is_uploaded: bool
+) -> AmbiguousError:
     """Return the error for a file in which a restore leaves changes."""
+    hint = "deploy the node in Fuel, correct the file, or delete it if it does not belong there"
+    if not is_uploaded:
+        hint += f"; to upload it as it is, run `configdb-sync sync --env {environment_id} --node {node_id}`"
     return AmbiguousError(
         "the file has changes that cannot be undone safely; they were left alone",
-        hint="deploy the node in Fuel, correct the file, or delete it if it does not belong there; to upload it as it"
-        f" is, run `configdb-sync sync --env {environment_id} --node {node_id}`",
+        hint=hint,
         node=node_id,
         file=source.path,
         data_source=source.data_source,

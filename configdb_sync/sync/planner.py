@@ -492,9 +492,11 @@ class NodePlanner:
         can_wait = data_source == GLOBALS and context.options.stage is Stage.PRE
         ambiguous_keys = node_values.ambiguous_keys if can_wait else decision.ambiguous_keys
         plan.problems += build_ambiguous_errors(source, ambiguous_keys, plan.node, context.options.environment)
-        has_node_changes = node_values.kept_values is not None or node_values.values_before_edits
-        if has_node_changes and context.options.node_changes is ChangeHandling.UNDO:
-            plan.problems.append(build_unrestored_error(source, plan.node, context.options.environment))
+        is_uploaded = node_values.kept_values is None
+        if (node_values.values_before_edits or not is_uploaded) and context.options.node_changes is ChangeHandling.UNDO:
+            plan.problems.append(
+                build_unrestored_error(source, plan.node, context.options.environment, is_uploaded=is_uploaded)
+            )
         change = None
         if stored_digest != node_values.digest or decision.file_action is not FileAction.NONE or updates_overrides:
             change = build_document_change(source, remote, decision, get_masker(), self._diff_memo)

@@ -518,6 +518,17 @@ def test_edit_of_a_derived_key_stays_undoable_after_a_deployment_without_changes
     assert cloud.read(2, "globals")["a"] == 0
 
 
+def test_marked_globals_of_a_retried_deployment_is_no_edit(cloud: Cloud) -> None:
+    cloud.env.overrides.set("debug", True, node=2)
+    write_derived_globals(cloud, "old")
+    cloud.sync(stage=Stage.MAIN)
+    cloud.rewrite(2, workers=3)
+    cloud.sync(stage=Stage.PRE)
+    write_derived_globals(cloud, "old", threads=3)
+    run_stages(cloud, *Stage)
+    assert cloud.sync(node_changes="undo").writes == 0
+
+
 def test_edit_of_an_operators_file_stays_undoable_after_a_deployment(cloud: Cloud) -> None:
     for retries in (600, 7):
         cloud.sync()
