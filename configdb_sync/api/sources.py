@@ -57,7 +57,7 @@ class NodeSource:
     nodes: Nodes
     roster: Roster | None = None
     source: DocumentSource = field(default_factory=FileSource)
-    load_nailgun_data: Callable[[str], Sequence[Document]] = lambda _: ()
+    load_nailgun_data: Callable[[str], Sequence[Document] | None] = lambda _: ()
 
 
 class Provider(ABC):

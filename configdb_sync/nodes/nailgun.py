@@ -64,8 +64,8 @@ class NailgunNodes:
             self._fetch_batch(node_ids, start)
         return self._data_by_node
 
-    def find_data(self, node_id: str) -> list[NodeData]:
-        """Return a list with the node's data, which is empty if Nailgun has none or fails. Thread-safe.
+    def find_data(self, node_id: str) -> list[NodeData] | None:
+        """Return a list with the node's data, an empty one if Nailgun has none, or None if it fails. Thread-safe.
 
         Nailgun computes the data for each request, so only the batch with this node is fetched.
         """
@@ -76,7 +76,9 @@ class NailgunNodes:
             except ConfigDBSyncError as error:
                 _LOG.warning("cannot ask Nailgun which values are Fuel's own: %s", error)
                 self._has_failed = True
-            return [self._data_by_node[node_id]] if node_id in self._data_by_node else []
+            if node_id in self._data_by_node:
+                return [self._data_by_node[node_id]]
+            return None if self._has_failed else []
 
     def _fetch_batch(self, node_ids: Sequence[str], start: int) -> None:
         batch_ids = node_ids[start : start + NODES_PER_REQUEST]

@@ -201,7 +201,9 @@ def _may_be_retired(
     was_just_deleted = present is ABSENT and is_json_equal(get_value(stored, path), earlier)
     if was_just_deleted or not is_secret:
         return False
-    fuel_values = [value for document in evidence.load_fuel_values() for _, value in iter_leaves(dict(document), ())]
+    fuel_values = [
+        value for document in evidence.load_fuel_values() or () for _, value in iter_leaves(dict(document), ())
+    ]
     return evidence.is_base_file or earlier not in fuel_values or present in fuel_values
 
 

@@ -33,7 +33,7 @@ class NodeIdentifier:
 
     options: RunOptions
     roster: Roster | None = None
-    load_nailgun_data: Callable[[str], Sequence[Document]] = lambda _: ()
+    load_nailgun_data: Callable[[str], Sequence[Document] | None] = lambda _: ()
 
     def check(self, snapshot: NodeSnapshot, facts: NodeFacts, layout: Layout) -> None:
         """Raise ``NodeError`` or ``EnvironmentMismatchError`` if the facts contradict where the node was found."""
@@ -85,16 +85,17 @@ class NodeIdentifier:
     def _find_false_primary_roles(self, node: Node, rules: Iterable[Rule]) -> list[str]:
         """Return the primary roles that a node's files claim, and that Nailgun would not deploy to it.
 
-        That request is slow, so only the roles that a rule names are checked.
+        That request is slow, so only the roles that a rule names are checked. Raises ``NodeError`` if it fails.
         """
         named_roles = {rule.scope.name for rule in rules if rule.scope.kind == "role"}
-        return [
-            role
-            for role in named_roles.intersection(node.roles)
-            if role.startswith("primary-")
-            for data in self.load_nailgun_data(node.id)
-            if isinstance(data.get("roles"), list) and role not in data["roles"]
-        ]
+        roles = [role for role in node.roles if role.startswith("primary-") and role in named_roles]
+        documents = self.load_nailgun_data(node.id) if roles else ()
+        if documents is None:
+            raise NodeError(
+                f"Nailgun failed to confirm that the node is {format_names(roles)}, for which there are overrides",
+                hint="check that Nailgun is running, and try again; nothing was changed",
+            )
+        return [role for role in roles for data in documents if role not in data.get("roles", roles)]
 
     def list_data_sources(self, layout: Layout, facts: Mapping[str, Json]) -> tuple[DataSource, ...]:
         """Return the data sources of a node with these facts. Raises ``SettingsError`` for an invalid entry."""

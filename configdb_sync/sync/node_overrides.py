@@ -52,8 +52,8 @@ class RunRules:
             return self.rule_set
 
     def has_secret_rule_ended(self, key: KeyPath, value: JsonOrAbsent) -> bool:
-        """Return whether a key is secret, and a rule that gave it this value was removed, replaced or has expired."""
-        if not self.masker.is_secret(key):
+        """Return whether a value is secret, and a rule that gave it to the key was removed, replaced or has expired."""
+        if self.masker.mask(key, value) == value:
             return False
         rule_set = self.rule_set
         past_rules = (rule for change in rule_set.history for rule in change.removed)

@@ -148,7 +148,8 @@ class RunContext:
     """The state that all nodes of one run share. ``roster`` is None if Nailgun is not configured.
 
     ``tracked_keys`` is the result of ``KeyTracker.load_digests``, or None if the run does not track keys.
-    ``load_nailgun_data`` returns the data that Nailgun would deploy to a node, or nothing if that is unknown.
+    ``load_nailgun_data`` returns the data that Nailgun would deploy to a node: nothing without Nailgun, and None if
+    the request fails.
     """
 
     client: ConfigDBClient
@@ -163,7 +164,7 @@ class RunContext:
     approved_changes: frozenset[UnsafeChange] = frozenset()
     roster: Roster | None = None
     tracked_keys: Mapping[str, Mapping[KeyPath, str]] | None = None
-    load_nailgun_data: Callable[[str], Sequence[Document]] = lambda _: ()
+    load_nailgun_data: Callable[[str], Sequence[Document] | None] = lambda _: ()
 
     def get_tracked_keys(self, node_id: str) -> Mapping[KeyPath, str]:
         """Return the digests of the keys that are tracked on a node."""

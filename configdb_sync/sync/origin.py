@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum
 
@@ -33,20 +33,21 @@ class Evidence:
         is_rewritten: As in ``SourceDocument``.
         follows_upload: The run follows the step in which Fuel uploads the base files of the nodes that it deploys.
         load_fuel_values: Returns what Fuel makes the file from, or nothing if that is unknown: Nailgun's data for a
-            base file, and the node's own values in the base files for any other. It may send requests.
+            base file, and the node's own values in the base files for any other. It may send requests, and returns None
+            if they fail.
         base_overrides: For any other file, the overridden keys of each base file.
         load_base_versions: For any other file, returns every known version of the base files. The file may have copies
             of their secrets.
         has_new_inputs: For any other file, whether Fuel has changed the base files since the last run.
         doubtful_base_keys: For any other file, the keys of the base files that are ambiguous or of unknown origin.
-        has_secret_rule_ended: For a base file, as in ``RunRules``.
+        has_secret_rule_ended: As in ``RunRules``.
     """
 
     is_rewritten: bool = False
     is_base_file: bool = False
     is_globals: bool = False
     follows_upload: bool = False
-    load_fuel_values: Callable[[], Sequence[Document]] = tuple
+    load_fuel_values: Callable[[], Sequence[Document] | None] = tuple
     base_overrides: Sequence[Mapping[str, OverriddenKey]] = ()
     load_base_versions: Callable[[], Iterable[Document]] = tuple
     has_new_inputs: bool = False
@@ -55,7 +56,7 @@ class Evidence:
 
     def get_fuel_value(self, path: KeyPath) -> JsonOrAbsent:
         """Return Fuel's value of a key, or ``ABSENT`` if it has none or is unknown."""
-        values = (get_value(document, path) for document in self.load_fuel_values())
+        values = (get_value(document, path) for document in self.load_fuel_values() or ())
         return next((value for value in values if value is not ABSENT), ABSENT)
 
     def is_fuel_value(self, path: KeyPath, value: JsonOrAbsent) -> bool:
@@ -75,13 +76,21 @@ def find_origin(leaf: OverriddenLeaf, evidence: Evidence, *, was_unknown: bool =
         if _is_doubtful_in_base_file(leaf.path, evidence):
             return Origin.UNKNOWN
     if not evidence.is_rewritten and not was_unknown:
-        # Fuel may have taken a password over without deploying this node yet. The one below it is retired then.
         is_at_stake = evidence.has_secret_rule_ended(leaf.path, leaf.file_value)
-        return Origin.FUEL if is_at_stake and evidence.is_fuel_value(leaf.path, leaf.file_value) else Origin.OVERRIDE
+        return _find_origin_of_ending_secret(leaf, evidence) if is_at_stake else Origin.OVERRIDE
     # Either Fuel now has the override's very value, or a program has loaded and dumped the file.
     if evidence.is_base_file:
         return _find_origin_from_nailgun(leaf, evidence)
     return _find_origin_from_base_files(leaf, evidence)
+
+
+def _find_origin_of_ending_secret(leaf: OverriddenLeaf, evidence: Evidence) -> Origin:
+    """Return whether Fuel has taken a password over without deploying this node. The one below it is retired then."""
+    if evidence.is_base_file or _mirrors_base_file(leaf, evidence):
+        if evidence.load_fuel_values() is None or _is_doubtful_in_base_file(leaf.path, evidence):
+            return Origin.UNKNOWN
+        return Origin.FUEL if evidence.is_fuel_value(leaf.path, leaf.file_value) else Origin.OVERRIDE
+    return _find_origin_from_secrets(leaf, evidence) or Origin.OVERRIDE
 
 
 def _is_denied_by_nailgun(leaf: OverriddenLeaf, evidence: Evidence) -> bool:
@@ -109,23 +118,31 @@ def _find_origin_from_base_files(leaf: OverriddenLeaf, evidence: Evidence) -> Or
     if _is_doubtful_in_base_file(leaf.path, evidence):
         return Origin.UNKNOWN
     if not _list_base_overrides(leaf, evidence):
-        return _find_origin_from_secrets(leaf, evidence) if evidence.is_globals else Origin.UNKNOWN
+        return _find_origin_from_secrets(leaf, evidence) or Origin.UNKNOWN
     if evidence.is_globals:
         return Origin.COPY
     return Origin.OVERRIDE if evidence.is_fuel_value(leaf.path, leaf.node_value) else Origin.UNKNOWN
 
 
-def _find_origin_from_secrets(leaf: OverriddenLeaf, evidence: Evidence) -> Origin:
-    """Return the origin of a derived key, such as ``sql_connection``, by which of its values has Fuel's password."""
-    origins = {
-        Origin.FUEL if contains_copy(leaf.file_value, secret) else Origin.OVERRIDE
-        for key in list_input_keys(leaf.path[0])
-        for path, secret in iter_leaves(evidence.get_fuel_value((key,)), (key,))
-        if contains_copy(leaf.file_value, secret) != contains_copy(leaf.node_value, secret)
-        and is_secret_path(path)
-        and not _is_doubtful_in_base_file(path, evidence)
-    }
-    return origins.pop() if len(origins) == 1 else Origin.UNKNOWN
+def _find_origin_from_secrets(leaf: OverriddenLeaf, evidence: Evidence) -> Origin | None:
+    """Return the origin of a key that globals derives from a password, such as ``sql_connection``, or None.
+
+    It depends on which of the leaf's two values contains Fuel's password.
+    """
+    origins = set()
+    for key in list_input_keys(leaf.path[0]) if evidence.is_globals else ():
+        overridden_paths = {base_leaf.path for base_leaf in _iter_base_overrides(key, evidence)}
+        for path, secret in iter_leaves(evidence.get_fuel_value((key,)), (key,)):
+            is_in_file = contains_copy(leaf.file_value, secret)
+            if is_in_file == contains_copy(leaf.node_value, secret) or not is_secret_path(path):
+                continue
+            if _is_doubtful_in_base_file(path, evidence):
+                return Origin.UNKNOWN
+            if is_in_file:
+                origins.add(Origin.FUEL)
+            elif path in overridden_paths:
+                origins.add(Origin.OVERRIDE)
+    return Origin.UNKNOWN if len(origins) > 1 else next(iter(origins), None)
 
 
 def _mirrors_base_file(leaf: OverriddenLeaf, evidence: Evidence) -> bool:
@@ -141,12 +158,15 @@ def _is_doubtful_in_base_file(path: KeyPath, evidence: Evidence) -> bool:
 
 def _list_base_overrides(leaf: OverriddenLeaf, evidence: Evidence) -> list[OverriddenLeaf]:
     """Return the leaves of base files to which earlier runs wrote the same key and value."""
-    key = leaf.path[0]
     return [
         base_leaf
-        for overridden in evidence.base_overrides
-        if key in overridden
-        for block in overridden[key].written_values
-        for base_leaf in iter_overridden_leaves(key, overridden[key], block)
+        for base_leaf in _iter_base_overrides(leaf.path[0], evidence)
         if base_leaf.path == leaf.path and is_json_equal(base_leaf.file_value, leaf.file_value)
     ]
+
+
+def _iter_base_overrides(key: str, evidence: Evidence) -> Iterator[OverriddenLeaf]:
+    """Yield the leaves that earlier runs wrote to a top-level key of the base files."""
+    for overridden in evidence.base_overrides:
+        for block in overridden[key].written_values if key in overridden else ():
+            yield from iter_overridden_leaves(key, overridden[key], block)

@@ -320,6 +320,7 @@ class NodePlanner:
                 and not node_values.is_changed_on_node
                 for source, node_values in base
             ),
+            has_secret_rule_ended=context.rules.has_secret_rule_ended,
             doubtful_base_keys=[key for _, node_values in base for key in node_values.doubtful_keys],
         )
         other_paths = {name: path for name, path in paths.items() if name not in base_paths}
@@ -550,10 +551,13 @@ def _iter_document_notes(
     source, node_values = loaded
     if node_values.kept_values is not None:
         yield f"{source.path}: the changes made on the node were not uploaded"
+    if node_values.taken_over_leaves:
+        keys = format_names(format_key(get_masker().mask_path(path)) for path in node_values.taken_over_leaves)
+        yield f"{source.path}: Fuel now has the overridden values of {keys}, so they stay without an override"
     if node_values.unknown_leaves:
         keys = format_names(format_key(get_masker().mask_path(path)) for path in node_values.unknown_leaves)
         yield (
-            f"{source.path}: was rewritten with the overrides of {keys}; before these change, you will be asked"
+            f"{source.path}: cannot tell who owns the values of {keys}; before these change, you will be asked"
             " whether they are Fuel's own values now"
         )
     if source.record is not None and is_changed_externally(stored_digest, node_values.digest, source.record):

@@ -90,7 +90,7 @@ class Run:
     source: DocumentSource = field(default_factory=FileSource)
     can_forget_nodes: bool = True
     tracker: KeyTracker | None = None
-    load_nailgun_data: Callable[[str], Sequence[Document]] = lambda _: ()
+    load_nailgun_data: Callable[[str], Sequence[Document] | None] = lambda _: ()
 
     @property
     def statuses(self) -> Mapping[str, str] | None:

@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 import yaml
+from werkzeug import Response
 
 from configdb_sync.api import Secret
 from configdb_sync.common.exit_codes import ExitCode
@@ -225,7 +226,7 @@ def test_unknown_origin_is_asked_about_only_before_the_value_changes(
     cloud.env.overrides.set(KEY, "ours", node=2)
     cloud.sync()
     cloud.load_and_dump(2)
-    assert f"was rewritten with the overrides of {KEY}" in str(cloud.sync(stage=Stage.MAIN))
+    assert f"cannot tell who owns the values of {KEY}" in str(cloud.sync(stage=Stage.MAIN))
     if loses_records:
         cloud.close()
         shutil.rmtree(cloud.command_line.state)
@@ -380,7 +381,7 @@ def write_derived_globals(cloud: Cloud, password: str, threads: int = 1) -> None
 @pytest.mark.parametrize("fuel_password", ["first", "rotated", "third"])
 def test_rules_on_a_password_and_its_derived_copies_can_end(cloud: Cloud, fuel_password: str) -> None:
     def deploy_derived(password: str) -> None:
-        cloud.rewrite(2, nova={"db_password": password, "port": 1})
+        cloud.rewrite(2, nova={"db_password": password, "user_password": "firs"})  # A part of the first, by chance.
         cloud.sync(stage=Stage.PRE)
         write_derived_globals(cloud, read_password(cloud))
         cloud.sync(stage=Stage.MAIN)
@@ -396,6 +397,33 @@ def test_rules_on_a_password_and_its_derived_copies_can_end(cloud: Cloud, fuel_p
     cloud.sync()
     assert cloud.read(2, "globals")["nova_db_password"] == fuel_password
     assert cloud.read(2, "globals")["sql_connection"] == f"mysql://nova:{fuel_password}@db/nova"
+
+
+@pytest.mark.parametrize("fails_first", [False, True])
+@pytest.mark.parametrize("fuel_password", ["first", "rotated"])
+def test_all_copies_of_a_password_follow_nailgun_when_their_rules_end(
+    cloud: Cloud, nailgun: Nailgun, fuel_password: str, fails_first: bool
+) -> None:
+    def assert_password_is(password: str) -> None:
+        assert read_password(cloud) == read_password(cloud, "plugins/example") == password
+        assert cloud.read(2, "globals")["sql_connection"] == f"mysql://nova:{password}@db/nova"
+
+    cloud.rewrite(2, nova={"db_password": "first", "port": 1})
+    cloud.write(2, "plugins/example", {"nova": {"db_password": "first"}})
+    write_derived_globals(cloud, "first")
+    cloud.sync()
+    rules = {KEY: "rotated", "sql_connection": "mysql://nova:rotated@db/nova"}
+    cloud.env.overrides.set_many(rules, node=2, duration="1h")
+    cloud.sync()
+    nailgun.get_deployment_data("2")["nova"]["db_password"] = fuel_password
+    cloud.clock.advance(3600)
+    if fails_first:
+        nailgun.handlers["/clusters/5/orchestrator/deployment/defaults"] = lambda _: Response("oops", 500)
+        assert cloud.env.sync().exit_code == ExitCode.PARTIAL
+        assert_password_is("rotated")
+        nailgun.handlers.clear()
+    assert ("stay without an override" in str(cloud.sync())) == (fuel_password == "rotated")
+    assert_password_is(fuel_password)
 
 
 @pytest.mark.parametrize("stages", [[Stage.PRE, Stage.MAIN, Stage.POST], [None, Stage.MAIN], [None], []])

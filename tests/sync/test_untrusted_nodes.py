@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from werkzeug import Response
 
 from configdb_sync.api import Secret
 from configdb_sync.cli import output
@@ -73,6 +74,10 @@ def test_controller_cannot_make_itself_the_primary_one(cloud: Cloud, nailgun: Na
     cloud.sync()
     assert cloud.read_key("workers") == [9, 2]
     assert list_mismatches(cloud) == ["2"]
+    nailgun.handlers["/clusters/5/orchestrator/deployment/defaults"] = lambda _: Response("oops", 500)
+    cloud.rewrite(2, debug=True)
+    assert cloud.env.sync().exit_code == ExitCode.PARTIAL
+    assert cloud.read_key("workers") == [9, 2]
 
 
 @pytest.mark.usefixtures("nailgun")
