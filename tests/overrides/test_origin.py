@@ -547,7 +547,7 @@ def test_edit_of_a_derived_key_stays_undoable_after_a_deployment_without_changes
 
 
 def test_marked_globals_of_a_retried_deployment_is_no_edit(cloud: Cloud) -> None:
-    cloud.env.overrides.set("debug", True, node=2)
+    cloud.env.overrides.set("debug", True, node=2, new_key=True)
     write_derived_globals(cloud, "old")
     cloud.sync(stage=Stage.MAIN)
     cloud.rewrite(2, workers=3)
