@@ -67,7 +67,7 @@ class FileSource:
             accept_unknown=options.accept,
         )
         node_values = replace(node_values, is_due=options.stage is not Stage.MAIN and is_globals_due(source))
-        return handle_node_changes(source, node_values, remote, options, context.rules.masker)
+        return handle_node_changes(source, node_values, remote, options, context.rules)
 
     def store_baseline_records(self, work: NodeWork, record_writer: RecordWriter) -> None:
         """Record new files before their first upload, and the values that the upload of an edit replaces.

@@ -24,6 +24,7 @@ from configdb_sync.overrides.derived_values import GLOBALS
 from configdb_sync.overrides.ledger import Ledger, compute_digest
 from configdb_sync.sync.decision import Accept, NodeValues, compute_values_digest
 from configdb_sync.sync.digest_records import EMPTY_RECORD
+from configdb_sync.sync.node_overrides import RunRules
 from configdb_sync.sync.node_work import SourceDocument
 from configdb_sync.sync.origin import Evidence, Origin, find_origin
 from configdb_sync.sync.record_recovery import is_changed_externally
@@ -39,7 +40,7 @@ Leaves = Mapping[KeyPath, JsonOrAbsent]
 
 
 def handle_node_changes(
-    source: SourceDocument, node_values: NodeValues, remote: RemoteNode, options: RunOptions, masker: Masker
+    source: SourceDocument, node_values: NodeValues, remote: RemoteNode, options: RunOptions, rules: RunRules
 ) -> tuple[NodeValues, tuple[str, ...]]:
     """Return the values to upload, given what the run does with changes on the node, and notes for the plan.
 
@@ -68,7 +69,8 @@ def handle_node_changes(
     stored = remote.get_values(source.data_source) if is_changed else values
     if is_changed and stored_digest == uploaded_digest:
         # Neither an override that Fuel has taken over nor a discarded edit is a change to upload, keep or undo.
-        node_values = _discard_edits_of_equal_overrides(source, node_values, stored, remote.ledger)
+        if rules.rule_set.revision or remote.has_overrides(source.data_source):  # The ledger may cost a request.
+            node_values = _discard_edits_of_equal_overrides(source, node_values, stored, remote.ledger)
         values, stored = node_values.values, replace_leaves(stored, node_values.taken_over_leaves, stored)
         stored_digest = uploaded_digest = compute_values_digest(stored, source.document)
         is_changed = node_values.digest != stored_digest
@@ -76,7 +78,7 @@ def handle_node_changes(
     is_known = bool(stored) or (uploaded_digest == EMPTY_DIGEST and not source.is_recorded)
     is_undo = options.node_changes is ChangeHandling.UNDO
     if is_undo and is_known:
-        return _undo_edits(source, node_values, stored, replace_leaves(stored, edits, stored), masker)
+        return _undo_edits(source, node_values, stored, replace_leaves(stored, edits, stored), rules.masker)
     if is_changed and options.node_changes is not ChangeHandling.UPLOAD:
         node_values = replace(node_values, values=stored, digest=stored_digest, kept_values=values)
     elif is_changed and is_known and stored_digest == uploaded_digest:

@@ -70,6 +70,9 @@ class Environment:
     def get_effective(self, _name: str) -> dict[str, Any]:
         return merge_levels([(self.values, self.overrides)])
 
+    def has_overrides(self, _name: str) -> bool:
+        return bool(self.overrides)
+
     def get_values_digest(self, _name: str) -> str:
         return hash_document(self.values)
 
