@@ -309,6 +309,10 @@ class OverridesMachine(RuleBasedStateMachine):
         astute, file = self.model.fuel[node_id]["astute"], self.cloud.read(node_id)
         astute["nova"]["password"] = next(self.fresh_values)
         if takes_over:
+            own_globals = self.model.fuel[node_id].get("globals", {})
+            has_same_override = self.cloud.read(node_id, "globals").get("workers", REMOVED) == file["workers"]
+            if has_same_override and own_globals.get("workers", REMOVED) == astute["workers"]:
+                own_globals["workers"] = file["workers"]  # The copy of the retired value goes in the stage pre.
             astute["workers"], astute["nova"]["port"] = file["workers"], file["nova"].get("port", 0)
         self.write_file(node_id, "astute", astute)
         self.run_stage(Stage.PRE)
