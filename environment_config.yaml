@@ -1,8 +1,11 @@
 # The plugin's settings in the Fuel UI (docs/reference/plugin.md).
-# Fuel 9.0 fails on braces, so neither this file nor any value that its patterns accept may contain one.
-# Fields that do not apply are hidden. Fuel does not validate hidden fields.
-# Patterns end in (?![\s\S]) because they run in both JavaScript and Python: in Python $ accepts a trailing newline, and
-# JavaScript has no \Z.
+#
+# Each pattern runs twice: in the browser on the visible fields, and in Nailgun on all fields. A mistake in a field that
+# was hidden afterwards must not block saving, so a pattern has one branch for each:
+#   - The first starts with \A^, which matches only in Python. It refuses nothing but braces, after which Fuel 9.0 could
+#     no longer show the environment's settings. For the same reason, no text in this file may contain a brace.
+#   - The second is the field's format.
+# configdb_sync/plugin/fuel_settings.py ignores the invalid values that this lets through.
 attributes:
   metadata:
     group: other
@@ -22,98 +25,120 @@ attributes:
   configdb:
     type: radio
     label: ConfigDB location
+    description: Where the nodes' settings and your overrides are stored.
     weight: 10
-    value: catalog
+    value: embedded
     values:
+      - data: embedded
+        label: On this master
+        description: A database that comes with the plugin. There is nothing else to set up.
       - data: catalog
         label: From the Keystone catalog
-        description: The endpoint of type "config" or, if there is none, /api/v1/config on this master.
+        description: A ConfigDB service that you have registered with the type "config", or added to Nailgun.
       - data: url
         label: At a URL
-        description: Enter the URL below.
-      - data: embedded
-        label: On this master, without a service
-        description: A database in the plugin's state directory. Nothing else needs to be installed.
-    restrictions: &off
-      - condition: "settings:configdb-sync.metadata.enabled != true"
+        description: A ConfigDB service that you already run.
+    restrictions:
+      - &if_disabled
+        condition: "settings:configdb-sync.metadata.enabled != true"
         action: hide
   configdb_url:
     type: text
     label: ConfigDB URL
+    description: The address of the service, such as https://configdb.example.com:8082.
     weight: 20
     value: ''
     regex:
-      source: '^https?://[^\s\x00-\x1f\x7f\x7b\x7d]+(?![\s\S])'
+      source: '\A^[^\x7b\x7d]+\Z|^https?://([\w.-]+|\[[\da-fA-F:.]+\])(:([1-9]\d?\d?\d?|[1-5]\d\d\d\d|6[0-4]\d\d\d|65[0-4]\d\d|655[0-2]\d|6553[0-5]))?(/[\w.~%/-]*)?$'
       error: 'Enter a URL such as https://configdb.example.com:8082'
     restrictions:
-      - condition: "settings:configdb-sync.metadata.enabled != true"
-        action: hide
+      - *if_disabled
       - condition: "settings:configdb-sync.configdb.value != 'url'"
         action: hide
+
+  username:
+    type: text
+    label: Keystone user
+    description: Logs in to ConfigDB and Nailgun. Without a user and a password, the login of the fuel client is used.
+    weight: 30
+    value: ''
+    regex: &word
+      source: '\A^[^\x7b\x7d]+\Z|^[^\s\x00-\x1f\x7f\x7b\x7d]*$'
+      error: Spaces and braces are not allowed
+    restrictions:
+      - *if_disabled
+      - &if_embedded
+        condition: "settings:configdb-sync.configdb.value == 'embedded'"
+        action: hide
+  password:
+    type: password
+    label: Keystone password
+    description: >-
+      Fuel writes it in plain text to a file on every node. To avoid that, leave it empty and set it in
+      /etc/configdb-sync/settings.yaml on the master.
+    weight: 40
+    value: ''
+    regex: &text
+      source: '\A^[^\x7b\x7d]+\Z|^([^\s\x00-\x1f\x7f\x7b\x7d]([^\x00-\x1f\x7f\x7b\x7d]*[^\s\x00-\x1f\x7f\x7b\x7d])?)?$'
+      error: Braces and leading or trailing spaces are not allowed
+    restrictions: [*if_disabled, *if_embedded]
+  project:
+    type: text
+    label: Keystone project of the user
+    description: The project that the user logs in to. For Fuel's admin, it is "admin".
+    weight: 50
+    value: services
+    regex:
+      source: '\A^[^\x7b\x7d]+\Z|^[^\s\x00-\x1f\x7f\x7b\x7d]([^\x00-\x1f\x7f\x7b\x7d]*[^\s\x00-\x1f\x7f\x7b\x7d])?$'
+      error: Enter a name without braces or leading or trailing spaces
+    restrictions: [*if_disabled, *if_embedded]
+
+  advanced:
+    type: checkbox
+    label: Advanced
+    description: Show the settings that few clouds need. They still apply when you hide them again.
+    weight: 60
+    value: false
+    restrictions: [*if_disabled]
 
   auth_url:
     type: text
     label: Keystone URL
     description: Leave it empty to use this master's Keystone.
-    weight: 30
-    value: ''
-    regex:
-      source: '^(https?://[^\s\x00-\x1f\x7f\x7b\x7d]+)?(?![\s\S])'
-      error: 'Enter a URL such as http://10.20.0.2:5000, or leave it empty'
-    restrictions: *off
-  username:
-    type: text
-    label: User
-    description: >-
-      Logs in to Nailgun and to a served ConfigDB. With the ConfigDB on this master, a sync works without it, but
-      "configdb-sync deploy" does not. Leave it empty if the login is in /etc/configdb-sync/settings.yaml.
-    weight: 40
-    value: ''
-    regex: &word {source: '^[^\s\x00-\x1f\x7f\x7b\x7d]*(?![\s\S])', error: Spaces and braces are not allowed}
-    restrictions: *off
-  password:
-    type: password
-    label: Password
-    description: >-
-      Fuel writes it in plain text to a file on every node. To avoid that, leave it empty and set it in
-      /etc/configdb-sync/settings.yaml on the master.
-    weight: 50
-    value: ''
-    regex: &text
-      source: '^([^\s\x00-\x1f\x7f\x7b\x7d]([^\x00-\x1f\x7f\x7b\x7d]*[^\s\x00-\x1f\x7f\x7b\x7d])?)?(?![\s\S])'
-      error: Braces and leading or trailing spaces are not allowed
-    restrictions: *off
-  project:
-    type: text
-    label: Project
-    weight: 60
-    value: services
-    regex:
-      source: '^[^\s\x00-\x1f\x7f\x7b\x7d]([^\x00-\x1f\x7f\x7b\x7d]*[^\s\x00-\x1f\x7f\x7b\x7d])?(?![\s\S])'
-      error: 'Enter a name without braces or leading or trailing spaces'
-    restrictions: *off
-  domain:
-    type: text
-    label: Domain
-    description: Keystone domain of the user and the project. If empty, "fuel" on this master and "Default" elsewhere.
-    weight: 65
-    value: ''
-    regex: *text
-    restrictions: *off
-  region:
-    type: text
-    label: Region
-    description: Leave it empty to accept any region.
     weight: 70
     value: ''
+    regex:
+      source: '\A^[^\x7b\x7d]+\Z|^(https?://([\w.-]+|\[[\da-fA-F:.]+\])(:([1-9]\d?\d?\d?|[1-5]\d\d\d\d|6[0-4]\d\d\d|65[0-4]\d\d|655[0-2]\d|6553[0-5]))?(/[\w.~%/-]*)?)?$'
+      error: 'Enter a URL such as http://10.20.0.2:5000, or leave it empty'
+    restrictions:
+      - *if_disabled
+      - *if_embedded
+      - &unless_advanced
+        condition: "settings:configdb-sync.advanced.value != true"
+        action: hide
+  domain:
+    type: text
+    label: Keystone domain
+    description: The domain of the user and the project. If empty, "fuel" on this master and "Default" elsewhere.
+    weight: 75
+    value: ''
+    regex: *text
+    restrictions: [*if_disabled, *if_embedded, *unless_advanced]
+  region:
+    type: text
+    label: Keystone region
+    description: Needed only if the catalog has a ConfigDB in several regions.
+    weight: 80
+    value: ''
     regex: *word
-    restrictions: *off
+    restrictions: [*if_disabled, *if_embedded, *unless_advanced]
   verify_tls:
     type: checkbox
     label: Verify certificates of Keystone and ConfigDB
-    weight: 80
+    description: Without this check, anyone on the network can pose as these services and receive the cloud's passwords.
+    weight: 85
     value: true
-    restrictions: *off
+    restrictions: [*if_disabled, *if_embedded, *unless_advanced]
   ca_file:
     type: text
     label: CA bundle
@@ -121,75 +146,75 @@ attributes:
     weight: 90
     value: ''
     regex:
-      source: '^(/([^\x00-\x1f\x7f\x7b\x7d]*[^\s\x00-\x1f\x7f\x7b\x7d])?)?(?![\s\S])'
+      source: '\A^[^\x7b\x7d]+\Z|^(/([^\x00-\x1f\x7f\x7b\x7d]*[^\s\x00-\x1f\x7f\x7b\x7d])?)?$'
       error: 'Enter the absolute path of a file on the master, or leave it empty'
     restrictions:
-      - condition: "settings:configdb-sync.metadata.enabled != true"
-        action: hide
+      - *if_disabled
+      - *if_embedded
+      - *unless_advanced
       - condition: "settings:configdb-sync.verify_tls.value == false"
         action: hide
 
   tenant:
     type: text
-    label: Tenant
-    description: Becomes the owner of this environment's data on the first upload.
+    label: Owner of the data (tenant)
+    description: >-
+      The team or customer that owns this environment's data in ConfigDB, from the first upload on. It is not part of
+      any login.
     weight: 100
     value: admin
     regex:
-      source: '^[^\s/\x00-\x1f\x7f\x7b\x7d]([^/\x00-\x1f\x7f\x7b\x7d]*[^\s/\x00-\x1f\x7f\x7b\x7d])?(?![\s\S])'
+      source: '\A^[^\x7b\x7d]+\Z|^[^/\s\x00-\x1f\x7f\x7b\x7d]([^/\x00-\x1f\x7f\x7b\x7d]*[^/\s\x00-\x1f\x7f\x7b\x7d])?$'
       error: 'Enter a name without slashes, braces, or leading or trailing spaces'
-    restrictions: *off
+    restrictions: [*if_disabled, *unless_advanced]
   parallel:
     type: text
     label: Nodes processed in parallel
+    description: From 1 to 64. Each node takes memory on the master while it is processed.
     weight: 110
     value: '4'
-    regex: {source: '^([1-9]|[1-5][0-9]|6[0-4])(?![\s\S])', error: Enter an integer from 1 to 64}
-    restrictions: *off
+    regex:
+      source: '\A^[^\x7b\x7d]+\Z|^([1-9]|[1-5][0-9]|6[0-4])$'
+      error: Enter an integer from 1 to 64
+    restrictions: [*if_disabled, *unless_advanced]
   unsafe_share:
     type: text
     label: Largest fraction of a file's keys that one sync may remove
-    description: Larger removals are withheld until you approve them on the master.
+    description: From 0 to 1. A larger removal stops the deployment until you approve it on the master.
     weight: 120
     value: '0.5'
-    regex: {source: '^(0(\.[0-9]+)?|1(\.0+)?)(?![\s\S])', error: Enter a number from 0 to 1}
-    restrictions: *off
-  page_url:
-    type: text
-    label: Status page
-    description: >-
-      The URL of the status page, such as https://10.20.0.2:8083. If it is set, the dashboard of this environment
-      links to it.
-    weight: 125
-    value: ''
     regex:
-      source: '^(https?://[^\s\x00-\x1f\x7f\x7b\x7d]+)?(?![\s\S])'
-      error: 'Enter a URL such as https://10.20.0.2:8083, or leave it empty'
-    restrictions: *off
+      source: '\A^[^\x7b\x7d]+\Z|^(0(\.[0-9]+)?|1(\.0+)?)$'
+      error: Enter a number from 0 to 1
+    restrictions: [*if_disabled, *unless_advanced]
   stop_deploying:
     type: checkbox
-    label: Stop the deployment if a node that is being deployed fails
+    label: Stop the deployment if a node that is being deployed cannot be synced
+    description: Otherwise that node may be deployed without your overrides.
     weight: 130
     value: true
-    restrictions: *off
+    restrictions: [*if_disabled, *unless_advanced]
   stop_configdb:
     type: checkbox
     label: Stop the deployment if ConfigDB is unavailable or rejects the login
+    description: Otherwise all nodes may be deployed without your overrides.
     weight: 140
     value: true
-    restrictions: *off
+    restrictions: [*if_disabled, *unless_advanced]
   stop_ready:
     type: checkbox
-    label: Stop the deployment if an already deployed node fails
+    label: Stop the deployment if any other deployed node cannot be synced
+    description: Otherwise that node gets its overrides at a later sync.
     weight: 150
     value: false
-    restrictions: *off
+    restrictions: [*if_disabled, *unless_advanced]
   stop_post:
     type: checkbox
     label: Fail the deployment if the final sync fails
+    description: Otherwise a later sync uploads the files that the deployment wrote.
     weight: 160
     value: false
-    restrictions: *off
+    restrictions: [*if_disabled, *unless_advanced]
 
   hiera_backend:
     type: checkbox
@@ -200,29 +225,28 @@ attributes:
       code and the password remain on the nodes.
     weight: 310
     value: false
-    # Shown with the embedded ConfigDB too: a hidden checkbox keeps its value, and its task would fail.
-    restrictions: *off
+    restrictions: [*if_disabled, *if_embedded, *unless_advanced]
   hiera_username:
     type: text
-    label: User for the nodes
+    label: Keystone user for the nodes
     description: >-
       A user who can only read this environment in ConfigDB, with the role configdb-node-ID for the environment's ID.
-      Leave it empty to use the user above.
+      Without one, the nodes keep reading their files.
     weight: 320
     value: ''
     regex: *word
-    restrictions: &hiera
-      - condition: "settings:configdb-sync.metadata.enabled != true"
-        action: hide
-      - condition: "settings:configdb-sync.configdb.value == 'embedded'"
-        action: hide
-      - condition: "settings:configdb-sync.hiera_backend.value != true"
+    restrictions:
+      - *if_disabled
+      - *if_embedded
+      - *unless_advanced
+      - &unless_hiera_backend
+        condition: "settings:configdb-sync.hiera_backend.value != true"
         action: hide
   hiera_password:
     type: password
-    label: Password for the nodes
+    label: Keystone password for the nodes
     description: It is stored in plain text on every node.
     weight: 330
     value: ''
     regex: *text
-    restrictions: *hiera
+    restrictions: [*if_disabled, *if_embedded, *unless_advanced, *unless_hiera_backend]

@@ -20,7 +20,7 @@ from configdb_sync.common.package import PACKAGE_DIRECTORY
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.connect import CATALOG, connect
 from configdb_sync.configdb.model import ChangeAuthor
-from configdb_sync.errors import ConfigDBSyncError
+from configdb_sync.errors import AccessError, ConfigDBSyncError
 from configdb_sync.http.session import NO_RETRIES, RetryPolicy
 from configdb_sync.http.transport import TransferLimits
 from configdb_sync.http.trust import Trust
@@ -31,6 +31,7 @@ from configdb_sync.plugin.fuel_settings import (
     PLUGIN_NAME,
     Master,
     PluginSection,
+    add_client_login,
     add_master_defaults,
     drop_nailgun_without_login,
     load_plugin_layers,
@@ -276,7 +277,12 @@ def open_session(
     """
     path = settings_file or os.environ.get("CONFIGDB_SYNC_SETTINGS")
     load_settings = functools.partial(
-        _load_settings, explicit_settings, Path(path) if path else None, staged=staged, ask_nailgun=ask_nailgun
+        _load_settings,
+        explicit_settings,
+        os.environ,
+        Path(path) if path else None,
+        staged=staged,
+        ask_nailgun=ask_nailgun,
     )
     return Session(
         load_settings(environment_id),
@@ -287,8 +293,18 @@ def open_session(
     )
 
 
+def open_service_session() -> Session:
+    """Return the session that a systemd unit gets: root's, without this process's variables. See ``open_session``."""
+    state_path = locate_state(read_settings({}, {}).state, {}, is_root=True)
+    load_settings = functools.partial(
+        _load_settings, {"state": str(state_path)}, {}, None, staged=False, ask_nailgun=False
+    )
+    return Session(load_settings(None), load_settings=load_settings)
+
+
 def _load_settings(
     explicit_settings: Mapping[str, Any],
+    environ: Mapping[str, str],
     settings_file: Path | None,
     environment_id: int | None,
     *,
@@ -296,8 +312,8 @@ def _load_settings(
     ask_nailgun: bool,
 ) -> Settings:
     def read_with_layers(layers: Sequence[SettingsLayer]) -> Settings:
-        settings = read_settings(explicit_settings, os.environ, settings_file, layers)
-        return drop_nailgun_without_login(add_master_defaults(settings, MASTER, os.environ), layers)
+        settings = add_client_login(read_settings(explicit_settings, environ, settings_file, layers), MASTER, layers)
+        return drop_nailgun_without_login(add_master_defaults(settings, MASTER, environ), layers)
 
     if environment_id is None:
         return read_with_layers(())
@@ -312,7 +328,24 @@ def _load_settings(
         staged=staged,
         fetch_from_nailgun=fetch_from_nailgun if ask_nailgun else None,
     )
-    return read_with_layers(layers)
+    settings = read_with_layers(layers)
+    if staged and settings.origins["nailgun"] in {layer.origin for layer in layers}:
+        return _drop_nailgun_if_refused(settings, environment_id)
+    return settings
+
+
+def _drop_nailgun_if_refused(settings: Settings, environment_id: int) -> Settings:
+    """Unset Nailgun if it refuses the login. A stage works without it, so an old password must not stop one (F7)."""
+    try:
+        if (client := Session(settings).connect_nailgun(fail_fast=True)) is not None:
+            with client:
+                client.get_cluster(environment_id)
+    except AccessError as error:
+        _LOG.warning("continuing without Nailgun: %s", error)
+        return replace(settings, nailgun=None)
+    except ConfigDBSyncError as error:
+        _LOG.info("cannot check the login, so the run will try again: %s", error)
+    return settings
 
 
 def _fetch_plugin_settings(session: Session, environment_id: int) -> PluginSection | None:

@@ -19,6 +19,9 @@ SERVICE_TYPE = "config"
 MASTER_DOMAIN = "fuel"
 """The name of the domain that holds a Fuel master's users and projects. Its ID is random."""
 
+FUEL_CLIENT_FILE = "~root/.config/fuel/fuel_client.yaml"
+"""Where a Fuel master keeps the login of the ``fuel`` command. Fuel does not update it when the password changes."""
+
 _NON_AUTH_OPTIONS = frozenset(
     {
         "cloud",

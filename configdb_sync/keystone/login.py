@@ -37,7 +37,8 @@ T = TypeVar("T")
 _LOG = logging.getLogger(__name__)
 _LOGIN_HINT = "set credentials in OS_* variables, clouds.yaml, the settings file or the plugin's settings"
 _AUTH_URL_HINT = "check OS_AUTH_URL; it should look like http://<master>:5000/v3 or https://<master>:8443/keystone/v3"
-_DOMAIN_HINT = f"on a Fuel master, set the Domain field or OS_DEFAULT_DOMAIN_NAME to {clouds.MASTER_DOMAIN!r}"
+_DOMAIN_HINT = f"on a Fuel master, set the domain field or OS_DEFAULT_DOMAIN_NAME to {clouds.MASTER_DOMAIN!r}"
+_CLIENT_HINT = f"unless you have configured a login, they come from {clouds.FUEL_CLIENT_FILE}"
 _SCOPE_OPTIONS = frozenset({"project_id", "project_name", "tenant_id"})
 _VERSION_SUFFIX = re.compile(r"/v\d+(\.\d+)?\Z")
 _GENERIC_401_MESSAGE = "the request you have made requires authentication"
@@ -146,9 +147,10 @@ class Login:
         if not self.cloud.auth_type.endswith("password"):
             return AccessError(f"{message}{detail}", hint=_LOGIN_HINT)
         if not self._can_log_in_unscoped():
+            is_master = self.cloud.user_domain.value == clouds.MASTER_DOMAIN
             return AccessError(
                 f"{message}: the user or the password is wrong, or the user is in another domain{detail}",
-                hint=f"check the user name, password and domain; {_DOMAIN_HINT}",
+                hint=f"check the user name, password and domain; {_CLIENT_HINT if is_master else _DOMAIN_HINT}",
             )
         return AccessError(
             f"{message} to project {project}: the password is correct, but there is no such project, or the user has"

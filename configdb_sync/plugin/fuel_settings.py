@@ -7,8 +7,9 @@ verbatim and holds Nailgun's own keys and the plugin's constants.
 from __future__ import annotations
 
 import dataclasses
+import logging
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
@@ -18,9 +19,9 @@ from typing import Any
 from configdb_sync.common.yaml_input import InvalidYamlError, decode_yaml, load_yaml
 from configdb_sync.errors import SettingsError
 from configdb_sync.http.urls import get_host
-from configdb_sync.keystone.clouds import get_master_defaults
+from configdb_sync.keystone.clouds import FUEL_CLIENT_FILE, get_master_defaults
 from configdb_sync.settings import parsers
-from configdb_sync.settings.loader import Settings, SettingsLayer
+from configdb_sync.settings.loader import PARSERS, Settings, SettingsLayer
 from configdb_sync.settings.parsers import is_empty, parse_bool, parse_optional_setting, parse_setting, parse_string
 
 PLUGIN_NAME = "configdb-sync"
@@ -30,6 +31,9 @@ _PLUGINS_DIRECTORY = "var/www/nailgun/plugins"
 _ENVIRONMENT_KEYS = (PLUGIN_NAME, "master_ip", "plugins")
 
 _NO_LOGIN_ORIGIN = "not used: no user to log in as"
+_MASTER_ORIGIN = "default on a Fuel master"
+_KEYSTONE_PORT, _NAILGUN_PORT = 5000, 8443
+_LOG = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True)
@@ -98,6 +102,28 @@ class Master:
                 hostname = config.get("HOSTNAME", "")
                 hosts += [admin_ip, hostname, f"{hostname}.{config.get('DNS_DOMAIN')}", "localhost", "127.0.0.1", "::1"]
         return frozenset(str(host).lower() for host in hosts if host)
+
+    def read_admin_address(self) -> str | None:
+        """Return the master's address on the admin network, or None if this is no master or the user is not root."""
+        path = self.root / "etc/fuel/astute.yaml"
+        try:
+            network = _get_mapping(path, _read_yaml_keys(path, ("ADMIN_NETWORK",)), "ADMIN_NETWORK")
+            return parse_optional_setting(str(path), network, "ipaddress", parsers.parse_host)
+        except SettingsError:
+            return None
+
+    def read_client_login(self) -> dict[str, str]:
+        """Return the login of root's ``fuel`` client as ``OS_*`` variables, or nothing if it has no usable one (F7)."""
+        path = self.root / FUEL_CLIENT_FILE.removeprefix("~")
+        try:
+            config = _read_yaml_keys(path, ("OS_USERNAME", "OS_PASSWORD", "OS_TENANT_NAME"))
+            return {
+                "OS_USERNAME": parse_string(config.get("OS_USERNAME")),
+                "OS_PASSWORD": parsers.parse_secret(config.get("OS_PASSWORD")),
+                "OS_PROJECT_NAME": parse_string(config.get("OS_TENANT_NAME", "admin")),
+            }
+        except (SettingsError, ValueError):
+            return {}
 
     def read_fuel_release(self) -> str | None:
         """Return the master's own release, such as ``9.2``, as Nailgun reads it. Return None if it is unknown."""
@@ -226,6 +252,33 @@ _LOGIN_VARIABLES = {
     "region": "OS_REGION_NAME",
     "ca_file": "OS_CACERT",
 }
+_SETTING_ATTRIBUTES = ("tenant", "parallel", "unsafe_share")
+"""The attributes that have the name and the format of a setting."""
+_OPTIONAL_ATTRIBUTE_PARSERS = {
+    **{name: PARSERS[name] for name in _SETTING_ATTRIBUTES},
+    **{name: parsers.get_login_parser(name) for name in _LOGIN_VARIABLES},
+}
+
+
+def select_attributes(section: PluginSection) -> tuple[dict[str, Any], list[SettingsError]]:
+    """Return the attributes that apply, and an error for each optional one that was left out as invalid (F7).
+
+    Fuel saves what a field held when the form hid it, and nothing validates that.
+    """
+    unused_names = set()
+    if section.attributes.get("configdb") == "embedded":
+        unused_names = {*_LOGIN_VARIABLES, "verify_tls"}
+    elif section.attributes.get("verify_tls") is False:
+        unused_names = {"ca_file"}
+    attributes = {name: value for name, value in section.attributes.items() if name not in unused_names}
+    errors = []
+    for name, parser in _OPTIONAL_ATTRIBUTE_PARSERS.items():
+        try:
+            parse_optional_setting(section.origin, attributes, name, parser)
+        except SettingsError as error:
+            errors.append(error)
+            del attributes[name]
+    return attributes, errors
 
 
 def build_layer(
@@ -242,13 +295,12 @@ def build_layer(
         "configdb": _parse_configdb(origin, attributes),
         "configdb_ca": parse_optional(attributes, "ca_file", parsers.parse_string),
         "failure_policy": _parse_failure_policy(origin, attributes),
-        # These have the same names as the settings, and are validated with them.
-        **{name: attributes.get(name) for name in ("tenant", "parallel", "unsafe_share", "page_url")},
+        **{name: attributes.get(name) for name in _SETTING_ATTRIBUTES},
         "data_sources": _parse_metadata_list(origin, metadata, "data_sources", parsers.parse_name_list),
         "writable": _parse_metadata_list(origin, metadata, "writable", parsers.parse_writable_paths),
     }
     login = {
-        variable: parse_optional(attributes, name, parsers.get_login_parser(variable.removeprefix("OS_").lower()))
+        variable: parse_optional(attributes, name, _OPTIONAL_ATTRIBUTE_PARSERS[name])
         for name, variable in _LOGIN_VARIABLES.items()
     }
     login["OS_INTERFACE"] = parse_optional(metadata, "interface", parsers.parse_string)
@@ -261,8 +313,8 @@ def build_layer(
     }
     if master_ip is not None:
         host = parse_setting(origin, "master_ip", master_ip, parsers.parse_host)
-        fields["nailgun"] = f"https://{host}:{ports['nailgun'] or 8443}"
-        login["OS_AUTH_URL"] = login["OS_AUTH_URL"] or f"http://{host}:{ports['keystone'] or 5000}"
+        fields["nailgun"] = f"https://{host}:{ports['nailgun'] or _NAILGUN_PORT}"
+        login["OS_AUTH_URL"] = login["OS_AUTH_URL"] or f"http://{host}:{ports['keystone'] or _KEYSTONE_PORT}"
     return SettingsLayer(
         origin,
         {name: value for name, value in fields.items() if not is_empty(value)},
@@ -326,7 +378,7 @@ def load_plugin_layers(
     section, master_ip = master.read_environment(env)
     if section is None and not staged:
         return ()
-    file_layers = [] if section is None else [_build_section_layer(section, master_ip)]
+    file_layers = [] if section is None else [_build_section_layer(section, master_ip, warn=staged)]
     plugin_dir = master.find_plugin_directory(package_dir)
     default_layers = [] if plugin_dir is None else [_build_section_layer(master.read_defaults(plugin_dir), master_ip)]
     nailgun_layers = []
@@ -338,13 +390,57 @@ def load_plugin_layers(
     )
 
 
+def add_client_login(settings: Settings, master: Master, plugin_layers: Sequence[SettingsLayer]) -> Settings:
+    """Return the settings with the master's Keystone and Nailgun, and the ``fuel`` client's login, as defaults (F7).
+
+    Nothing is added if the settings name the Keystone or Nailgun of another machine, which must not get that login.
+    """
+    settings = _drop_incomplete_login(settings, {layer.origin for layer in plugin_layers})
+    address = master.read_admin_address()
+    hosts = {get_host(url) for url in (settings.login.get("OS_AUTH_URL"), settings.nailgun) if url}
+    if address is None or "OS_CLOUD" in settings.login or not hosts <= master.find_hosts(None):
+        return settings
+    client_login = master.read_client_login()
+    if settings.has_credentials:
+        # Like the client, use its project for another user too. Tokens and application credentials bring their own.
+        needs_project = "OS_PASSWORD" in settings.login
+        client_login = {name: value for name, value in client_login.items() if needs_project and "PROJECT" in name}
+    elif not client_login:
+        return settings
+    if not {"OS_PROJECT_ID", "OS_TENANT_NAME"}.isdisjoint(settings.login):
+        client_login.pop("OS_PROJECT_NAME", None)
+    client_origins = dict.fromkeys(client_login, FUEL_CLIENT_FILE)
+    return dataclasses.replace(
+        settings,
+        login={"OS_AUTH_URL": f"http://{address}:{_KEYSTONE_PORT}", **client_login, **settings.login},
+        login_origins={"OS_AUTH_URL": _MASTER_ORIGIN, **client_origins, **settings.login_origins},
+        nailgun=settings.nailgun or f"https://{address}:{_NAILGUN_PORT}",
+        origins=settings.origins if settings.nailgun else {**settings.origins, "nailgun": _MASTER_ORIGIN},
+    )
+
+
+def _drop_incomplete_login(settings: Settings, plugin_origins: Collection[str]) -> Settings:
+    """Remove what the form says about the user, unless the sources together have all that a login needs."""
+    has_form_user = settings.login_origins.get("OS_USERNAME") in plugin_origins
+    is_complete = "OS_PASSWORD" in settings.login if has_form_user else settings.has_credentials
+    if is_complete:
+        return settings
+    user_variables = {_LOGIN_VARIABLES[name] for name in ("username", "password", "project", "domain")}
+    origins = {
+        name: origin
+        for name, origin in settings.login_origins.items()
+        if name not in user_variables or origin not in plugin_origins
+    }
+    return dataclasses.replace(settings, login={name: settings.login[name] for name in origins}, login_origins=origins)
+
+
 def add_master_defaults(settings: Settings, master: Master, environ: Mapping[str, str]) -> Settings:
     """Return the settings with the defaults that a login to the master's Keystone needs (F6).
 
     ``environ`` is the process environment, which locates ``clouds.yaml``.
     """
     defaults = get_master_defaults({**environ, **settings.login}, master.find_hosts(settings.nailgun))
-    origins = {**settings.login_origins, **dict.fromkeys(defaults, "default on a Fuel master")}
+    origins = {**settings.login_origins, **dict.fromkeys(defaults, _MASTER_ORIGIN)}
     return dataclasses.replace(settings, login={**settings.login, **defaults}, login_origins=origins)
 
 
@@ -363,13 +459,20 @@ def drop_nailgun_without_login(settings: Settings, layers: Sequence[SettingsLaye
 def build_no_nailgun_error(settings: Settings) -> SettingsError:
     """Return the error that says why the settings have no Nailgun: its address is missing, or the login."""
     if settings.origins.get("nailgun") == _NO_LOGIN_ORIGIN:
-        return SettingsError(
-            "there is no user to log in to Nailgun as",
-            hint="add `login:` with a Fuel user's username, password and project_name to"
-            " /etc/configdb-sync/settings.yaml, or fill in the plugin's User and Password",
-        )
+        return build_no_login_error()
     return SettingsError("Nailgun is not configured", hint="set `nailgun` to https://<master>:8443")
 
 
-def _build_section_layer(section: PluginSection, master_ip: str | None) -> SettingsLayer:
-    return build_layer(section.origin, section.attributes, section.metadata, section.master_ip or master_ip)
+def build_no_login_error() -> SettingsError:
+    """Return the error for a master on which neither the ``fuel`` client nor the settings have a login."""
+    return SettingsError(
+        "there is no user to log in to Nailgun as",
+        hint=f"put a Fuel user's OS_USERNAME and OS_PASSWORD into {FUEL_CLIENT_FILE}, as for the fuel client",
+    )
+
+
+def _build_section_layer(section: PluginSection, master_ip: str | None, *, warn: bool = False) -> SettingsLayer:
+    attributes, errors = select_attributes(section)
+    for error in errors:
+        _LOG.log(logging.WARNING if warn else logging.INFO, "a field of the Fuel UI is ignored: %s", error)
+    return build_layer(section.origin, attributes, section.metadata, section.master_ip or master_ip)

@@ -38,7 +38,6 @@ NEW_OPTION, NEW_OPTION_VALUE = "instance_build_timeout", "86400"
 NEW_OPTION_KEY = f"configuration.nova_config.DEFAULT/{NEW_OPTION}.value"
 SERVICE, NOVA_CONFIG = "nova-compute", "/etc/nova/nova.conf"
 CERTIFICATE = "/var/lib/fuel/keys/master/nginx/nginx.crt"
-SETTINGS_FILE = "/etc/configdb-sync/settings.yaml"
 POLL_SECONDS = 5
 COMMAND_SECONDS = 600
 
@@ -235,12 +234,9 @@ class Nailgun:
         return dict(sections[PLUGIN])
 
     def enable_plugin(self, env: int) -> None:
-        """Enable the plugin with the embedded ConfigDB."""
+        """Tick the plugin's box, and change none of its fields (F7)."""
         section = self.get_plugin_section(env)
         section["metadata"]["enabled"] = True
-        for version in section["metadata"]["versions"]:
-            if version["metadata"]["plugin_id"] == section["metadata"]["chosen_id"]:
-                version["configdb"]["value"] = "embedded"
         self.request("PATCH", f"clusters/{env}/attributes", {"editable": {PLUGIN: section}})
 
     def list_deployment_ids(self, env: int) -> set[int]:
@@ -350,7 +346,7 @@ def check_nothing_to_deploy(master: Master, env: int) -> None:
     """Raise ``CheckError`` if ``configdb-sync deploy`` would run any task, or cannot run one."""
     plan = master.query("deploy", "--env", str(env), "--dry-run")
     if not plan["deployed_known"]:
-        raise CheckError(f"{PLUGIN} has no login for Nailgun; add it to {SETTINGS_FILE}, and run this check again")
+        raise CheckError(f"{PLUGIN} has no login for Nailgun; check that `fuel node` works on the master")
     if plan["batches"]:
         raise CheckError(f"some overrides are not deployed; see `{PLUGIN} deploy --env {env} --dry-run`")
 
@@ -448,9 +444,9 @@ def main(url: str, env: int | None, ssh: str | None, timeout: int, *, yes: bool)
     checks that `configdb-sync deploy` brings an override of debug, a new service option, and their removal to the
     running Nova on the computes.
 
-    The plugin must be installed and have a login for Nailgun, and the environment must have a compute. If the plugin is
-    already enabled, its settings are kept. You need an SSH key for root on the master, and the password of Fuel's
-    admin. OS_PASSWORD, OS_USERNAME, OS_PROJECT_NAME and OS_DEFAULT_DOMAIN_NAME are used if they are set.
+    The plugin must be installed, and the environment must have a compute. If the plugin is already enabled, its
+    settings are kept. You need an SSH key for root on the master, and the password of Fuel's admin.
+    OS_PASSWORD, OS_USERNAME, OS_PROJECT_NAME and OS_DEFAULT_DOMAIN_NAME are used if they are set.
     """
     address = urlsplit(url)
     if address.scheme != "https" or not address.hostname or address.username is not None:
@@ -466,7 +462,7 @@ def main(url: str, env: int | None, ssh: str | None, timeout: int, *, yes: bool)
 
     click.echo(f"In environment {env} ({cluster['name']}, {len(nodes)} nodes) on {address.hostname}, this check will:")
     if not is_enabled:
-        click.echo("- enable the plugin with the embedded ConfigDB, and leave it enabled")
+        click.echo("- enable the plugin with its defaults, and leave it enabled")
     click.echo("- run Deploy Changes twice; Fuel ERASES THE DISKS of nodes that are being added or removed")
     click.echo(f"- override {OVERRIDE_KEY} on one node, and remove the override again")
     click.echo(f"- change {DEBUG_KEY} and Nova's {NEW_OPTION} on the role {ROLE}, and change them back")

@@ -54,7 +54,9 @@ def get_settings(cli: CommandLine, *arguments: object) -> dict[str, Setting]:
 def test_plugin_settings_are_shown_with_their_origin(
     cli: CommandLine, master_root: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    write_plugin_settings(master_root, tenant="from-ui", parallel="7", username="lcm", password="CANARY")
+    write_plugin_settings(
+        master_root, configdb="catalog", tenant="from-ui", parallel="7", username="lcm", password="CANARY"
+    )
     monkeypatch.setenv("CONFIGDB_SYNC_TENANT", "from-variable")
     settings = get_settings(cli)
     origin = f"{master_root / FILE} (configdb-sync)"
@@ -110,12 +112,12 @@ def test_defaults_apply_if_the_plugin_is_not_enabled(cli: CommandLine, master_ro
     assert settings["configdb"] == ("embedded", "default")
 
 
+@pytest.mark.slow
 def test_deployment_without_an_environment_file_uses_the_plugins_defaults(
     cli: CommandLine, master_root: Path, tmp_path: Path
 ) -> None:
     result = cli("sync", "--env", 5, "--from", create_node_trees(tmp_path / "trees", "1"), "--stage", "main")
-    assert result.code == ExitCode.USAGE
-    assert "Keystone URL is not set" in result.out
+    assert result.code == ExitCode.OK, result.out
 
 
 @pytest.mark.parametrize(

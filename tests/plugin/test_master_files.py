@@ -102,7 +102,7 @@ def test_every_field_is_used_and_has_the_same_default_as_the_cli() -> None:
     section = Master().read_defaults(ROOT)
     ui_settings = read_settings({}, {}, None, [build_layer("ui", section.attributes, section.metadata, "10.20.0.2")])
     cli_settings = read_settings({}, {})
-    differences = {"configdb": "catalog", "nailgun": "https://10.20.0.2:8443"}
+    differences = {"nailgun": "https://10.20.0.2:8443"}
     for name in PARSERS:
         assert getattr(ui_settings, name) == differences.get(name, getattr(cli_settings, name)), name
     python_source = (ROOT / "configdb_sync/plugin/fuel_settings.py").read_text(encoding="utf-8")
@@ -110,22 +110,9 @@ def test_every_field_is_used_and_has_the_same_default_as_the_cli() -> None:
     ruby_file = ROOT / "deployment_scripts/puppet/configdb/lib/configdb_hiera/setup/node.rb"
     ruby_source = ruby_file.read_text(encoding="utf-8").replace("'", '"')
     all_sources = python_source + ruby_source + (ROOT / "deployment_tasks.yaml").read_text()
-    assert [name for name in FIELDS if f'"{name}"' not in all_sources and f".{name}." not in all_sources] == []
-
-
-def test_values_accepted_by_the_ui_are_valid_settings() -> None:
-    for name, valid_values, invalid_values in (
-        ("parallel", ["1", "64"], ["0", "65", "a", "1.5"]),
-        ("unsafe_share", ["0", "0.5", "1", "1.0"], ["1.1", "-1", "."]),
-        ("tenant", ["∑∞∆∏", "Bob's Tenant", "."], ["a/b", ""]),
-        ("configdb_url", ["https://a:1/x"], ["ftp://a", "", "https://a b"]),
-        ("ca_file", ["", "/etc/x"], ["etc/x"]),
-    ):
-        pattern = re.compile(FIELDS[name]["regex"]["source"])
-        assert [text for text in (*valid_values, *invalid_values) if pattern.search(text)] == valid_values, name
-        if name in PARSERS:
-            for text in valid_values:
-                PARSERS[name](text)
+    assert [name for name in FIELDS if f'"{name}"' not in all_sources and f".{name}." not in all_sources] == [
+        "advanced"
+    ]
 
 
 def test_hiera_backend_tasks_run_only_if_the_setting_is_or_was_enabled() -> None:
@@ -151,8 +138,3 @@ def test_master_task_runs_the_launcher_with_its_stage_and_environment(task: dict
     assert command == f"./deployment_scripts/upload_data_to_configdb --stage {stage} --env {{CLUSTER_ID}}"
     assert (task["type"], task["version"], task["role"]) == ("shell", "2.1.0", ["master"])
     assert task["parameters"]["timeout"] >= 300
-
-
-@pytest.mark.parametrize("name", ["username", "password", "project", "domain", "hiera_backend"])
-def test_login_and_hiera_fields_stay_visible_with_the_embedded_configdb(name: str) -> None:
-    assert not any("embedded" in restriction["condition"] for restriction in FIELDS[name]["restrictions"])

@@ -47,6 +47,7 @@ def test_disabled_plugin_is_recognized(tmp_path: Path, data_file: Path, plugins:
 
 def test_fake_deployment_data_matches_the_recording(release: str) -> None:
     recorded_data = yaml.safe_load(read_recording(release))
+    del recorded_data[PLUGIN_NAME]["page_url"]  # The form had this field when the data was recorded.
     values = {name: value for name, value in recorded_data[PLUGIN_NAME].items() if name != "metadata"}
     # The plugin declared this metadata when the data was recorded.
     generated_section = serialize_plugin(

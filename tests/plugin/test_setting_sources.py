@@ -75,7 +75,7 @@ def test_environment_file_is_found_in_each_release(master: Master, path: str) ->
 def test_missing_keys_use_the_plugin_defaults(master: Master) -> None:
     write_master_file(master, "etc/fuel/cluster/5/astute.yaml", SECTION.format(tenant="x"))
     settings = load_settings(master, staged=True)
-    assert settings.configdb == "catalog"
+    assert settings.configdb == "embedded"
     assert settings.origins["configdb"].endswith("environment_config.yaml")
 
 
@@ -95,8 +95,8 @@ def test_nailgun_settings_take_precedence_over_the_file_except_during_a_deployme
 def test_plugin_defaults_apply_to_an_environment_without_the_plugin_only_during_a_deployment(master: Master) -> None:
     assert load_settings(master, staged=False).configdb == "embedded"
     write_master_file(master, "etc/fuel/cluster/5/astute.yaml", "master_ip: 10.20.0.2\n")
-    assert load_settings(master, staged=False).configdb == "embedded"
-    assert load_settings(master, staged=True).configdb == "catalog"
+    assert load_settings(master, staged=False).origins["configdb"] == "default"
+    assert load_settings(master, staged=True).origins["configdb"].endswith("environment_config.yaml")
 
 
 def test_machine_that_is_not_a_fuel_master_has_no_plugin_layers(tmp_path: Path) -> None:

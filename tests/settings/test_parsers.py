@@ -141,7 +141,6 @@ PLUGIN_FIELDS = {
     "tenant": lambda settings: settings.tenant,
     "parallel": lambda settings: settings.parallel,
     "unsafe_share": lambda settings: settings.unsafe_share,
-    "page_url": lambda settings: settings.page_url,
 }
 PLUGIN_METADATA = {
     "interface": lambda settings: settings.login.get("OS_INTERFACE"),

@@ -53,3 +53,10 @@ def write_master_config(root: Path, address: str = "10.20.0.2") -> None:
     config = {"ADMIN_NETWORK": {"ipaddress": address}, "HOSTNAME": "fuel", "DNS_DOMAIN": "domain.tld"}
     # Fuel's set-up menu quotes every key.
     write_yaml(root / "etc/fuel/astute.yaml", config, quote='"')
+
+
+def write_client_config(root: Path, username: str | None, password: str | None) -> None:
+    """Write the settings of root's ``fuel`` client below ``root``, as a master's manifests do."""
+    config = {"SERVER_ADDRESS": "10.20.0.2", "SERVER_PORT": "8000", "KEYSTONE_PORT": "5000"}
+    login = {"OS_USERNAME": username, "OS_PASSWORD": password, "OS_TENANT_NAME": "admin"}
+    write_yaml(root / "root/.config/fuel/fuel_client.yaml", config | login)

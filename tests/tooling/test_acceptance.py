@@ -136,7 +136,7 @@ class FakeMaster:
 @pytest.fixture
 def master(cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[FakeMaster]:
     fake = FakeMaster(create_small_nailgun())
-    version = {"metadata": {"plugin_id": 1}, "configdb": {"value": "catalog"}}
+    version = {"metadata": {"plugin_id": 1}, "configdb": {"value": "embedded"}}
     section = {"metadata": {"enabled": False, "chosen_id": 1, "versions": [version]}}
     fake.nailgun.attributes = {"editable": {"configdb-sync": section}}
     fake.nailgun.handlers["/clusters/5/attributes"] = fake.respond
