@@ -105,7 +105,7 @@ def test_plugin_counts_as_enabled_only_if_it_is_in_the_plugins_list(node: FuelNo
     path = node.root / "etc/astute.yaml"
     path.write_text(yaml.safe_dump(yaml.safe_load(path.read_text()) | {"plugins": [{"name": "ldap"}]}))
     original_files = snapshot_contents(node.root)
-    assert "not listed in plugins" in node.run_and_get_status("on", code=1)
+    assert "not listed in plugins" in node.run_and_get_status("on")
     assert snapshot_contents(node.root) == original_files
     node.configure(metadata={"enabled": False})
     assert node.run_and_get_status("on").startswith("ok:")
@@ -119,14 +119,14 @@ def test_off_task_needs_neither_the_plugin_nor_ruby_if_the_backend_is_not_instal
 
 def test_failed_installation_leaves_a_link_to_the_script_for_later_removal(node: FuelNode) -> None:
     node.configure(ca_file="/nowhere.pem")
-    node.run_and_get_status("on", code=1)
+    node.run_and_get_status("on")
     assert node.settings.with_name("hiera_backend").resolve() == SCRIPT
 
 
-def test_nodes_log_in_as_the_upload_user_if_no_hiera_user_is_set(node: FuelNode) -> None:
+def test_nodes_never_get_the_login_that_uploads(node: FuelNode) -> None:
     node.configure(hiera_username="", hiera_password="", password=PASSWORD)
-    assert node.run_and_get_status("on").startswith("ok:")
-    assert yaml.safe_load(node.settings.read_text())["login"]["username"] == "uploader"
+    assert "no username for the nodes" in node.run_and_get_status("on")
+    assert not node.settings.exists()
 
 
 @pytest.mark.parametrize(
@@ -140,10 +140,10 @@ def test_nodes_log_in_as_the_upload_user_if_no_hiera_user_is_set(node: FuelNode)
         ({"ca_file": "/nowhere.pem"}, "cannot read ca_file /nowhere.pem"),
     ],
 )
-def test_unusable_settings_fail_the_task(node: FuelNode, changes: dict[str, str], reason: str) -> None:
+def test_unusable_settings_leave_the_node_on_its_files(node: FuelNode, changes: dict[str, str], reason: str) -> None:
     node.configure(**changes)
-    line = node.run_and_get_status("on", code=1)
-    assert line.startswith("failed: ")
+    line = node.run_and_get_status("on")
+    assert line.startswith("warning: ")
     assert reason in line
     assert node.hiera_yaml == FUEL_HIERA_YAML
 
@@ -159,7 +159,7 @@ def test_operator_settings_are_used_and_kept(node: FuelNode, tmp_path: Path) -> 
     node.run("off")
     assert node.settings.exists()
     node.settings.chmod(0o640)
-    assert "accessible to other users" in node.run_and_get_status("on", code=1)
+    assert "accessible to other users" in node.run_and_get_status("on")
 
 
 def test_data_sources_setting_is_applied(node: FuelNode) -> None:
@@ -177,7 +177,7 @@ def test_configdb_is_found_in_the_catalog_with_fuel_10_files(node: FuelNode) -> 
     cluster = {name: value for name, value in astute_data.items() if name != "uid"}
     (node.root / "etc/hiera/astute.yaml").unlink()
     (node.root / "etc/hiera/cluster.yaml").write_text(yaml.safe_dump(cluster))
-    assert "expected astute.yaml" in node.run_and_get_status("on", code=1)
+    assert "expected astute.yaml" in node.run_and_get_status("on")
     (node.root / "etc/hiera/node.yaml").write_text("uid: '1'\n")
     assert node.run_and_get_status("on").startswith("ok:")
     settings = yaml.safe_load(node.settings.read_text())
@@ -252,7 +252,7 @@ def test_task_commands_switch_hiera_to_configdb_and_back_in_a_chroot(node: FuelN
 def test_error_names_the_invalid_plugin_field(node: FuelNode, changes: dict[str, Any], reason: str) -> None:
     """U3: an invalid value is rejected rather than repaired or ignored."""
     node.configure(**changes)
-    assert reason in node.run_and_get_status("on", code=1)
+    assert reason in node.run_and_get_status("on")
     assert not node.settings.exists()
 
 

@@ -49,9 +49,13 @@ module ConfigdbHiera
         false
       end
 
-      # hiera.yaml is written last, so that a node that cannot reach ConfigDB keeps using its files.
       def turn_on(installation, out)
-        hiera_yamls = installation.prepare_hiera_yamls(keep_yaml_backend?)
+        install(installation, installation.prepare_hiera_yamls(keep_yaml_backend?), out)
+      end
+
+      # hiera.yaml is written last, so that a node that cannot use ConfigDB keeps using its files. They have the
+      # overrides too, so that is no reason to stop the deployment (F7).
+      def install(installation, hiera_yamls, out)
         settings = Node.new(installation.local_path(DATADIR)).settings unless installation.operator_settings?
         installation.link_script
         installation.write_settings(settings) if settings
@@ -59,7 +63,7 @@ module ConfigdbHiera
         count = fill_cache(installation, out)
         installation.write_hiera_yamls(hiera_yamls)
         out.puts "ok: Hiera uses ConfigDB; cached #{count} data sources"
-      rescue UnavailableError => error
+      rescue Error => error
         installation.restore_hiera_yamls
         out.puts "warning: #{error.message}; Hiera keeps using this node's files"
       end

@@ -28,7 +28,7 @@ module ConfigdbHiera
       # Returns the content of the backend's settings file as a Hash. Raises SettingsError.
       def settings
         reject("#{PLUGIN} is not listed in plugins; enable the plugin and deploy the node") unless plugin_enabled?
-        {
+        url_settings.merge(tls_settings).merge(
           'environment' => integer_fact('deployment_id'),
           'levels' => "nodes=#{fact('uid')}",
           'datadir' => @datadir,
@@ -36,7 +36,7 @@ module ConfigdbHiera
           'login' => login,
           'files' => FILE_ONLY_SOURCES + excluded_sources,
           'data_sources' => custom_sources
-        }.merge(url_settings).merge(tls_settings)
+        )
       end
 
       private
@@ -64,17 +64,17 @@ module ConfigdbHiera
       def tls_settings
         verify_tls = @plugin_settings['verify_tls']
         reject("#{PLUGIN}.verify_tls must be true or false") unless [nil, true, false].include?(verify_tls)
-        { 'insecure' => verify_tls == false, 'ca_file' => string_setting('ca_file') }.select { |_, value| value }
+        return { 'insecure' => true } if verify_tls == false
+        { 'ca_file' => string_setting('ca_file') }.select { |_, value| value }
       end
 
-      # Prefers the dedicated user for nodes to the user that uploads.
+      # Never falls back to the user that uploads, with whom any node could change all others.
       def login
-        hiera_username = string_setting('hiera_username')
         domain = string_setting('domain') || (master_keystone? ? MASTER_DOMAIN : Settings::DEFAULT_DOMAIN)
         values = {
           'auth_url' => string_setting('auth_url') || "http://#{master_host}:#{port_setting('keystone_port', 5000)}",
-          'username' => hiera_username || string_setting('username'),
-          'password' => secret_setting(hiera_username ? 'hiera_password' : 'password'),
+          'username' => string_setting('hiera_username'),
+          'password' => secret_setting('hiera_password'),
           'project' => string_setting('project'),
           'region' => string_setting('region'),
           'interface' => string_setting('interface', @metadata),
