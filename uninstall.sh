@@ -11,16 +11,9 @@ if [ -n "$other_version" ]; then
     fi
 else
     # Remove the dashboard links if Nailgun is reachable. A failure must not block the removal.
-    for directory in /etc/fuel/cluster/*/ /var/lib/fuel/configs/*/; do
-        environment=$(basename "$directory")
-        case "$environment" in
-            ''|*[!0-9]*) ;;
-            *) timeout 30 "$plugin/deployment_scripts/configdb-sync" admin dashboard-link --remove --env "$environment" \
-                >/dev/null 2>&1
-                # After one timeout, the other environments would time out too.
-                [ $? != 124 ] || break ;;
-        esac
-    done
+    if [ -d /var/lib/configdb-sync ]; then
+        timeout 120 "$plugin/deployment_scripts/configdb-sync" admin status-page --remove >/dev/null 2>&1 || :
+    fi
     if [ -d /run/systemd/system ]; then
         systemctl disable configdb-sync-configdb.service configdb-sync-tenants.service configdb-sync-watch.timer || :
         systemctl stop configdb-sync-configdb.service configdb-sync-tenants.service configdb-sync-watch.timer \

@@ -12,6 +12,7 @@ from configdb_sync.api import sources
 from configdb_sync.api.arguments import Names
 from configdb_sync.api.readers import load_reader_map
 from configdb_sync.api.session import Session
+from configdb_sync.api.systemd import ServiceDefinition, check_services
 from configdb_sync.api.workspace import Workspace
 from configdb_sync.backup.state_copy import verify_secrets
 from configdb_sync.backup.verification import CONFIGDB_DATABASE, STATE_DATABASE, verify_database
@@ -97,12 +98,13 @@ def run_checks(
     node: Names | None = None,
     role: Names | None = None,
     discovery_timeout: float = DISCOVERY_TIMEOUT_SECONDS,
+    services: Mapping[str, ServiceDefinition],
 ) -> Iterator[HealthCheck]:
     """Check each system in turn and yield the results. A failed check does not stop the others.
 
     With ``environment_id``, the environment is also looked up in ConfigDB and Nailgun. ``node`` and ``role`` select the
     nodes that must reply within ``discovery_timeout`` seconds. The default is the environment's nodes if they are
-    known, else all that reply.
+    known, else all that reply. ``services`` are the systemd services that the settings may enable.
     """
     yield _run_check("state directory", lambda: _check_state_directory(session))
     yield _run_check("database", lambda: _check_database(session))
@@ -110,6 +112,7 @@ def run_checks(
     yield _run_check("ConfigDB", lambda: _check_configdb(session, environment_id))
     yield _run_check("Nailgun", lambda: _check_nailgun(session, environment_id))
     yield _check_manifests(session, environment_id)
+    yield _run_check("services", lambda: check_services(session, services))
     uses_bus = node is not None or role is not None or _is_bus_configured(session)
     broker_check = _run_check("broker", lambda: _check_brokers(session) if uses_bus else None)
     yield broker_check

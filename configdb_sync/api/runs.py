@@ -21,7 +21,7 @@ from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.nailgun.roster import Roster
 from configdb_sync.overrides.progress import DeploymentSummary
-from configdb_sync.plugin.dashboard_link import update_link
+from configdb_sync.plugin.dashboard_link import get_page_url, update_link
 from configdb_sync.settings.loader import Settings
 from configdb_sync.store.runs import RunInfo
 from configdb_sync.sync.decision import Accept
@@ -214,12 +214,12 @@ class SyncJob:
         return summary
 
     def update_dashboard_link(self) -> None:
-        """During a deployment, make the link in the Fuel UI match ``page_url``. Failures are only logged.
+        """During a deployment, make the link in the Fuel UI lead to the status page. Failures are only logged.
 
         If too little time is left, the update is left to the next run.
         """
-        stage, page_url = self._options.stage, self._session.settings.page_url
-        # The first task of a deployment also runs without page_url, to remove an obsolete link.
+        stage, page_url = self._options.stage, get_page_url(self._session.settings)
+        # The first task of a deployment also runs without a page, to remove an obsolete link.
         should_update = stage is Stage.PRE or (stage is not None and page_url is not None)
         if not should_update or self.deadline.remaining_seconds < _LINK_UPDATE_SECONDS:
             return

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import functools
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Literal
+from typing import Any, Literal
 
 from configdb_sync.api.session import Session
 from configdb_sync.common.private_files import read_private_file
@@ -28,7 +28,7 @@ from configdb_sync.web.access import (
     limit_invalid_tokens,
 )
 from configdb_sync.web.bulkhead import Bulkhead
-from configdb_sync.web.service import TransportOptions, parse_listen_address
+from configdb_sync.web.service import ListenAddress, TransportOptions, parse_listen_address
 
 _MIN_TOKEN_LENGTH = 16
 
@@ -101,11 +101,23 @@ def run_configdb_server(
     ``on_ready`` receives the server's URL and, with token authentication, the path of the token file. Raises
     ``SettingsError`` or ``StateError`` before it starts listening.
     """
+    token_path = (options.token_file or session.state.token_file) if options.auth == "token" else None
+    app.serve(_build_server_settings(session, options), lambda url: on_ready(url, token_path))
+
+
+def check_configdb_server(session: Session, options: Mapping[str, Any]) -> dict[str, ListenAddress]:
+    """Raise what ``run_configdb_server`` would for invalid options. Return the address to listen on, by option."""
+    settings = _build_server_settings(session, ConfigDBServerOptions(**options))
+    app.check_settings(settings)
+    settings.access()
+    return {"listen": settings.listen}
+
+
+def _build_server_settings(session: Session, options: ConfigDBServerOptions) -> app.ServerSettings:
     cloud = clouds.read(session.environ) if options.auth == "keystone" else None
-    token, token_path = "", None
+    token = ""
     if options.auth == "token":
         token = session.state.read_token() if options.token_file is None else read_token(options.token_file)
-        token_path = options.token_file or session.state.token_file
 
     # Each worker calls the next three functions after the fork.
     def create_access() -> Access:
@@ -126,7 +138,7 @@ def run_configdb_server(
         return open_store(session.database_url, connections=1)
 
     create_policy()  # Reports an invalid policy before the fork.
-    settings = app.ServerSettings(
+    return app.ServerSettings(
         listen=parse_listen_address(options.listen),
         transport=options.transport,
         access=create_access,
@@ -136,7 +148,6 @@ def run_configdb_server(
         limits=ServerLimits(max_body_bytes=options.body_limit * 1024 * 1024, max_versions=options.versions),
         render_metrics=lambda: render_gauges(open_state_database(), session.clock),
     )
-    app.serve(settings, lambda url: on_ready(url, token_path))
 
 
 def read_token(path: Path) -> str:

@@ -2,40 +2,38 @@
 
 from __future__ import annotations
 
-import dataclasses
 import json
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 import msgspec
 
-from configdb_sync.api.session import Session
+from configdb_sync.api.session import Session, open_service_session
 from configdb_sync.common import formats
 from configdb_sync.common.private_files import write_file_atomically
-from configdb_sync.errors import SettingsError, StateError
+from configdb_sync.errors import ConfigDBSyncError, SettingsError
+from configdb_sync.http.transport import TransferLimits
+from configdb_sync.keystone.login import read_login
 from configdb_sync.overrides.expiry import parse_duration
-from configdb_sync.plugin import units
+from configdb_sync.plugin import sandbox, units
 from configdb_sync.plugin.units import DesiredUnitState, ServiceError, Systemd, UnitState, UnitStep
-from configdb_sync.settings.loader import SERVICES, read_settings
-from configdb_sync.settings.state_directory import locate_state
+from configdb_sync.settings.loader import ENABLED_KEY
 from configdb_sync.store.engine import parse_database_url
+from configdb_sync.web.service import ListenAddress
 
 __all__ = [
-    "ENABLED_KEY",
     "ServiceDefinition",
     "ServiceStatus",
     "ServiceUpdate",
     "UnitStep",
     "apply_services",
+    "check_services",
     "get_service_statuses",
 ]
 
 SYSTEMD = Systemd()
-
-ENABLED_KEY = "enabled"
-"""The key in a service's section that says whether it runs on this machine. All other keys are its options."""
 
 _INPUT_FILE_OPTIONS = (
     "token_file",
@@ -47,24 +45,46 @@ _INPUT_FILE_OPTIONS = (
     "configdb_ca",
 )
 _OUTPUT_FILE_OPTIONS = ("usage_log", "text_file")
+_KEYSTONE_LIMITS = TransferLimits(connect=5.0, read=20.0, total=30.0)
+
+StartupCheck = Callable[[Session, Mapping[str, Any]], Mapping[str, ListenAddress]]
+"""Raises what a service would raise when it starts with these options. Returns its addresses, by option."""
 
 
 @dataclass(frozen=True)
 class ServiceDefinition:
-    """The settings that a service reads, and the function that validates its section of the settings file."""
+    """The settings that a service reads, and the functions that validate its section of the settings file."""
 
     setting_names: Collection[str]
     parse_options: Callable[[Mapping[str, Any]], Mapping[str, Any]]
+    check_startup: StartupCheck
 
 
 @dataclass(frozen=True)
 class ServiceStatus:
-    """A service's unit compared with the settings file. ``pending_steps`` is empty if they match."""
+    """A service's unit compared with the settings file. ``pending_steps`` is empty if they match.
+
+    ``settings_error`` says why an enabled service could not work with these settings.
+    """
 
     name: str
     is_enabled: bool
     unit: UnitState
     pending_steps: tuple[UnitStep, ...]
+    settings_error: ConfigDBSyncError | None = None
+
+    @property
+    def problem(self) -> ConfigDBSyncError | None:
+        """What the operator must fix first, if anything."""
+        if self.settings_error is not None or not self.pending_steps:
+            return self.settings_error
+        hint = "run `configdb-sync admin services apply`"
+        if self.unit.failed or self.unit.last_run_failed:
+            return ServiceError(
+                "its last run ended with an error",
+                hint=f"see `journalctl -u {units.UNITS[self.name]} -n 20`, then {hint}",
+            )
+        return ServiceError("it does not match the settings", hint=hint)
 
 
 @dataclass(frozen=True)
@@ -74,7 +94,7 @@ class ServiceUpdate:
     name: str
     is_enabled: bool
     steps: tuple[UnitStep, ...]
-    error: ServiceError | None = None
+    error: ConfigDBSyncError | None = None
 
 
 def get_service_statuses(definitions: Mapping[str, ServiceDefinition]) -> list[ServiceStatus]:
@@ -85,9 +105,21 @@ def get_service_statuses(definitions: Mapping[str, ServiceDefinition]) -> list[S
 def apply_services(definitions: Mapping[str, ServiceDefinition]) -> Iterator[ServiceUpdate]:
     """Make each service match the settings file, and yield what was done. One failure does not stop the others.
 
-    Raises ``SettingsError`` or ``StateError``. The settings of all services are validated before any is changed.
+    A service that could not work with its settings is left as it is. Raises ``SettingsError`` or ``StateError``.
     """
     return (service.apply() for service in _load_services(definitions))
+
+
+def check_services(session: Session, definitions: Mapping[str, ServiceDefinition]) -> str | None:
+    """Describe the enabled services, or return None without any. Raises ``ServiceError`` if one has a problem."""
+    if not session.settings.services or not SYSTEMD.is_running():
+        return None
+    statuses = get_service_statuses(definitions)
+    for status in statuses:
+        if problem := status.problem:
+            raise ServiceError(f"{status.name}: {problem.message}", hint=problem.hint)
+    names = [status.name for status in statuses if status.is_enabled]
+    return f"{', '.join(names)} running" if names else None
 
 
 @dataclass(frozen=True)
@@ -95,10 +127,15 @@ class _Service:
     name: str
     session: Session
     is_enabled: bool
-    options: Mapping[str, Any]
-    """Everything that the service is started with: the settings that it reads, and its options."""
-    drop_ins: Mapping[str, str | None]
-    """The desired drop-in of each of its units."""
+    definition: ServiceDefinition
+    own_options: Mapping[str, Any]
+    drop_in: str | None
+
+    @property
+    def options(self) -> Mapping[str, Any]:
+        """Everything that the service is started with: the settings that it reads, and its own options."""
+        settings = {name: getattr(self.session.settings, name) for name in self.definition.setting_names}
+        return {**settings, **self.own_options}
 
     @property
     def unit(self) -> str:
@@ -106,18 +143,37 @@ class _Service:
         return units.TIMERS.get(self.name, units.UNITS[self.name])
 
     def get_status(self) -> ServiceStatus:
-        current_state = self._read_current_state()
-        return ServiceStatus(
-            self.name, self.is_enabled, current_state, units.plan_steps(current_state, self._get_desired_state())
-        )
+        current_state, settings_error = self._read_current_state(), None
+        try:
+            if self.is_enabled:
+                self._check_settings()
+        except ConfigDBSyncError as error:
+            settings_error = error
+        steps = units.plan_steps(current_state, self._get_desired_state())
+        return ServiceStatus(self.name, self.is_enabled, current_state, steps, settings_error)
+
+    def _check_settings(self) -> None:
+        """Raise ``ConfigDBSyncError`` if the service would fail to start, or fail at every request or run."""
+        unit = units.UNITS[self.name]
+        if not SYSTEMD.is_installed(self.unit):
+            raise ServiceError(f"the unit {self.unit} is not installed", hint="install the plugin's package")
+        for name in (*_INPUT_FILE_OPTIONS, "key_file", "nailgun_ca"):
+            if path := self.options.get(name):
+                sandbox.check_path(name, Path(path), writable=False, root=SYSTEMD.root)
+        for name, directory in _iter_output_directories(self.session, self.options):
+            sandbox.check_path(name, directory, writable=True, root=SYSTEMD.root)
+        for name, address in self.definition.check_startup(self.session, self.own_options).items():
+            sandbox.check_address(f"services.{self.name}.{name}", address, SYSTEMD.get_main_pid(unit))
+        if self.options.get("auth") == "keystone":
+            read_login(self.session.environ, limits=_KEYSTONE_LIMITS).get_token()
 
     def apply(self) -> ServiceUpdate:
         """Run the steps that make the unit match the settings. An error is returned in the result, not raised."""
         applied_steps = []
         try:
             status = self.get_status()
-            if self.is_enabled and not status.unit.installed:
-                raise ServiceError(f"the unit {self.unit} is not installed", hint="install the plugin's package")
+            if status.settings_error is not None:
+                return ServiceUpdate(self.name, self.is_enabled, (), status.settings_error)
             for step in status.pending_steps:
                 self._run_step(step)
                 applied_steps.append(step)
@@ -127,8 +183,11 @@ class _Service:
 
     def _run_step(self, step: UnitStep) -> None:
         if step in {UnitStep.WRITE, UnitStep.REMOVE}:
-            for unit, text in self.drop_ins.items():
-                SYSTEMD.write_drop_in(unit, text if self.is_enabled else None)
+            SYSTEMD.write_drop_in(self.unit, self.drop_in if self.is_enabled else None)
+        elif step is UnitStep.RERUN:
+            SYSTEMD.run("start", units.UNITS[self.name])  # This waits for the run, and fails if that does.
+        elif step is UnitStep.RESET:
+            SYSTEMD.run(step.value, units.UNITS[self.name])
         else:
             SYSTEMD.run(step.value, self.unit)
         if step in {UnitStep.START, UnitStep.RESTART}:
@@ -138,19 +197,17 @@ class _Service:
     def _get_desired_state(self) -> DesiredUnitState:
         if not self.is_enabled:
             return DesiredUnitState(enabled=False)
-        return DesiredUnitState(
-            enabled=True, drop_in=_combine_drop_ins(self.drop_ins.values()), fingerprint=self._compute_fingerprint()
-        )
+        return DesiredUnitState(enabled=True, drop_in=self.drop_in, fingerprint=self._compute_fingerprint())
 
     def _read_current_state(self) -> UnitState:
         active_state = SYSTEMD.get_active_state(self.unit)
         return UnitState(
-            installed=SYSTEMD.is_installed(self.unit),
             enabled=SYSTEMD.is_enabled(self.unit),
             active=active_state in {"active", "reloading"},
             failed=active_state in {"failed", "activating", "deactivating"},
-            drop_in=_combine_drop_ins(map(SYSTEMD.read_drop_in, self.drop_ins)),
+            drop_in=SYSTEMD.read_drop_in(self.unit),
             fingerprint=self._load_fingerprints().get(self.name),
+            last_run_failed=self.name in units.TIMERS and SYSTEMD.get_active_state(units.UNITS[self.name]) == "failed",
         )
 
     def _compute_fingerprint(self) -> str:
@@ -187,62 +244,31 @@ class _Service:
 def _load_services(definitions: Mapping[str, ServiceDefinition]) -> list[_Service]:
     """Return every service with its options from the settings file. Raises ``SettingsError`` if they are invalid."""
     SYSTEMD.check_running()
-    # The services run as root and do not inherit this process's environment variables.
-    settings = read_settings({}, {})
-    session = Session(dataclasses.replace(settings, state=str(locate_state(settings.state, {}, is_root=True))))
+    session = open_service_session()
     services = []
-    for name in SERVICES:
-        section = settings.services.get(name, {})
+    for name, definition in definitions.items():
+        section = session.settings.services.get(name, {})
         is_enabled = section.get(ENABLED_KEY, False)
         if not isinstance(is_enabled, bool):
             raise SettingsError(f"services.{name}.{ENABLED_KEY} is not a boolean", hint="use true or false")
-        options = {setting: getattr(settings, setting) for setting in definitions[name].setting_names}
-        options.update(definitions[name].parse_options(section))
-        services.append(_Service(name, session, is_enabled, options, _render_drop_ins(name, session, options)))
+        options, drop_in = definition.parse_options(section), None
+        if interval := options.get("interval"):
+            drop_in = units.render_timer_drop_in(parse_duration(interval, "interval").total_seconds())
+        services.append(_Service(name, session, is_enabled, definition, options, drop_in))
     return services
 
 
-def _render_drop_ins(service_name: str, session: Session, options: Mapping[str, Any]) -> dict[str, str | None]:
-    """Return the text of the drop-in for each unit of a service, or None for a unit that needs no drop-in."""
-    drop_ins: dict[str, str | None] = {}
-    if service_name in units.TIMERS:
-        interval = options.get("interval")
-        drop_ins[units.TIMERS[service_name]] = (
-            None
-            if interval is None
-            else units.render_timer_drop_in(parse_duration(interval, "interval").total_seconds())
-        )
-    try:
-        drop_ins[units.UNITS[service_name]] = units.render_service_drop_in(
-            service_name, _iter_output_directories(session, options)
-        )
-    except ValueError as error:
-        raise SettingsError(
-            f"services.{service_name} would write to a directory that a unit file cannot name: {error}",
-            hint="use another directory",
-        ) from None
-    return drop_ins
-
-
-def _iter_output_directories(session: Session, options: Mapping[str, Any]) -> Iterator[Path]:
-    """Yield the directories that a service writes to, which its unit must allow."""
-    yield session.state.path
-    for raw_url in filter(None, (session.settings.database, session.settings.configdb_database)):
-        try:
-            url = parse_database_url(raw_url, "a database")
-        except StateError:
-            continue  # The service reports an invalid URL when it starts.
-        if url.get_backend_name() == "sqlite" and url.database:
-            yield Path(url.database).absolute().parent
+def _iter_output_directories(session: Session, options: Mapping[str, Any]) -> Iterator[tuple[str, Path]]:
+    """Yield each directory that a service writes to, after the name of its setting. Raises ``StateError``."""
+    yield "state", session.state.path
+    for name in ("database", "configdb_database"):
+        if options.get(name):
+            url = parse_database_url(options[name], name)
+            if url.get_backend_name() == "sqlite" and url.database:
+                yield name, Path(url.database).parent
     for name in _OUTPUT_FILE_OPTIONS:
         if options.get(name):
-            yield Path(options[name]).absolute().parent
-
-
-def _combine_drop_ins(drop_ins: Iterable[str | None]) -> tuple[str | None, ...] | None:
-    """Return the drop-ins of a service's units as one comparable value, or None if there are none."""
-    texts = tuple(drop_ins)
-    return texts if any(text is not None for text in texts) else None
+            yield name, Path(options[name]).parent
 
 
 def _read_bytes_or_empty(path: Path) -> bytes:

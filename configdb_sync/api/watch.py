@@ -22,7 +22,7 @@ from configdb_sync.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.overrides.manager import OverrideManager
 from configdb_sync.overrides.warnings import WarningKind
-from configdb_sync.plugin.dashboard_link import update_link
+from configdb_sync.plugin.dashboard_link import get_page_url, update_link
 from configdb_sync.store.database import Database
 from configdb_sync.store.findings import FORGOTTEN, FindingStore
 from configdb_sync.store.gauges import render_gauges
@@ -210,8 +210,8 @@ class Watcher:
                 return
             with nailgun:
                 update_notifications(FindingStore(database, session.clock), nailgun, environment_id)
-                if session.settings.page_url is not None:
-                    update_link(nailgun, environment_id, session.settings.page_url, finding_count)
+                if page_url := get_page_url(session.settings):
+                    update_link(nailgun, environment_id, page_url, finding_count)
         except ConfigDBSyncError as error:
             _LOG.warning("environment %s: cannot notify the Fuel UI: %s", environment_id, error)
 

@@ -10,6 +10,7 @@ import msgspec
 
 from configdb_sync.api.doctor import DISCOVERY_TIMEOUT_SECONDS, HealthCheck, SettingInfo, list_settings, run_checks
 from configdb_sync.api.session import Session
+from configdb_sync.cli.admin.services import SERVICE_DEFINITIONS
 from configdb_sync.cli.help import command, replace_parameter_names
 from configdb_sync.cli.options import SETTING_OPTIONS, env_option, selection_options, with_session
 from configdb_sync.cli.output import output_option, show_json, show_message
@@ -35,9 +36,9 @@ def doctor(session: Session, *, environment: int | None, output_format: str, **s
     """Show all settings and test every connection.
 
     Prints each setting with its origin, reads the databases in full to find damage, and checks Keystone, ConfigDB,
-    Nailgun, the manifests, the broker and the nodes. Nodes have 5 seconds to reply, unless --mco-timeout is given. With
-    --node or --role, only those nodes are checked. Nothing is changed, except that a missing state directory is
-    created, the scan of the manifests is cached, and the databases of an older version are upgraded.
+    Nailgun, the manifests, the services, the broker and the nodes. Nodes have 5 seconds to reply, unless --mco-timeout
+    is given. With --node or --role, only those nodes are checked. Nothing is changed, except that a missing state
+    directory is created, the scan of the manifests is cached, and the databases of an older version are upgraded.
     """
     environment_id = environment or session.settings.env
     if environment_id is not None:
@@ -45,7 +46,7 @@ def doctor(session: Session, *, environment: int | None, output_format: str, **s
     has_explicit_timeout = session.settings.origins["mco_timeout"] == "--mco-timeout"
     timeout = session.settings.mco_timeout if has_explicit_timeout else DISCOVERY_TIMEOUT_SECONDS
     settings = list_settings(session)
-    results = run_checks(session, environment_id, discovery_timeout=timeout, **selection)
+    results = run_checks(session, environment_id, discovery_timeout=timeout, services=SERVICE_DEFINITIONS, **selection)
     if output_format == "text":
         _show_settings(settings)
         checks = _show_checks(results)

@@ -10,11 +10,11 @@ import click
 from click.core import ParameterSource
 
 from configdb_sync.api.session import Session
-from configdb_sync.api.systemd import ENABLED_KEY, ServiceDefinition
+from configdb_sync.api.systemd import ServiceDefinition, StartupCheck
 from configdb_sync.cli.options import F
 from configdb_sync.errors import SettingsError
 from configdb_sync.settings import parsers
-from configdb_sync.settings.loader import PARSERS
+from configdb_sync.settings.loader import ENABLED_KEY, PARSERS
 
 _EXCLUDED_PARAMETERS = frozenset(
     {*PARSERS, "settings_file", "help", "quiet", "debug", "service", "environments", "last", "output_format", "columns"}
@@ -47,10 +47,10 @@ def with_service_options(service: str, *, only_with: str | None = None, exclude:
     return decorate
 
 
-def build_service_definition(service: str, command: click.Command) -> ServiceDefinition:
+def build_service_definition(service: str, command: click.Command, check_startup: StartupCheck) -> ServiceDefinition:
     """Describe the settings and options of a service, given the command that runs it."""
     setting_names = [name for name in PARSERS if any(parameter.name == name for parameter in command.params)]
-    return ServiceDefinition(setting_names, functools.partial(parse_service_options, command, service))
+    return ServiceDefinition(setting_names, functools.partial(parse_service_options, command, service), check_startup)
 
 
 def parse_service_options(command: click.Command, service: str, section: Mapping[str, Any]) -> dict[str, Any]:

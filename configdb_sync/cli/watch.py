@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import secrets
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from datetime import datetime, timedelta
 from functools import partial
 from pathlib import Path
@@ -156,6 +156,13 @@ def watch(
         if text_file is not None:
             write_output_file(text_file, watcher.render_metrics(), "--text-file", mode=0o644)
     return exit_code
+
+
+def check_watch_options(_session: Session, options: Mapping[str, Any]) -> dict[str, Any]:
+    """Raise ``SettingsError`` for an invalid duration. This is the watch's ``StartupCheck``; it has no addresses."""
+    for name in options.keys() & {"jitter", "run_age", "expiring"}:
+        parse_duration(options[name], name)
+    return {}
 
 
 def _choose_random_delay_seconds(max_delay: timedelta) -> int:

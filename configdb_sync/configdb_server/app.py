@@ -214,18 +214,24 @@ class ServerSettings:
     render_metrics: Callable[[], bytes] | None = None
 
 
+def check_settings(settings: ServerSettings) -> None:
+    """Raise ``SettingsError`` if the server would expose passwords, and ``StateError`` for an unusable database."""
+    # Imported here because the in-process server does not need Tornado.
+    from configdb_sync.web.service import check_exposure
+
+    check_exposure(settings.listen, settings.transport, unauthenticated=settings.unauthenticated)
+    open_configdb(settings.database_url, connections=1).close()  # connections must not be inherited by the workers
+
+
 def serve(settings: ServerSettings, announce: Callable[[str], None]) -> None:
     """Run the server until SIGTERM or SIGINT. ``announce`` is called with the URL once it accepts connections.
 
-    Raises ``StateError`` if the database cannot be used, and ``SettingsError`` if the address cannot be bound or the
-    settings would expose the stored passwords.
+    Raises what ``check_settings`` raises, and ``SettingsError`` if the address cannot be bound.
     """
-    # Imported here because the in-process server does not need Tornado.
-    from configdb_sync.web.service import check_exposure, run_service
+    from configdb_sync.web.service import run_service
 
     listen, options = settings.listen, settings.transport
-    check_exposure(listen, options, unauthenticated=settings.unauthenticated)
-    open_configdb(settings.database_url, connections=1).close()  # connections must not be inherited by the workers
+    check_settings(settings)
 
     @contextmanager
     def open_application(_ports: list[int]) -> Iterator[ConfigDBApplication]:

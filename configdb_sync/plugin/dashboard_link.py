@@ -6,11 +6,29 @@ most one.
 
 from __future__ import annotations
 
+from configdb_sync.http.urls import get_host, is_loopback
 from configdb_sync.nailgun.client import NailgunClient
 from configdb_sync.nailgun.model import PluginLink
+from configdb_sync.settings.loader import ENABLED_KEY, Settings
 
 TITLE = "ConfigDB synchronization"
 DESCRIPTION = "Sync status of the nodes and ConfigDB, overrides and recent runs"
+
+
+def get_page_url(settings: Settings) -> str | None:
+    """Return the base URL at which browsers reach the tenant service, or None if they cannot.
+
+    Without the ``page_url`` setting it follows from the service's own address, so the two cannot disagree.
+    """
+    if settings.page_url is not None:
+        return settings.page_url.removesuffix("/status")  # The URL that the browser shows works too.
+    options = settings.services.get("tenants", {})
+    host, _, port = str(options.get("admin")).rpartition(":")
+    if host in {"0.0.0.0", "[::]"}:  # noqa: S104  # nothing is bound here
+        host = get_host(settings.nailgun or "")
+    url = f"https://{host}:{port}"
+    is_served = options.get(ENABLED_KEY) and options.get("tls_cert")
+    return url if is_served and host and port != "0" and not is_loopback(url) else None
 
 
 def build_page_url(base_url: str, env: int) -> str:

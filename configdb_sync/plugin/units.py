@@ -7,7 +7,7 @@ import hmac
 import json
 import shutil
 import subprocess
-from collections.abc import Hashable, Iterable, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import StrEnum
 from pathlib import Path
@@ -16,32 +16,9 @@ from typing import Any
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.settings.loader import SERVICES
 
-WRITABLE_DIRECTORIES = {
-    "configdb": frozenset({Path("/var/lib/configdb-sync")}),
-    "tenants": frozenset({Path("/var/lib/configdb-sync"), Path("/var/log/configdb-sync")}),
-    "watch": frozenset({Path("/var/lib/configdb-sync")}),
-}
-"""The directories that each installed unit may write to without a drop-in."""
-
-
 UNITS = {service: f"configdb-sync-{service}.service" for service in SERVICES}
 TIMERS = {"watch": "configdb-sync-watch.timer"}
 """Services that run periodically. Their timer is enabled and started instead of the service."""
-
-
-def render_service_drop_in(service: str, directories: Iterable[Path]) -> str | None:
-    """Return a drop-in that lets a service write to ``directories``, or None if its unit already allows that.
-
-    Raises ``ValueError`` for a path that cannot be written in a unit file.
-    """
-    default_directories = WRITABLE_DIRECTORIES[service]
-    extra_paths = sorted({str(path) for path in directories if not any(map(path.is_relative_to, default_directories))})
-    if any(character < " " or character in '"\\' for path in extra_paths for character in path):
-        raise ValueError("the path contains a control character, a quote or a backslash")
-    if not extra_paths:
-        return None
-    quoted_paths = " ".join('"' + path.replace("%", "%%") + '"' for path in extra_paths)
-    return f"# Written by `configdb-sync admin services apply`.\n[Service]\nReadWritePaths={quoted_paths}\n"
 
 
 def render_timer_drop_in(interval_seconds: float) -> str:
@@ -67,16 +44,17 @@ def compute_fingerprint(secret_key: bytes, config: Mapping[str, Any], file_conte
 class UnitState:
     """The current state of a unit.
 
-    ``failed`` includes a unit that is restarting after a failure. ``drop_in`` is the content of our drop-ins, or None
-    if there are none. ``fingerprint`` identifies the configuration that the unit was started with, if known.
+    ``failed`` includes a unit that is restarting after a failure. ``drop_in`` is the content of our drop-in, if any.
+    ``fingerprint`` identifies the configuration that the unit was started with, if known. ``last_run_failed`` is for
+    a timer, which stays active however often its service fails.
     """
 
-    installed: bool
     enabled: bool
     active: bool
     failed: bool = False
-    drop_in: Hashable = None
+    drop_in: str | None = None
     fingerprint: str | None = None
+    last_run_failed: bool = False
 
 
 @dataclass(frozen=True)
@@ -84,7 +62,7 @@ class DesiredUnitState:
     """The state that the settings file asks for."""
 
     enabled: bool
-    drop_in: Hashable = None
+    drop_in: str | None = None
     fingerprint: str | None = None
 
 
@@ -97,6 +75,7 @@ class UnitStep(StrEnum):
     DISABLE = "disable"
     START = "start"
     RESTART = "restart"
+    RERUN = "rerun"
     STOP = "stop"
     RESET = "reset-failed"
 
@@ -111,12 +90,14 @@ def plan_steps(current: UnitState, desired: DesiredUnitState) -> tuple[UnitStep,
     if not desired.enabled:
         if current.active or current.failed:
             steps.append(UnitStep.STOP)
-        if current.failed:
+        if current.failed or current.last_run_failed:
             steps.append(UnitStep.RESET)
     elif not current.active:
         steps.append(UnitStep.START)
     elif current.fingerprint != desired.fingerprint or current.drop_in != desired.drop_in:
         steps.append(UnitStep.RESTART)
+    if desired.enabled and current.last_run_failed:
+        steps.append(UnitStep.RERUN)
     return tuple(steps)
 
 
@@ -136,9 +117,13 @@ class Systemd:
     root: Path = Path("/")
     unit_directory: str = "etc/systemd/system"
 
+    def is_running(self) -> bool:
+        """Return whether this machine is running systemd."""
+        return shutil.which("systemctl") is not None and (self.root / "run/systemd/system").is_dir()
+
     def check_running(self) -> None:
         """Raise ``SettingsError`` unless this machine is running systemd."""
-        if shutil.which("systemctl") is None or not (self.root / "run/systemd/system").is_dir():
+        if not self.is_running():
             raise SettingsError(
                 "systemd is not running on this machine",
                 hint="run `configdb-sync serve configdb` and `configdb-sync serve tenants` under another supervisor",
@@ -151,6 +136,10 @@ class Systemd:
     def get_active_state(self, unit: str) -> str:
         """Return the unit's ``ActiveState``, such as ``active``, ``inactive`` or ``failed``."""
         return self._get_property("ActiveState", unit)
+
+    def get_main_pid(self, unit: str) -> int | None:
+        """Return the ID of a service's main process, or None if it is not running."""
+        return int(self._get_property("MainPID", unit) or 0) or None
 
     def is_installed(self, unit: str) -> bool:
         """Return whether systemd knows the unit."""

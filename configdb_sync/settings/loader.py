@@ -15,7 +15,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Annotated, Any, get_origin, get_type_hints
 
-from configdb_sync.common.private_files import read_private_file
+import yaml
+
+from configdb_sync.common.private_files import read_private_file, write_file_atomically
 from configdb_sync.common.redaction import is_misspelling
 from configdb_sync.common.yaml_input import InvalidYamlError, Position, compose_yaml, load_yaml
 from configdb_sync.errors import SettingsError
@@ -64,6 +66,11 @@ _SYNTAX_HINT = "write one `name: value` pair per line"
 
 SERVICES = ("configdb", "tenants", "watch")
 """The valid keys under ``services`` in the settings file. Each has a mapping of that service's options."""
+ENABLED_KEY = "enabled"
+"""The key in a service's section that says whether it runs on this machine. All other keys are its options."""
+
+_PAGE_FILE_NAME = "status-page.yaml"
+_PAGE_FILE_HEADER = "# Written by `configdb-sync admin status-page`. To change an option, set it in settings.yaml.\n"
 
 
 @dataclass(frozen=True)
@@ -196,6 +203,9 @@ def read_settings(
         SettingsError: A value is invalid, or a ``CONFIGDB_SYNC_*`` variable is unknown.
     """
     file_layers, services = _load_file(file)
+    if file in {None, DEFAULT_FILE}:
+        merged = {name: {**options, **services.get(name, {})} for name, options in read_page_services().items()}
+        services = {**services, **merged}
     all_layers = (_build_flags_layer(flags), _build_environment_layer(environ), *file_layers, *layers)
     fields: dict[str, Any] = {}
     origins: dict[str, str] = {}
@@ -210,6 +220,26 @@ def read_settings(
             break
     login, login_origins = _merge_login(all_layers)
     return Settings(**fields, origins=origins, login=login, login_origins=login_origins, services=services)
+
+
+def read_page_services() -> Mapping[str, Mapping[str, Any]]:
+    """Return the options that ``admin status-page`` has stored, by service. Raises ``SettingsError``."""
+    path = DEFAULT_FILE.with_name(_PAGE_FILE_NAME)
+    return _parse_services(path, _read_settings_file(path).get("services")) if path.exists() else {}
+
+
+def write_page_services(services: Mapping[str, Mapping[str, Any]]) -> None:
+    """Store what ``read_page_services`` returns. Raises ``SettingsError``."""
+    path = DEFAULT_FILE.with_name(_PAGE_FILE_NAME)
+    try:
+        if services:
+            write_file_atomically(path, _PAGE_FILE_HEADER + yaml.safe_dump({"services": services}))
+        else:
+            path.unlink(missing_ok=True)
+    except OSError as error:
+        raise SettingsError(
+            f"cannot write {path}: {error.strerror}", hint="install the plugin, and run as root"
+        ) from None
 
 
 def check_setting_names(names: Collection[str]) -> None:

@@ -29,7 +29,13 @@ from configdb_sync.tenants.status_chain import DriverChain
 from configdb_sync.tenants.status_drivers import DEFAULT_DRIVERS, DriverServices, load_drivers
 from configdb_sync.web.access import Access, OpenAccess, TokenAccess
 from configdb_sync.web.bulkhead import Bulkhead
-from configdb_sync.web.service import JsonFormatter, TextFormatter, install_formatter, parse_listen_address
+from configdb_sync.web.service import (
+    JsonFormatter,
+    ListenAddress,
+    TextFormatter,
+    install_formatter,
+    parse_listen_address,
+)
 
 _REQUEST_RETRY_POLICY = RetryPolicy(attempts=2, max_elapsed=5.0)
 """A client is waiting for the response, so give up on ConfigDB quickly. Pending work is retried later."""
@@ -69,6 +75,20 @@ def run_tenant_service(
         JsonFormatter(run=session.service_id) if options.log_format == "json" else TextFormatter(session.service_id)
     )
     install_formatter(formatter)
+    token_path = (options.token_file or session.state.tenants_token_file) if options.auth == "token" else None
+    service.serve(_build_service(session, options), lambda urls: on_ready(urls, token_path))
+
+
+def check_tenant_service(session: Session, options: TenantServiceOptions) -> dict[str, ListenAddress]:
+    """Raise what ``run_tenant_service`` would for invalid options. Return the addresses to listen on, by option."""
+    config = _build_service(session, options)
+    service.check_listeners(config)
+    with closing(session.open_registry(connections=1)) as registry:
+        config.drivers(registry, LazyClient(session.open_client), lambda _driver: None)
+    return {"admin": config.admin} | ({} if config.public is None else {"public": config.public})
+
+
+def _build_service(session: Session, options: TenantServiceOptions) -> service.TenantsService:
     authentication = _Authentication(
         session, options, options.create_keystone_bulkhead(session), options.create_keystone_bulkhead(session)
     )
@@ -97,7 +117,7 @@ def run_tenant_service(
     create_policy()
     with closing(session.open_registry(connections=1)) as registry:
         authentication.create_public_access(registry)
-    config = service.TenantsService(
+    return service.TenantsService(
         admin=parse_listen_address(options.admin, "--admin"),
         access=authentication.create_admin_access,
         database_url=session.database_url,
@@ -117,8 +137,6 @@ def run_tenant_service(
         admin_rate=options.admin_rate,
         metrics_tenants=options.metrics_tenants,
     )
-    token_path = (options.token_file or session.state.tenants_token_file) if options.auth == "token" else None
-    service.serve(config, lambda urls: on_ready(urls, token_path))
 
 
 @dataclass(frozen=True)

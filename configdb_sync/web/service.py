@@ -140,7 +140,7 @@ def run_service(
     tls = options.create_tls_context()
     max_connections = min(MAX_CONNECTIONS, _raise_open_file_limit() // 2)
     with ExitStack() as stack:
-        listeners = [stack.enter_context(_bind(address, flag)) for flag, address in addresses.items()]
+        listeners = [stack.enter_context(bind(address, flag)) for flag, address in addresses.items()]
         ports = [listener.getsockname()[1] for listener in listeners]
 
         async def serve(report_ready: Callable[[], None], stop_requested: asyncio.Event) -> None:
@@ -172,7 +172,7 @@ def run_service(
         WorkerPool(serve, options.workers).run(announce, on_stopping=stack.close)
 
 
-def _bind(listen: ListenAddress, flag: str) -> socket.socket:
+def bind(listen: ListenAddress, flag: str) -> socket.socket:
     """Return a non-blocking listener. ``[::]`` accepts IPv4 too. Raises ``SettingsError``."""
     is_ipv6 = ":" in listen.host
     family = socket.AF_INET6 if is_ipv6 else socket.AF_INET
@@ -182,7 +182,8 @@ def _bind(listen: ListenAddress, flag: str) -> socket.socket:
         )
     except (OSError, ValueError) as error:
         raise SettingsError(
-            f"cannot listen on {listen.format()}: {error}", hint=f"pass a different address to {flag}"
+            f"cannot listen on {listen.format()}: {error}",
+            hint=f"set {flag} to an address of this machine, with a free port",
         ) from None
     listener.setblocking(False)
     return listener

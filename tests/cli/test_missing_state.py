@@ -13,7 +13,6 @@ from tests.cli.support import walk_commands
 from tests.support.command_line import CommandLine
 
 COMMANDS_WITHOUT_PRIOR_STATE = {
-    "admin dashboard-link",
     "admin encryption add-key",
     "admin hiera-backend remove",
     "admin keystone",

@@ -7,20 +7,34 @@ import io
 import json
 import os
 import re
+import socket
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from configdb_sync.api import systemd
+from configdb_sync.api import session, systemd
 from configdb_sync.cli.main import main
 from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.plugin.fuel_settings import Master
 from configdb_sync.plugin.units import Systemd
+from configdb_sync.settings.loader import read_settings
+from tests.lab.certificates import create_master_certificate
+from tests.nailgun.conftest import create_small_nailgun
 from tests.support.command_line import CommandLine
+from tests.support.deployment_data import write_client_config, write_master_config
+from tests.support.keystone import PASSWORD, USER
+from tests.support.nailgun import Nailgun, serve_nailgun
+from tests.support.trees import create_node_trees
+
+# keystonemiddleware depends on webob, which imports the deprecated cgi module.
+pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore:'cgi' is deprecated:DeprecationWarning")]
 
 CONFIGDB, TENANTS = "configdb-sync-configdb.service", "configdb-sync-tenants.service"
 WATCH, TIMER = "configdb-sync-watch.service", "configdb-sync-watch.timer"
 
-# A fake systemctl. A unit is in a state if that state's directory has a file named after the unit.
+# A fake systemctl. A unit is in a state if that state's directory has a file named after the unit. The
+# process of an active unit is the test itself.
 SYSTEMCTL = """\
 #!/bin/sh
 cd {directory} && echo "$*" >> calls
@@ -28,6 +42,7 @@ case $1 in
     is-*) test -e "${{1#is-}}/$3" ;;
     show) case $2 in
             *LoadState) echo "LoadState=$(test -e "installed/$3" && echo loaded || echo not-found)" ;;
+            *MainPID) echo "MainPID=$(test -e "active/$3" && echo $PPID || echo 0)" ;;
             *ActiveState) for state in active failed activating; do
                     test ! -e "$state/$3" || {{ echo "ActiveState=$state"; exit; }}
                 done; echo ActiveState=inactive ;;
@@ -60,6 +75,12 @@ class FakeMachine:
         self.settings_file.touch(mode=0o600)
 
     def write_settings(self, text: str) -> None:
+        """Write the settings file. Enabled servers get a free port, because the default ones may be in use here."""
+        for service, option in (("configdb", "listen"), ("tenants", "admin")):
+            if f"{option}:" not in text:
+                text = text.replace(
+                    f"{service}: {{enabled: true", f"{service}: {{{option}: '127.0.0.1:0', enabled: true"
+                )
         self.settings_file.write_text(f"state: {self.command_line.state}\n{text}")
 
     def pop_calls(self) -> list[str]:
@@ -87,10 +108,14 @@ def machine(tmp_path: Path, cli: CommandLine, monkeypatch: pytest.MonkeyPatch) -
 
 
 def run_services(command: str, code: ExitCode = ExitCode.OK) -> str:
-    """Run an ``admin services`` command. ``CommandLine`` cannot, because these commands have no ``--state``."""
+    return run_admin("services", command, code=code)
+
+
+def run_admin(*arguments: str, code: ExitCode = ExitCode.OK) -> str:
+    """Run a command that manages services. ``CommandLine`` cannot, because these commands have no ``--state``."""
     out = io.StringIO()
     with contextlib.redirect_stdout(out), contextlib.redirect_stderr(out), pytest.raises(SystemExit) as exit_info:
-        main(["admin", "services", command])
+        main(["admin", *arguments])
     assert exit_info.value.code == code, out.getvalue()
     return out.getvalue()
 
@@ -104,10 +129,9 @@ def test_services_are_off_by_default(machine: FakeMachine) -> None:
 
 def test_enable_change_and_disable_are_idempotent(machine: FakeMachine) -> None:
     machine.write_settings("services: {configdb: {enabled: true}}\n")
-    assert "out of date" in run_services("status", ExitCode.PARTIAL)
-    assert "configdb: drop-in written" in run_services("apply")  # because the state directory is not the default
-    assert f'ReadWritePaths="{machine.command_line.state}"' in machine.read_drop_in(CONFIGDB)
-    assert machine.pop_calls() == ["daemon-reload", f"enable {CONFIGDB}", f"start {CONFIGDB}"]
+    assert "does not match the settings" in run_services("status", ExitCode.PARTIAL)
+    assert "configdb: enabled, started" in run_services("apply")
+    assert machine.pop_calls() == [f"enable {CONFIGDB}", f"start {CONFIGDB}"]
     for _ in range(2):
         assert run_services("apply") == "configdb: up to date\ntenants: off\nwatch: off\n"
     assert machine.pop_calls() == []
@@ -119,29 +143,37 @@ def test_enable_change_and_disable_are_idempotent(machine: FakeMachine) -> None:
     assert machine.pop_calls() == [f"restart {CONFIGDB}"]
     machine.write_settings("services: {configdb: {enabled: false, workers: 3}}\n")
     assert "disabled, stopped" in run_services("apply")
-    assert machine.pop_calls() == ["daemon-reload", f"disable {CONFIGDB}", f"stop {CONFIGDB}"]
-    assert machine.read_drop_in(CONFIGDB) == ""
+    assert machine.pop_calls() == [f"disable {CONFIGDB}", f"stop {CONFIGDB}"]
     assert "configdb: off" in run_services("apply")
     assert machine.pop_calls() == []
 
 
-def test_new_password_or_certificate_restarts_the_service(machine: FakeMachine, tmp_path: Path) -> None:
-    certificate, key = tmp_path / "cert.pem", tmp_path / "key.pem"
-    certificate.write_text("1")
-    key.write_text("CANARY-key")
+@pytest.fixture
+def nailgun() -> Iterator[Nailgun]:
+    """A Nailgun with a Keystone."""
+    with serve_nailgun(server := create_small_nailgun()):
+        yield server
+
+
+def test_new_password_or_certificate_restarts_the_service(
+    machine: FakeMachine, nailgun: Nailgun, tmp_path: Path
+) -> None:
+    certificate, key = create_master_certificate(tmp_path)
     settings_template = f"""
 services:
-  tenants: {{enabled: true, auth: keystone, tls_cert: {certificate}, tls_key: {key}, usage_log: /srv/usage/u.log}}
-login: {{auth_url: "http://127.0.0.1:5000", username: lcm, password: CANARY-%s}}
+  tenants: {{enabled: true, auth: keystone, tls_cert: {certificate}, tls_key: {key}}}
+login: {{auth_url: "{nailgun.url}/keystone/v3", default_domain_name: fuel, username: lcm, password: CANARY-%s}}
 """
+    nailgun.keystone.users["lcm"] = ("CANARY-one", {})
     machine.write_settings(settings_template % "one")
     run_services("apply")
-    assert '"/srv/usage"' in machine.read_drop_in(TENANTS)
     machine.pop_calls()
     machine.write_settings(settings_template % "two")
+    assert "refused the login" in run_services("apply", ExitCode.PARTIAL)
+    nailgun.keystone.users["lcm"] = ("CANARY-two", {})
     run_services("apply")
     assert machine.pop_calls() == [f"restart {TENANTS}"]
-    certificate.write_text("2")
+    create_master_certificate(tmp_path)
     run_services("apply")
     assert machine.pop_calls() == [f"restart {TENANTS}"]
     run_services("apply")
@@ -165,14 +197,61 @@ def test_fingerprints_of_a_newer_version_are_refused(machine: FakeMachine) -> No
     assert (machine.pop_calls(), path.read_text()) == ([], '{"version": 2}')
 
 
-def test_postgresql_urls_do_not_become_writable_directories(machine: FakeMachine) -> None:
+@pytest.mark.parametrize(
+    ("options", "reason"),
+    [
+        ("admin: '0.0.0.0:0'", "without TLS"),
+        ("admin: '192.0.2.77:8083', behind_proxy: true", "cannot listen on 192.0.2.77"),
+        ("admin: '127.0.0.1:443'", "above 1023"),
+        ("admin: localhost", "HOST:PORT"),
+        ("drivers: snyc", "not installed"),
+        ("auth: keystone", "Keystone URL is not set"),
+        ("tls_cert: ROOT/settings.yaml, tls_key: ROOT/settings.yaml", "cannot load the certificate"),
+        ("policy_file: ROOT/missing", "does not exist"),
+        ("policy_file: ROOT/tmp/policy.yaml", "protects /tmp"),
+        ("usage_log: ROOT/etc/usage.log", "protects /etc"),
+        ("usage_log: ROOT/read-only/usage.log", "without root's privileges"),
+        ("usage_log: usage.log", "relative path"),
+    ],
+)
+def test_settings_that_cannot_work_leave_the_service_running(machine: FakeMachine, options: str, reason: str) -> None:
+    (machine.directory / "read-only").mkdir(mode=0o555)
+    machine.write_settings("services: {tenants: {enabled: true}}\n")
+    run_services("apply")
+    machine.pop_calls()
     machine.write_settings(
-        "database: postgresql://lcm@one:5432,two:5432/lcm\n"
-        "configdb_database: postgresql://lcm@one:5432,two:5432/configdb\n"
-        "services: {configdb: {enabled: true}, tenants: {enabled: true}}\n"
+        f"services: {{tenants: {{enabled: true, {options}}}}}\n".replace("ROOT", str(machine.directory))
     )
-    assert "configdb: " in run_services("apply")
-    assert "one" not in machine.read_drop_in(CONFIGDB) + machine.read_drop_in(TENANTS)
+    for command in ("apply", "status"):
+        assert reason in " ".join(run_services(command, ExitCode.PARTIAL).split())
+    assert machine.pop_calls() == []
+
+
+def test_port_in_use_is_accepted_only_if_the_service_itself_has_it(machine: FakeMachine) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        port = listener.getsockname()[1]
+        machine.write_settings(f"services: {{configdb: {{enabled: true, listen: '127.0.0.1:{port}'}}}}\n")
+        assert "cannot listen" in run_services("apply", ExitCode.PARTIAL)
+        (machine.directory / "active" / CONFIGDB).touch()
+        assert "restarted" in run_services("apply")
+
+
+def test_watch_that_fails_is_not_reported_as_running(machine: FakeMachine, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delenv("CONFIGDB_SYNC_CONFIGDB_DATABASE")
+    machine.write_settings("services: {watch: {enabled: true, text_file: /srv/missing/watch.prom}}\n")
+    assert "mkdir -p /srv/missing" in run_services("apply", ExitCode.PARTIAL)
+    machine.write_settings("services: {watch: {enabled: true, jitter: soon}}\n")
+    assert "jitter" in run_services("apply", ExitCode.PARTIAL)
+    machine.write_settings("services: {watch: {enabled: true}}\n")
+    run_services("apply")
+    for state in ("failed", "broken"):
+        (machine.directory / state / WATCH).touch()
+    assert "watch: on in the settings, failed" in run_services("status", ExitCode.PARTIAL)
+    assert "FAIL  services" in machine.command_line("doctor").out
+    assert f"journalctl -u {WATCH}" in run_services("apply", ExitCode.PARTIAL)
+    (machine.directory / "broken" / WATCH).unlink()
+    assert "watch: ran again" in run_services("apply")
+    assert "ok    services" in machine.command_line("doctor").out
 
 
 def test_failing_service_is_reported_and_does_not_stop_the_others(machine: FakeMachine) -> None:
@@ -182,7 +261,7 @@ def test_failing_service_is_reported_and_does_not_stop_the_others(machine: FakeM
     assert f"Job for {CONFIGDB} failed" in output
     assert f"journalctl -u {CONFIGDB}" in output
     assert f"start {TENANTS}" in machine.pop_calls()
-    assert "failed, out of date" in run_services("status", ExitCode.PARTIAL)
+    assert "on in the settings, failed" in run_services("status", ExitCode.PARTIAL)
     (machine.directory / "broken" / CONFIGDB).unlink()
     assert "configdb: started" in run_services("apply")
     assert machine.pop_calls() == [f"start {CONFIGDB}"]
@@ -222,12 +301,15 @@ def test_invalid_settings_change_nothing(machine: FakeMachine, text: str, expect
     assert machine.pop_calls() == []
 
 
-def test_documented_example_works(machine: FakeMachine) -> None:
-    text = (Path(__file__).resolve().parents[2] / "docs/how-to/services.md").read_text(encoding="utf-8")
-    (example,) = re.findall(r"^```yaml\n(services:\n.*?)^```$", text, flags=re.MULTILINE | re.DOTALL)
-    machine.write_settings(example)
-    assert run_services("apply").count("started") == 2
-    assert machine.read_drop_in(TENANTS) == machine.read_drop_in(CONFIGDB), "the default log directory needs no drop-in"
+@pytest.mark.parametrize("page", ["services", "monitoring"])
+def test_documented_examples_have_only_valid_options(machine: FakeMachine, page: str) -> None:
+    text = (Path(__file__).resolve().parents[2] / f"docs/how-to/{page}.md").read_text(encoding="utf-8")
+    examples = re.findall(r"^```yaml\n(services:\n.*?)^```$", text, flags=re.MULTILINE | re.DOTALL)
+    assert examples
+    for example in examples:
+        # Their addresses and files exist only on a master.
+        machine.write_settings(example.replace("enabled: true", "enabled: false"))
+        run_services("apply")
 
 
 def test_missing_unit_or_systemd_is_reported(machine: FakeMachine) -> None:
@@ -240,22 +322,18 @@ def test_missing_unit_or_systemd_is_reported(machine: FakeMachine) -> None:
 
 def test_watch_is_controlled_through_its_timer(machine: FakeMachine) -> None:
     machine.write_settings("services: {watch: {enabled: true}}\n")
-    assert "watch: drop-in written, enabled, started" in run_services("apply")
+    assert "watch: enabled, started" in run_services("apply")
     assert machine.pop_calls()[-2:] == [f"enable {TIMER}", f"start {TIMER}"]
     assert machine.read_drop_in(TIMER) == ""
-    assert f'ReadWritePaths="{machine.command_line.state}"' in machine.read_drop_in(WATCH)
-    machine.write_settings(
-        "services: {watch: {enabled: true, interval: 1h, text_file: /srv/metrics/configdb_sync.prom}}\n"
-    )
+    machine.write_settings("services: {watch: {enabled: true, interval: 1h}}\n")
     assert "restarted" in run_services("apply")
     assert "OnActiveSec=\nOnActiveSec=60\nOnUnitInactiveSec=3600\n" in machine.read_drop_in(TIMER)
-    assert '"/srv/metrics"' in machine.read_drop_in(WATCH)
     assert "watch: up to date" in run_services("apply")
     machine.pop_calls()
     machine.write_settings("")
     assert "watch: drop-in removed, disabled, stopped" in run_services("apply")
     assert (machine.read_drop_in(TIMER), machine.read_drop_in(WATCH)) == ("", "")
-    assert machine.pop_calls() == ["daemon-reload", "daemon-reload", f"disable {TIMER}", f"stop {TIMER}"]
+    assert machine.pop_calls() == ["daemon-reload", f"disable {TIMER}", f"stop {TIMER}"]
     for invalid_option in ("interval: soon", "last: true", "environments: 1"):
         machine.write_settings(f"services: {{watch: {{enabled: true, {invalid_option}}}}}\n")
         run_services("apply", ExitCode.USAGE)
@@ -275,3 +353,67 @@ def test_watch_reads_its_section_only_with_the_service_flag(
         "it runs once, because the interval belongs to the timer"
     )
     assert file.exists()
+
+
+@pytest.fixture
+def master(machine: FakeMachine, nailgun: Nailgun, monkeypatch: pytest.MonkeyPatch) -> FakeMachine:
+    """A stock master with the address 10.20.0.2, whose environment 5 is deployed."""
+    root = machine.directory
+    monkeypatch.delenv("CONFIGDB_SYNC_CONFIGDB_DATABASE")
+    assert machine.command_line("sync", "--env", 5, "--from", create_node_trees(root / "trees", "1")).code == 0
+    write_master_config(root)
+    write_client_config(root, USER, PASSWORD)
+    (key_directory := root / "var/lib/fuel/keys/master/nginx").mkdir(parents=True)
+    create_master_certificate(key_directory)
+    (root / "rules").write_text("-P INPUT DROP\n-A INPUT -j ext-filter-input\n")
+    (root / "bin/iptables").write_text(f"#!/bin/sh\ncat {root}/rules\n")
+    (root / "bin/iptables").chmod(0o755)
+    monkeypatch.setattr(session, "MASTER", Master(root))
+    # This machine does not have the master's address.
+    monkeypatch.setattr("configdb_sync.plugin.sandbox.bind", lambda *_: socket.socket())
+    machine.write_settings(f"nailgun: {nailgun.url}\nlogin: {{auth_url: '{nailgun.url}/keystone/v3'}}\n")
+    return machine
+
+
+def test_one_command_turns_the_status_page_on_and_off(master: FakeMachine, nailgun: Nailgun) -> None:
+    """F7."""
+    settings_text = master.settings_file.read_text()
+    output = run_admin("status-page")
+    assert output.startswith("The status page is at https://10.20.0.2:8083/status\nSign in with your user")
+    assert "iptables -A ext-filter-input -p tcp --dport 8083 -j ACCEPT" in output
+    assert master.pop_calls() == [f"{verb} {unit}" for unit in (TENANTS, TIMER) for verb in ("enable", "start")]
+    assert [link["url"] for link in nailgun.links] == ["https://10.20.0.2:8083/status/environments/5"]
+    assert read_settings({}, {}).services["tenants"]["tls_key"].endswith("nginx.key")
+
+    (master.directory / "rules").write_text("-A ext-filter-input -p tcp -m tcp --dport 8083 -j ACCEPT\n")
+    assert "iptables" not in run_admin("status-page") + run_services("apply")
+    assert master.pop_calls() == []
+    assert "--dport 18083" in run_admin("status-page", "--listen", "10.20.0.2:18083")
+    run_admin("status-page")
+    assert master.pop_calls() == [f"restart {TENANTS}"]
+    assert [link["url"] for link in nailgun.links] == ["https://10.20.0.2:18083/status/environments/5"]
+
+    run_admin("status-page", "--remove")
+    assert master.pop_calls() == [f"{verb} {unit}" for unit in (TENANTS, TIMER) for verb in ("disable", "stop")]
+    assert (nailgun.links, master.settings_file.read_text()) == ([], settings_text)
+
+
+@pytest.mark.parametrize(
+    ("services", "reason"),
+    [
+        ("watch: {enabled: false}", "services.watch.enabled"),
+        ("watch: {text_file: /srv/missing/watch.prom}", "does not exist"),
+        ("tenants: {enabled: true}", "no fixed HTTPS address"),
+    ],
+)
+def test_refused_status_page_changes_nothing(master: FakeMachine, nailgun: Nailgun, services: str, reason: str) -> None:
+    master.settings_file.write_text(f"{master.settings_file.read_text()}services: {{{services}}}\n")
+    settings = read_settings({}, {})
+    assert reason in run_admin("status-page", code=ExitCode.USAGE)
+    assert (master.pop_calls(), nailgun.links, read_settings({}, {})) == ([], [], settings)
+
+
+def test_page_that_did_not_start_is_neither_announced_nor_linked(master: FakeMachine, nailgun: Nailgun) -> None:
+    (master.directory / "broken" / TENANTS).touch()
+    assert "https://" not in run_admin("status-page", code=ExitCode.PARTIAL)
+    assert nailgun.links == []

@@ -51,7 +51,7 @@ PARSE_ONLY = (
     "serve",
     "admin services",
     "admin keystone",
-    "admin dashboard-link",
+    "admin status-page",
     "admin encryption",
     "admin hiera-backend",
 )

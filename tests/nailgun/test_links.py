@@ -10,7 +10,8 @@ from werkzeug.wrappers import Response
 
 from configdb_sync.errors import EnvironmentMismatchError, NailgunError
 from configdb_sync.nailgun.model import PluginLink
-from configdb_sync.plugin.dashboard_link import TITLE, build_page_url, update_link
+from configdb_sync.plugin.dashboard_link import TITLE, build_page_url, get_page_url, update_link
+from configdb_sync.settings.loader import read_settings
 from tests.nailgun.conftest import ClientFactory, create_small_nailgun
 from tests.support.command_line import CommandLine
 from tests.support.nailgun import Nailgun, serve_with_login
@@ -79,28 +80,16 @@ def test_link_with_invalid_texts_is_tolerated_but_one_without_an_id_is_not(
         create_client(small_nailgun.url).list_links(5)
 
 
-def test_dashboard_link_command_creates_and_removes_the_link(tmp_path: Path) -> None:
-    small_nailgun, cli = create_small_nailgun(), CommandLine(tmp_path / "state")
-    with serve_with_login(small_nailgun) as url:
-        command = ("admin", "dashboard-link", "--env", 5, "--nailgun", url)
-        result = cli(*command, "--page-url", PAGE_URL)
-        assert result.code == 0
-        assert result.out.split()[-1] == build_page_url(PAGE_URL, 5)
-        assert cli(*command, "--remove").out == "Removed the dashboard link.\n"
-        assert cli(*command, "--remove").out == "There is no dashboard link to remove.\n"
-        result_without_url = cli(*command)
-        assert result_without_url.code == 2
-        assert "--page-url" in result_without_url.err
-    result_without_nailgun = cli("admin", "dashboard-link", "--env", 5, "--remove")
-    assert result_without_nailgun.code == 2
-    assert small_nailgun.links == []
+@pytest.mark.parametrize("suffix", ["", "/", "/status", "/status/"])
+def test_page_url_may_be_that_of_the_page_itself(suffix: str) -> None:
+    assert get_page_url(read_settings({"page_url": PAGE_URL + suffix}, {})) == PAGE_URL
 
 
 @pytest.mark.parametrize(
     "address", ["ftp://x", "https://", "https://a b", "https://u:p@x", "http://x/?q", "http://x{1}"]
 )
 def test_invalid_page_url_is_rejected(tmp_path: Path, address: str) -> None:
-    result = CommandLine(tmp_path / "state")("admin", "dashboard-link", "--env", 5, "--page-url", address)
+    result = CommandLine(tmp_path / "state")("sync", "--env", 5, "--page-url", address)
     assert result.code == 2
     assert "use a URL like" in result.err
 

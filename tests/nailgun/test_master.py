@@ -101,8 +101,6 @@ def test_deployment_stages_check_nodes_and_create_the_link(
         )
         assert result.out.count("has no node") == 1
     assert [link["url"] for link in nailgun.links] == [build_page_url(PAGE_URL, nailgun.env)]
-    removal = cli("admin", "dashboard-link", *master.build_options("--remove"))
-    assert (removal.code, removal.out, nailgun.links) == (ExitCode.OK, "Removed the dashboard link.\n", [])
 
 
 def test_sync_from_nailgun_uploads_the_deployment_data_once(cli: CommandLine, master: Master) -> None:
@@ -160,10 +158,9 @@ def test_keystones_advertised_url_is_ignored(cli: CommandLine, master: Master, m
     """U12: the Keystone behind nginx advertises http://10.20.0.2:5000, which must not be contacted."""
     for path in ("/keystone", "/keystone/v3"):
         monkeypatch.setenv("OS_AUTH_URL", master.https_url + path)
-        assert cli("admin", "dashboard-link", *master.build_options("--page-url", PAGE_URL)).code == ExitCode.OK
+        assert cli("doctor", *master.build_options()).code == ExitCode.OK
     monkeypatch.delenv("OS_AUTH_URL")
-    removal = cli("admin", "dashboard-link", *master.build_options("--remove"))
-    assert removal.out == "Removed the dashboard link.\n"
+    assert cli("doctor", *master.build_options()).code == ExitCode.OK
 
 
 def test_master_certificate_also_verifies_keystone(needs_nginx: None, keystone: peer.Keystone, tmp_path: Path) -> None:

@@ -51,7 +51,7 @@ def jail_with_plugin(rpm: Path, tmp_path_factory: pytest.TempPathFactory) -> Jai
 @pytest.fixture
 def master(jail_with_plugin: Jail) -> Jail:
     """The installed plugin, without any state or settings from earlier tests."""
-    for name in ("var/lib/configdb-sync", "etc/fuel", "trees", "etc/configdb-sync"):
+    for name in ("var/lib/configdb-sync", "etc/fuel", "trees", "etc/configdb-sync", "root/.config"):
         shutil.rmtree(jail_with_plugin.root / name, ignore_errors=True)
     return jail_with_plugin
 

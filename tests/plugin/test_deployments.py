@@ -23,9 +23,16 @@ from tests.peers import keystone as peer
 from tests.plugin.conftest import Bus, NailgunServer, connect_to_broker
 from tests.plugin.jail import Jail
 from tests.plugin.tasks import enable_plugin, run_stage
-from tests.support.deployment_data import RECORDINGS, read_recording, write_master_config, write_yaml
+from tests.plugin.test_services import write_settings
+from tests.support.deployment_data import (
+    RECORDINGS,
+    read_recording,
+    write_client_config,
+    write_master_config,
+    write_yaml,
+)
 from tests.support.fixtures import copy_nodes, require_data
-from tests.support.keystone import PASSWORD, PROJECT, USER
+from tests.support.keystone import PASSWORD, USER
 from tests.support.nailgun import Nailgun, load_nailgun
 from tests.support.simulator.tree import Tree, load_tree
 from tests.support.trees import create_node_trees
@@ -77,15 +84,21 @@ def assert_override_is_written(
     assert {name for name, tree in trees.items() if tree.is_modified} == {node_id}
 
 
+def set_up_client_login(master: Jail, nailgun: Nailgun, other_settings: str = "") -> None:
+    """Give the ``fuel`` client its login. The settings file only says where this test's Keystone is."""
+    write_master_config(master.root, "127.0.0.1")
+    write_client_config(master.root, USER, PASSWORD)
+    write_settings(master, f"login: {{auth_url: '{nailgun.url}/keystone/v3'}}\n{other_settings}\n")
+
+
 def test_deployment_works_with_the_embedded_configdb(
     master: Jail, bus: Bus, nailgun_server: NailgunServer, tmp_path: Path
 ) -> None:
     trees = load_trees(create_node_trees(tmp_path / "t", "1", "2", "3"))
     nailgun = create_small_nailgun(ENVIRONMENT).set_all_statuses("deploying")
     with bus(trees), nailgun_server(nailgun):
-        login = {"auth_url": f"{nailgun.url}/keystone/v3", "username": USER, "password": PASSWORD, "project": PROJECT}
-        page = {"page_url": "https://10.20.0.2:8083"}
-        enable_plugin(master, FILE, ENVIRONMENT, None, build_metadata(nailgun), configdb="embedded", **login, **page)
+        set_up_client_login(master, nailgun, "page_url: https://10.20.0.2:8083")
+        enable_plugin(master, FILE, ENVIRONMENT, None, build_metadata(nailgun))
         assert "CANARY" not in deploy(master)
         assert len(nailgun.links) == 1
         assert_override_is_written(master, trees)
@@ -94,8 +107,8 @@ def test_deployment_works_with_the_embedded_configdb(
             assert f"ok    {name}" in process.stdout
         assert f"/{FILE} (configdb-sync)" in " ".join(process.stdout.split())
         assert "CANARY" not in process.stdout + process.stderr
-        # uninstall.sh runs this.
-        assert master.run(f"configdb-sync admin dashboard-link --remove --env {ENVIRONMENT}").returncode == 0
+        # uninstall.sh runs this, also without systemd.
+        master.run("configdb-sync admin status-page --remove")
         assert nailgun.links == []
 
 
@@ -125,7 +138,7 @@ def test_recorded_fuel_9_data_deploys_with_a_login(
     with bus(trees), nailgun_server(nailgun):
         data = yaml.safe_load(read_recording(release)) | {"master_ip": "127.0.0.1"}
         section = data["configdb-sync"]
-        section.update(auth_url=f"{nailgun.url}/keystone/v3", username=USER, password=PASSWORD, project=PROJECT)
+        set_up_client_login(master, nailgun)
         section["metadata"].update(build_metadata(nailgun))
         write_yaml(master.root / "etc/fuel/cluster/1" / RECORDINGS[release], data)
         deploy(master, 1)
@@ -143,7 +156,7 @@ class Cloud:
 
     def build_login(self) -> dict[str, str]:
         """Return the plugin's login settings, without the password."""
-        return {"auth_url": self.keystone.url, "username": self.region, "region": self.region}
+        return {"configdb": "catalog", "auth_url": self.keystone.url, "username": self.region, "region": self.region}
 
     def write_password(self, password: str) -> None:
         """Store the password in the settings file on the master."""

@@ -106,7 +106,7 @@ def test_removing_the_active_version_activates_the_remaining_one(machine: Jail, 
     # Running services are restarted on the remaining version, and stay enabled.
     assert list_systemctl_verbs(machine) == ["daemon-reload", "try-restart"]
     # The dashboard links are still valid.
-    assert "dashboard-link" not in (machine.root / "calls").read_text()
+    assert "status-page" not in (machine.root / "calls").read_text()
     uninstall_versions(machine, "0.1")
     assert list_remaining_plugin_files(machine) == []
     assert list_systemctl_verbs(machine) == ["disable", "stop", "daemon-reload"]

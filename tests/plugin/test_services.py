@@ -47,7 +47,7 @@ def run_service(master: Jail, service: str) -> Iterator[tuple[subprocess.Popen[s
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as notify_socket:
         notify_socket.bind(str(socket_path))
         notify_socket.settimeout(TIMEOUT_SECONDS)
-        writable = [path.removeprefix("-") for path in directives["ReadWritePaths"].split()]
+        writable = [f"/var/{directory}/configdb-sync" for directory in ("lib", "cache", "log")]
         command = master.build_sandbox_command(
             directives["ExecStart"],
             writable,

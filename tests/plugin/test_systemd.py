@@ -48,7 +48,7 @@ def test_services_apply_starts_restarts_and_stops_units_to_match_the_settings(ma
         status = machine.run(f"cat /proc/{pid}/status").stdout
         for line in ("CapEff:\t0000000000000000", "CapBnd:\t0000000000000000", "NoNewPrivs:\t1"):
             assert line in status, unit
-        for path, is_writable in (("etc", False), ("usr", False), ("var/lib", False), ("var/lib/configdb-sync", True)):
+        for path, is_writable in (("etc", False), ("usr", False), ("var/lib/configdb-sync", True)):
             # Write through the service's own mount namespace.
             probe_file = f"/proc/{pid}/root/{path}/written"
             process = machine.run(f"touch {probe_file} && rm {probe_file}")

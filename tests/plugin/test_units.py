@@ -10,34 +10,26 @@ from pathlib import Path
 
 import pytest
 
+from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.plugin.units import (
     TIMERS,
     UNITS,
-    WRITABLE_DIRECTORIES,
     DesiredUnitState,
     UnitState,
     UnitStep,
     compute_fingerprint,
     plan_steps,
-    render_service_drop_in,
     render_timer_drop_in,
 )
 from tests.plugin.conftest import ROOT
 
-# The directives that CentOS 7's systemd 219 supports.
+# The directives that CentOS 7's systemd 219 supports. It warns about any other at each reload.
 KNOWN_TO_219 = {
     *("Description", "After", "Wants", "ConditionPathExists", "Type", "ExecStart", "Restart", "RestartSec"),
     *("RestartPreventExitStatus", "TimeoutStartSec", "TimeoutStopSec", "KillMode", "UMask", "NoNewPrivileges"),
     *("CapabilityBoundingSet", "PrivateTmp", "PrivateDevices", "ProtectHome", "ProtectSystem", "LimitCORE"),
     *("RestrictAddressFamilies", "SystemCallArchitectures", "LimitNOFILE", "WantedBy", "SuccessExitStatus"),
     *("OnActiveSec", "OnUnitInactiveSec", "AccuracySec"),
-}
-# Newer directives, which systemd 219 ignores with a warning.
-KNOWN_LATER = {
-    *("ReadWritePaths", "StateDirectory", "StateDirectoryMode", "CacheDirectory", "CacheDirectoryMode"),
-    *("LogsDirectory", "LogsDirectoryMode", "ProtectKernelTunables", "ProtectKernelModules", "ProtectKernelLogs"),
-    *("ProtectControlGroups", "ProtectClock", "ProtectHostname", "ProtectProc", "RestrictNamespaces"),
-    *("RestrictRealtime", "RestrictSUIDSGID", "LockPersonality", "RandomizedDelaySec"),
 }
 
 
@@ -49,17 +41,13 @@ def read_directives(service: str) -> list[tuple[str, str]]:
 @pytest.mark.parametrize("service", UNITS)
 def test_unit_works_with_systemd_219(service: str) -> None:
     directives = read_directives(service)
-    assert {name for name, _ in directives} <= KNOWN_TO_219 | KNOWN_LATER
-    # systemd 219 ignores `strict` and keeps the earlier value.
-    assert [value for name, value in directives if name == "ProtectSystem"] == ["full", "strict"]
+    assert {name for name, _ in directives} <= KNOWN_TO_219
+    assert [value for name, value in directives if name == "ProtectSystem"] == ["full"]
     values = dict(directives)
     command = "watch --service --quiet" if service == "watch" else f"serve {service}"
     assert values["ExecStart"] == f"/usr/bin/configdb-sync {command}"
     assert (values["NoNewPrivileges"], values["CapabilityBoundingSet"], values["UMask"]) == ("yes", "", "0077")
-    assert {Path(path.removeprefix("-")) for path in values["ReadWritePaths"].split()} == {
-        *WRITABLE_DIRECTORIES[service],
-        Path("/var/cache/configdb-sync"),
-    }
+    assert values["ProtectHome"] == "read-only", "the login of the fuel client must be readable"
     assert "User" not in values  # runs as root, like the task
 
 
@@ -69,24 +57,12 @@ def test_systemd_accepts_the_unit(service: str, tmp_path: Path) -> None:
     text = (ROOT / "services" / UNITS[service]).read_text()
     unit = tmp_path / UNITS[service]
     unit.write_text(text.replace("/usr/bin/configdb-sync", str(shutil.which("true"))))
-    drop_in = render_service_drop_in(service, [Path("/srv/a directory"), Path("/srv/100%")])
-    assert drop_in is not None
-    (tmp_path / f"{UNITS[service]}.d").mkdir()
-    (tmp_path / f"{UNITS[service]}.d/configdb-sync.conf").write_text(drop_in)
     environ = {"SYSTEMD_UNIT_PATH": f"{tmp_path}:", "PATH": "/usr/bin:/bin"}
     command = ["systemd-analyze", "verify", "--man=no", str(unit)]
     process = subprocess.run(command, env=environ, capture_output=True, text=True, check=False)
     warnings = [line for line in process.stderr.splitlines() if UNITS[service] in line]
     assert warnings == []
     assert process.returncode == 0, process.stderr
-    security = subprocess.run(
-        ["systemd-analyze", "security", "--offline=true", "--threshold=40", "--no-pager", str(unit)],
-        capture_output=True,
-        text=True,
-        check=False,
-    )
-    if "unrecognized option" not in security.stderr:
-        assert security.returncode == 0, security.stdout.splitlines()[-1]
 
 
 @pytest.mark.parametrize("timer", TIMERS.values())
@@ -94,8 +70,7 @@ def test_systemd_accepts_the_unit(service: str, tmp_path: Path) -> None:
 def test_systemd_accepts_the_timer(timer: str, tmp_path: Path) -> None:
     text = (ROOT / "services" / timer).read_text(encoding="ascii")
     directives = re.findall(r"^(\w+)=(.*)$", text, flags=re.MULTILINE)
-    assert {name for name, _ in directives} <= KNOWN_TO_219 | KNOWN_LATER
-    assert ("RandomizedDelaySec", "60") in directives
+    assert {name for name, _ in directives} <= KNOWN_TO_219
     (tmp_path / timer).write_text(text)
     service = (ROOT / "services" / timer.replace(".timer", ".service")).read_text()
     (tmp_path / timer.replace(".timer", ".service")).write_text(
@@ -110,22 +85,13 @@ def test_systemd_accepts_the_timer(timer: str, tmp_path: Path) -> None:
     assert process.returncode == 0, process.stderr
 
 
-def test_drop_in_lists_only_paths_that_the_unit_cannot_already_write() -> None:
-    assert (
-        render_service_drop_in("configdb", [Path("/var/lib/configdb-sync"), Path("/var/lib/configdb-sync/x")]) is None
-    )
-    assert render_service_drop_in("tenants", [Path("/var/log/configdb-sync")]) is None
-    assert "/var/log/configdb-sync" in (render_service_drop_in("configdb", [Path("/var/log/configdb-sync")]) or "")
-    assert render_service_drop_in("configdb", [Path("/srv/b"), Path("/srv/a"), Path("/srv/b")]) == (
-        '# Written by `configdb-sync admin services apply`.\n[Service]\nReadWritePaths="/srv/a" "/srv/b"\n'
-    )
-    for invalid_path in ("/srv/a\nExecStart=/bin/sh", '/srv/"', "/srv/\\x"):
-        with pytest.raises(ValueError, match="a control character"):
-            render_service_drop_in("configdb", [Path(invalid_path)])
+def test_watch_fails_if_it_could_not_check_anything() -> None:
+    success_codes = set(map(int, dict(read_directives("watch"))["SuccessExitStatus"].split()))
+    assert success_codes == {ExitCode.PARTIAL, ExitCode.UNSAFE, ExitCode.BUSY, ExitCode.DRIFT}
 
 
 TRANSITIONS = [
-    (UnitState(True, enabled, active, failed, drop_in, fingerprint), DesiredUnitState(desired, *inputs))
+    (UnitState(enabled, active, failed, drop_in, fingerprint), DesiredUnitState(desired, *inputs))
     for enabled, active, failed, drop_in, fingerprint, desired, inputs in itertools.product(
         (True, False),
         (True, False),
@@ -157,7 +123,7 @@ def apply_steps(current: UnitState, desired: DesiredUnitState) -> UnitState:
             active = step in {UnitStep.START, UnitStep.RESTART}
             failed = failed and step is UnitStep.STOP
             fingerprint = desired.fingerprint if active else fingerprint
-    return UnitState(True, enabled, active, failed, drop_in, fingerprint)
+    return UnitState(enabled, active, failed, drop_in, fingerprint)
 
 
 def test_planned_steps_reach_the_desired_state_from_every_state() -> None:
@@ -176,7 +142,7 @@ def assert_steps_reach_desired_state(current: UnitState, desired: DesiredUnitSta
     assert plan_steps(final_state, desired) == ()
     # A service in the desired state is not touched.
     if desired.enabled and current == UnitState(
-        installed=True, enabled=True, active=True, drop_in=desired.drop_in, fingerprint=desired.fingerprint
+        enabled=True, active=True, drop_in=desired.drop_in, fingerprint=desired.fingerprint
     ):
         assert plan_steps(current, desired) == ()
     if current.active and desired.enabled:

@@ -10,6 +10,8 @@ import pytest
 from werkzeug.wrappers import Response
 
 from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.nailgun.connect import connect
+from configdb_sync.plugin.dashboard_link import update_link
 from configdb_sync.store.findings import Finding, FindingKind
 from configdb_sync.watch.notifications import format_notification
 from tests.support.command_line import CommandLine
@@ -84,7 +86,8 @@ def test_dashboard_link_shows_the_number_of_findings(
     run_watch(synced_cli, nodes_dir, nailgun, *page_option)
     (link,) = nailgun.links
     assert link["description"].endswith(". 1 open finding")
-    assert synced_cli("admin", "dashboard-link", "--env", 5, "--nailgun", nailgun.url, *page_option).code == ExitCode.OK
+    with connect(nailgun.url, environ=nailgun.login) as client:
+        update_link(client, 5, page_option[1])
     assert link["description"].endswith(". 1 open finding"), "a command that does not know the count keeps it"
     assert synced_cli("sync", "--env", 5, "--from", nodes_dir).code == ExitCode.OK
     run_watch(synced_cli, nodes_dir, nailgun, *page_option)

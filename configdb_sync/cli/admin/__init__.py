@@ -13,9 +13,9 @@ COMMANDS: CommandTable = {
         "encryption": ("admin.encryption.encryption", "Manage the keys that encrypt the databases."),
     },
     "Setup": {
+        "status-page": ("admin.status_page.status_page", "Turn on the status page and the watch on a Fuel master."),
         "services": ("admin.services.services", "Manage the systemd services on this machine."),
         "keystone": ("admin.keystone.keystone", "Register ConfigDB in Keystone."),
-        "dashboard-link": ("admin.dashboard_link.dashboard_link", "Link the Fuel UI to the status page."),
         "hiera-backend": ("admin.hiera_backend.hiera_backend", "Manage the Hiera backend on the nodes."),
     },
 }

@@ -2,20 +2,24 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 import click
 
-from configdb_sync.api.systemd import UnitStep, apply_services, get_service_statuses
+from configdb_sync.api.serve import check_configdb_server
+from configdb_sync.api.systemd import ServiceUpdate, UnitStep, apply_services, get_service_statuses
 from configdb_sync.cli.help import CommandGroup
 from configdb_sync.cli.output import show_message
 from configdb_sync.cli.serve.configdb import serve_configdb
-from configdb_sync.cli.serve.tenants import serve_tenants
+from configdb_sync.cli.serve.tenants import check_tenants_options, serve_tenants
 from configdb_sync.cli.service_options import build_service_definition
-from configdb_sync.cli.watch import watch
+from configdb_sync.cli.watch import check_watch_options, watch
 from configdb_sync.common.exit_codes import ExitCode
 
-_DEFINITIONS = {
-    name: build_service_definition(name, command)
-    for name, command in {"configdb": serve_configdb, "tenants": serve_tenants, "watch": watch}.items()
+SERVICE_DEFINITIONS = {
+    "configdb": build_service_definition("configdb", serve_configdb, check_configdb_server),
+    "tenants": build_service_definition("tenants", serve_tenants, check_tenants_options),
+    "watch": build_service_definition("watch", watch, check_watch_options),
 }
 _STEP_DESCRIPTIONS = {
     UnitStep.WRITE: "drop-in written",
@@ -24,6 +28,7 @@ _STEP_DESCRIPTIONS = {
     UnitStep.DISABLE: "disabled",
     UnitStep.START: "started",
     UnitStep.RESTART: "restarted with new settings",
+    UnitStep.RERUN: "ran again without failing",
     UnitStep.STOP: "stopped",
     UnitStep.RESET: "failure cleared",
 }
@@ -41,11 +46,16 @@ def services() -> None:
 def apply() -> ExitCode:
     """Start and stop services to match the settings file.
 
-    Only services that differ from the settings file are changed. Environment variables are ignored, because the
-    services do not inherit them.
+    Only services that differ from the settings file are changed. One whose new settings cannot work is left as it is.
+    Environment variables are ignored, because the services do not inherit them.
     """
+    return show_updates(apply_services(SERVICE_DEFINITIONS))
+
+
+def show_updates(updates: Iterable[ServiceUpdate]) -> ExitCode:
+    """Print what was done to each service, and return the exit code."""
     exit_code = ExitCode.OK
-    for update in apply_services(_DEFINITIONS):
+    for update in updates:
         if update.steps:
             show_message(f"{update.name}: {', '.join(_STEP_DESCRIPTIONS[step] for step in update.steps)}")
         elif update.error is None:
@@ -60,15 +70,13 @@ def apply() -> ExitCode:
 def status() -> ExitCode:
     """Compare each service with the settings file.
 
-    Exits with 3 if a service differs from its settings.
+    Exits with 3 if a service has failed, differs from its settings, or could not work with them.
     """
-    statuses = get_service_statuses(_DEFINITIONS)
+    statuses = get_service_statuses(SERVICE_DEFINITIONS)
     for service in statuses:
-        running_text = "running" if service.unit.active else "failed" if service.unit.failed else "not running"
-        up_to_date_text = "out of date" if service.pending_steps else "up to date"
+        has_failed = service.unit.failed or service.unit.last_run_failed
+        running_text = "failed" if has_failed else "running" if service.unit.active else "not running"
         enabled_text = "on" if service.is_enabled else "off"
-        show_message(f"{service.name}: {enabled_text} in the settings, {running_text}, {up_to_date_text}")
-    if any(service.pending_steps for service in statuses):
-        show_message("Run `configdb-sync admin services apply` to update the services.")
-        return ExitCode.PARTIAL
-    return ExitCode.OK
+        summary = f"{service.name}: {enabled_text} in the settings, {running_text}"
+        show_message(f"{summary}, up to date" if service.problem is None else f"{summary}; {service.problem}")
+    return ExitCode.PARTIAL if any(service.problem for service in statuses) else ExitCode.OK

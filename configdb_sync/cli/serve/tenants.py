@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
@@ -13,7 +14,7 @@ from configdb_sync.cli.help import command
 from configdb_sync.cli.options import CONNECTION_SETTINGS, file_option, with_session
 from configdb_sync.cli.serve.options import NON_NEGATIVE, field_option, shared_options
 from configdb_sync.cli.service_options import with_service_options
-from configdb_sync.tenant_service.startup import TenantServiceOptions, run_tenant_service
+from configdb_sync.tenant_service.startup import TenantServiceOptions, check_tenant_service, run_tenant_service
 
 _option = functools.partial(field_option, TenantServiceOptions)
 
@@ -42,6 +43,11 @@ def serve_tenants(session: Session, **options: Any) -> None:
     keystone, the service validates tokens with the credentials in OS_* variables or the settings file.
     """
     run_tenant_service(session, TenantServiceOptions(**options), _print_urls_and_token_path)
+
+
+def check_tenants_options(session: Session, options: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Validate the command's options without starting the service. See ``StartupCheck``."""
+    return check_tenant_service(session, TenantServiceOptions(**options))
 
 
 def _print_urls_and_token_path(urls: list[str], token_path: Path | None) -> None:

@@ -1,0 +1,53 @@
+"""``configdb-sync admin status-page`` (F7)."""
+
+from __future__ import annotations
+
+import click
+
+from configdb_sync.api.status_page import DEFAULT_PORT, PageSetup, disable_status_page, enable_status_page
+from configdb_sync.cli.admin.services import SERVICE_DEFINITIONS, show_updates
+from configdb_sync.cli.help import command
+from configdb_sync.cli.output import show_error, show_message
+from configdb_sync.common.exit_codes import ExitCode
+
+
+@command("status-page", example="configdb-sync admin status-page")
+@click.option(
+    "--listen",
+    metavar="HOST:PORT",
+    help=f"Address of the page.  [default: unchanged, or the master's admin address with port {DEFAULT_PORT}]",
+)
+@click.option("--remove", is_flag=True, help="Turn the page and the watch off, and remove the links.")
+def status_page(*, listen: str | None, remove: bool) -> ExitCode:
+    """Turn on the status page and the watch on a Fuel master.
+
+    Serves the page to Fuel's users with the certificate of the Fuel UI, checks for drift every 15 minutes, and adds a
+    link to each environment's dashboard. Options in the "services" section of the settings file take precedence.
+    """
+    if remove and listen is not None:
+        raise click.UsageError("--listen cannot be combined with --remove.")
+    setup = disable_status_page(SERVICE_DEFINITIONS) if remove else enable_status_page(SERVICE_DEFINITIONS, listen)
+    if setup.url is not None:
+        _show_access(setup)
+    for environment_id in setup.environment_ids:
+        show_message(f"The dashboard of environment {environment_id} has {'no' if remove else 'a'} link to the page.")
+    exit_code = show_updates(setup.updates)
+    if remove and (names := [update.name for update in setup.updates if update.is_enabled]):
+        show_message(f"The settings file keeps {' and '.join(names)} turned on.")
+    if setup.link_error is not None:
+        show_error(f"the dashboard links were not updated: {setup.link_error}")
+        exit_code = ExitCode.PARTIAL
+    if setup.firewall_command is not None:
+        show_message("The master's firewall still blocks the page. To open it, run:")
+        click.echo(f"  {setup.firewall_command}")
+    return exit_code
+
+
+def _show_access(setup: PageSetup) -> None:
+    show_message(f"The status page is at {setup.url}")
+    if setup.token_file is None:
+        show_message("Sign in with your user and password of the Fuel UI.")
+    else:
+        show_message(f"Sign in with the token in {setup.token_file}")
+    if not setup.environment_ids and setup.link_error is None:
+        show_message("Each dashboard gets its link at the first deployment with the plugin.")
