@@ -180,6 +180,7 @@ class SyncJob:
             host=socket.gethostname(),
             pid=os.getpid(),
             stage=self._stage_name,
+            environment_name=None if run.roster is None else run.roster.environment_name,
         )
         self._run_session = RunSession(
             run, run_info, session.state.path, self.deadline, self._progress, settings.wait, settings.keep_runs

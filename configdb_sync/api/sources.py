@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, ClassVar, NoReturn
 
 from configdb_sync.api.session import Session
 from configdb_sync.common.jsonvalues import Document
-from configdb_sync.common.names import natural_sort_key
+from configdb_sync.common.names import natural_sort_key, sanitize_line
 from configdb_sync.errors import EnvironmentMismatchError, NodeError, SettingsError
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.mcollective.bus_settings import BusLimits, BusSettings, read_config
@@ -258,7 +258,8 @@ def _fetch_roster(nailgun: NailgunClient | None, environment_id: int) -> Roster 
     if nailgun is None:
         return None
     nodes = nailgun.list_nodes(environment_id)
-    return Roster(nailgun.url, environment_id, nodes, nailgun.get_role_tags(environment_id))
+    name = sanitize_line(nailgun.get_cluster(environment_id).name)
+    return Roster(nailgun.url, environment_id, nodes, nailgun.get_role_tags(environment_id), name)
 
 
 def _connect_bus_nodes(

@@ -59,6 +59,7 @@ class Roster:
     environment: int
     nodes: Sequence[NailgunNode]
     tags_by_role: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    environment_name: str | None = None
 
     @cached_property
     def by_id(self) -> Mapping[str, NailgunNode]:

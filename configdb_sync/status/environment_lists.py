@@ -7,17 +7,25 @@ from collections.abc import Iterable, Mapping, Sequence
 
 import msgspec
 
+from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import parse_level_path
 from configdb_sync.configdb.addresses import Addresses
-from configdb_sync.configdb.model import OverrideSummary
+from configdb_sync.configdb.model import OVERRIDES, OverrideSummary
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.overrides.progress import KeyState
 from configdb_sync.overrides.results import OverrideStatus
+from configdb_sync.overrides.rules import Change
 from configdb_sync.overrides.states import DeploymentState, State
 from configdb_sync.status.parameters import OverridesQuery
 from configdb_sync.status.queries import SourceOwner
-from configdb_sync.status.representations import FindingItem, NodeItem, OverrideItem, RemovedOverrideItem
+from configdb_sync.status.representations import (
+    FindingItem,
+    NodeItem,
+    OverrideChangeItem,
+    OverrideItem,
+    RemovedOverrideItem,
+)
 from configdb_sync.store.findings import StoredFinding
 from configdb_sync.store.sync_states import NodeRow
 
@@ -73,6 +81,29 @@ def matches_removed_override(item: RemovedOverrideItem, query: OverridesQuery) -
     return not (query.only or query.expiring or query.marker) and _any_field_contains(
         [format_key(item.key)], query.text
     )
+
+
+def build_change_items(history: Sequence[Change], masker: Masker) -> list[OverrideChangeItem]:
+    """Return who changed which rules and raw overrides, newest first. No value is included (U17)."""
+    items = []
+    for change in reversed(history):
+        old_rules, new_rules = ({rule.id: rule for rule in rules} for rules in (change.removed, change.added))
+        descriptions = []
+        for rule in (old_rules | new_rules).values():
+            verb = "unset" if rule.id not in new_rules else "changed" if rule.id in old_rules else "set"
+            descriptions.append(f"{verb} {format_key(masker.mask_path(rule.key))} for {rule.scope}")
+        descriptions += [f"changed {block}" for block in change.blocks if block.kind == OVERRIDES]
+        if descriptions:
+            items.append(
+                OverrideChangeItem(
+                    number=change.revision,
+                    time=change.time,
+                    author=change.author,
+                    reason=change.reason,
+                    descriptions=descriptions,
+                )
+            )
+    return items
 
 
 def build_finding_items(

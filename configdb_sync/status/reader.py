@@ -19,7 +19,7 @@ import msgspec
 from configdb_sync.common.clock import Clock, SystemClock
 from configdb_sync.configdb.addresses import Addresses
 from configdb_sync.configdb.model import DocumentAddress
-from configdb_sync.errors import NotFoundError, SettingsError
+from configdb_sync.errors import ConfigDBSyncError, NotFoundError, SettingsError
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.overrides.progress import KeyState
@@ -112,6 +112,7 @@ class _EnvironmentFiles:
     matrix: SyncMatrix
     addresses: Addresses
     states_by_node: dict[str, FileStates]
+    roles_by_node: dict[str, tuple[str, ...]]
     overridden_ids: set[str]
     document_counts: dict[str, int]
     state_counts: dict[str, int]
@@ -152,6 +153,7 @@ class StatusReader:
         environments = [
             representations.build_environment_status(
                 environment,
+                self.history.runs.get_environment_name(environment.environment_id),
                 last_runs.get(environment.environment_id),
                 finding_counts.get(environment.environment_id, 0),
                 is_deleted=environment.environment_id in deleted,
@@ -178,7 +180,7 @@ class StatusReader:
             rows.sort(key=lambda row: _rank_node_by_urgency(row, files))
             page = _paginate(rows, query.marker, limit, lambda row: row.node)
             items = representations.build_matrix_rows(
-                page.items, files.addresses, files.overridden_ids, files.states_by_node
+                page.items, files.addresses, files.overridden_ids, files.states_by_node, files.roles_by_node
             )
             return items, page.marker
 
@@ -210,7 +212,7 @@ class StatusReader:
         if stored_row is None:
             raise StatusNotFoundError(f"node not found in environment {environment_id}")
         (row,) = representations.build_matrix_rows(
-            [stored_row], files.addresses, files.overridden_ids, files.states_by_node
+            [stored_row], files.addresses, files.overridden_ids, files.states_by_node, files.roles_by_node
         )
         owners = files.owners
         file_items = [
@@ -316,9 +318,12 @@ class StatusReader:
         if not owners:
             self._check_environment_exists(environment_id)
         statuses: Sequence[OverrideStatus] = ()
+        changes = []
         if self.documents is not None:
             with contextlib.suppress(NotFoundError):
                 statuses = self.documents.list_overrides(environment_id, expiring=query.expiring or None)
+                history = OverrideStorage.open(self.documents.get_client(), environment_id).read_rules().history
+                changes = environment_lists.build_change_items(history, self.documents.load_masker(environment_id, ()))
         overrides = environment_lists.filter_overrides(
             (environment_lists.build_override_item(status, owners) for status in statuses),
             query,
@@ -332,6 +337,7 @@ class StatusReader:
             count=len(overrides),
             overrides=list(page.items),
             removed=[item for item in removed if environment_lists.matches_removed_override(item, query)],
+            changes=changes,
             overrides_next=_build_next_url(f"{build_environment_url(environment_id)}/overrides", query, page.marker),
         )
 
@@ -469,11 +475,16 @@ class StatusReader:
 
         def build() -> _EnvironmentFiles:
             states_by_node = compute_file_states(matrix, progress.key_states, findings)
+            nodes: dict[str, Node] = {}
+            if progress.stamp is not None:  # Otherwise ConfigDB is unavailable, and the matrix must do without it.
+                with contextlib.suppress(ConfigDBSyncError):
+                    nodes = self._load_nodes(environment_id)
             return _EnvironmentFiles(
                 owners,
                 matrix,
                 addresses,
                 states_by_node,
+                {node.id: node.roles for node in nodes.values()},
                 environment_lists.find_overridden_ids(matrix.rows, progress.summaries, addresses),
                 representations.count_documents(matrix.rows),
                 count_file_states(states_by_node.values()),

@@ -112,9 +112,10 @@ class EnvironmentLinks(Body, kw_only=True):
 
 
 class EnvironmentStatus(Body, kw_only=True):
-    """The status of an environment, with its last run and the number of open findings."""
+    """The status of an environment, with its name in the Fuel UI, its last run and the number of open findings."""
 
     environment: Count
+    name: str | None
     status: StatusName | Literal["DELETED"] | None
     status_details: str | None
     data_source_count: Count
@@ -156,6 +157,7 @@ class MatrixRow(Body, kw_only=True):
 
     node: str
     fqdn: str | None
+    roles: tuple[str, ...]
     level: dict[str, str] | None
     statuses: tuple[str | None, ...]
     states: FileStates
@@ -197,13 +199,24 @@ class RemovedOverrideItem(Body, kw_only=True):
     unknown_nodes: list[str]
 
 
+class OverrideChangeItem(Body, kw_only=True):
+    """A change in the history, with what it did to each override. Its number works with the history command."""
+
+    number: Count
+    time: datetime
+    author: str
+    reason: str | None
+    descriptions: list[str]
+
+
 class OverridePage(Body, kw_only=True):
-    """A page of overrides. The count covers all pages."""
+    """A page of overrides, and their recent changes, newest first. The count covers all pages."""
 
     environment: Count
     count: Count
     overrides: list[OverrideItem]
     removed: list[RemovedOverrideItem]
+    changes: list[OverrideChangeItem]
     overrides_next: str | None
 
 
@@ -376,13 +389,19 @@ def build_document_url(environment_id: int, data_source: str) -> str:
 
 
 def build_environment_status(
-    environment: EnvironmentHoldings, last_run: RunItem | None, finding_count: int, *, is_deleted: bool
+    environment: EnvironmentHoldings,
+    name: str | None,
+    last_run: RunItem | None,
+    finding_count: int,
+    *,
+    is_deleted: bool,
 ) -> EnvironmentStatus:
     """Return the status of an environment."""
     environment_id, counts = environment.environment_id, environment.counts
     url = build_environment_url(environment_id)
     return EnvironmentStatus(
         environment=environment_id,
+        name=name,
         status="DELETED" if is_deleted else format_status(counts.status),
         status_details="deleted in Fuel" if is_deleted else counts.details or "no node files synced",
         data_source_count=counts.size,
@@ -482,6 +501,7 @@ def build_matrix_rows(
     addresses: Addresses,
     overridden_ids: Collection[str],
     states_by_node: Mapping[str, FileStates],
+    roles_by_node: Mapping[str, tuple[str, ...]],
 ) -> list[MatrixRow]:
     """Return nodes as rows of the matrix."""
 
@@ -497,6 +517,7 @@ def build_matrix_rows(
         MatrixRow(
             node=row.node,
             fqdn=row.fqdn,
+            roles=roles_by_node.get(row.node, ()),
             level=resolve_level(row),
             statuses=format_states(row.states),
             states=states_by_node[row.node],

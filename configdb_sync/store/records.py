@@ -47,7 +47,7 @@ class Record:
         ambiguous_keys: Keys that were ambiguous, and are checked again in every run.
         restored: The record comes from a backup, so the file may have changed since.
         values_before_edits: The earlier value of each leaf that was changed outside a deployment, and uploaded (U36).
-        is_due: For ``globals``: a deployment has changed the base files, and has not reached the stage ``main`` yet.
+        awaits_regeneration: For ``globals``: a deployment has changed the base files, and has not reached ``main`` yet.
     """
 
     values_digest: str
@@ -59,7 +59,7 @@ class Record:
     ambiguous_keys: tuple[str, ...] = ()
     restored: bool = False
     values_before_edits: Mapping[KeyPath, JsonOrAbsent] = field(default_factory=dict, repr=False)
-    is_due: bool = False
+    awaits_regeneration: bool = False
 
     @property
     def is_plain(self) -> bool:
@@ -91,7 +91,7 @@ class _StoredRecord(msgspec.Struct, omit_defaults=True, forbid_unknown_fields=Tr
     ambiguous_keys: tuple[str, ...]
     restored: bool = False
     values_before_edits: list[tuple[KeyPath, list[Json]]] = []
-    is_due: bool = False
+    awaits_regeneration: bool = False
 
 
 def encode_record(record: Record) -> bytes:
@@ -114,7 +114,7 @@ def encode_record(record: Record) -> bytes:
         created=record.created,
         ambiguous_keys=record.ambiguous_keys,
         restored=record.restored,
-        is_due=record.is_due,
+        awaits_regeneration=record.awaits_regeneration,
         values_before_edits=[(path, _wrap_optional(value)) for path, value in record.values_before_edits.items()],
     )
     return compress_json(add_checksum(msgspec.to_builtins(stored_record)))
@@ -147,7 +147,7 @@ def _build_record(stored_record: _StoredRecord) -> Record:
         created=stored_record.created,
         ambiguous_keys=stored_record.ambiguous_keys,
         restored=stored_record.restored,
-        is_due=stored_record.is_due,
+        awaits_regeneration=stored_record.awaits_regeneration,
         values_before_edits={path: _unwrap_optional(value) for path, value in stored_record.values_before_edits},
     )
 

@@ -48,7 +48,10 @@ _HAS_SYNCED_A_NODE = sa.exists().where(
 
 @dataclass(frozen=True)
 class RunInfo:
-    """The facts about a run that are known when it starts. ``stage`` is the stage that started it, if any."""
+    """The facts about a run that are known when it starts.
+
+    ``stage`` is the stage that started it, if any. ``environment_name`` is the name in the Fuel UI, if Nailgun is used.
+    """
 
     id: str
     environment: int
@@ -58,6 +61,7 @@ class RunInfo:
     pid: int
     kind: str = "sync"
     stage: str | None = None
+    environment_name: str | None = None
 
 
 @dataclass(frozen=True)
@@ -326,6 +330,12 @@ class RunStore:
             .group_by(RUN_NODES.c.run)
         )
         return {row.run: row.node_count for row in self._fetch_rows(query)}
+
+    def get_environment_name(self, environment_id: int) -> str | None:
+        """Return an environment's name in the Fuel UI as of the last run that asked Nailgun, or None."""
+        name = RUNS.c.environment_name
+        query = sa.select(name).where(RUNS.c.environment == environment_id, name.is_not(None))
+        return self._database.read(lambda connection: connection.scalar(query.order_by(RUNS.c.number.desc()).limit(1)))
 
     def list_environments(self) -> list[int]:
         """Return the environments that have stored runs."""

@@ -33,6 +33,7 @@ RUNS = sa.Table(
     sa.Column("pid", sa.Integer, nullable=False),
     sa.Column("kind", sa.Text, nullable=False),
     sa.Column("stage", sa.Text),
+    sa.Column("environment_name", sa.Text),
     sa.Column("started", sa.Double, nullable=False),
     sa.Column("finished", sa.Double),
     sa.Column("outcome", sa.Text),

@@ -83,7 +83,7 @@ class NodeValues:
         taken_over_leaves: The overridden leaves whose value has become Fuel's own, with that value.
         is_changed_on_node: The values differ from the stored ones because the file has changed, not by a deployment.
         kept_values: If the changes on the node are not uploaded, the values with them. ``values`` are the stored ones.
-        values_before_edits, is_due: As in ``Record``.
+        values_before_edits, awaits_regeneration: As in ``Record``.
     """
 
     values: Mapping[str, Json] = field(repr=False)
@@ -95,7 +95,7 @@ class NodeValues:
     is_changed_on_node: bool = False
     kept_values: Mapping[str, Json] | None = field(default=None, repr=False)
     values_before_edits: Mapping[KeyPath, JsonOrAbsent] = field(default_factory=dict, repr=False)
-    is_due: bool = False
+    awaits_regeneration: bool = False
 
     @property
     def values_in_file(self) -> Mapping[str, Json]:

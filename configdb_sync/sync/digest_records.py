@@ -244,7 +244,7 @@ def reconcile_records(
         ambiguous_keys=tuple(ambiguous_keys),
         original_texts=local_record.original_texts,
         values_before_edits=local_record.values_before_edits,
-        is_due=local_record.is_due,
+        awaits_regeneration=local_record.awaits_regeneration,
     )
 
 

@@ -66,7 +66,9 @@ class FileSource:
             evidence=source.evidence,
             accept_unknown=options.accept,
         )
-        node_values = replace(node_values, is_due=options.stage is not Stage.MAIN and is_globals_due(source))
+        node_values = replace(
+            node_values, awaits_regeneration=options.stage is not Stage.MAIN and is_globals_due(source)
+        )
         return handle_node_changes(source, node_values, remote, options, context.rules)
 
     def store_baseline_records(self, work: NodeWork, record_writer: RecordWriter) -> None:

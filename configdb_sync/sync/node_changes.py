@@ -122,10 +122,10 @@ def _is_written_by_deployment(source: SourceDocument, stage: Stage | None) -> bo
     if stage is Stage.POST:
         # A node is ready again after its last task, so its status says nothing. Nailgun can vouch for a base file.
         return source.is_rewritten and (source.is_deploying or not source.evidence.is_base_file)
-    is_operators = source.data_source.startswith("override/") and not source.data_source.startswith(
+    is_hand_written = source.data_source.startswith("override/") and not source.data_source.startswith(
         _DEPLOYED_OVERRIDE_FILES
     )
-    if is_operators and stage is Stage.PRE:
+    if is_hand_written and stage is Stage.PRE:
         return False
     if source.data_source == GLOBALS:
         return source.is_deploying and stage is Stage.MAIN and source.is_rewritten
@@ -136,7 +136,7 @@ def is_globals_due(source: SourceDocument) -> bool:
     """Return whether a file is ``globals``, and Fuel has changed its inputs since the last stage ``main``."""
     if source.data_source != GLOBALS or source.record is None or source.file is None:
         return False
-    return source.record.is_due or source.evidence.has_new_inputs
+    return source.record.awaits_regeneration or source.evidence.has_new_inputs
 
 
 def _omit_fuel_values(edits: Leaves, values: Document, evidence: Evidence) -> Leaves:

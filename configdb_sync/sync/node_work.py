@@ -203,7 +203,7 @@ def prepare_write(work: DocumentWork) -> PreparedWrite:
         created=is_created and not decision.node_values.values_in_file,
         ambiguous_keys=decision.node_values.ambiguous_keys,
         values_before_edits=decision.node_values.values_before_edits,
-        is_due=decision.node_values.is_due,
+        awaits_regeneration=decision.node_values.awaits_regeneration,
     )
     pending_record = confirmed_record
     if action is not FileAction.NONE:

@@ -111,7 +111,9 @@ class TenantsApplication:
         match, is_page = None, False
         try:
             target = get_target(environ)
-            is_page = pages.is_page_target(target) and self.context.history is not None
+            if self.context.history is not None:
+                pages.redirect_from_root(environ, target)
+                is_page = pages.is_page_target(target)
             match = ROUTER.match(target.segments)
             logged_request.tenant = match.tenant
             return self._dispatch(environ, target, match, logged_request.request_id), match
@@ -138,7 +140,7 @@ class TenantsApplication:
             # The pages show all tenants, so a policy file cannot open them to anyone else.
             if not is_operator:
                 raise build_forbidden_error(OPERATOR_RULE, caller)
-            pages.enable_navigation(environ, match)
+            pages.enable_navigation(self.context, environ, match)
         query = convert_query(parameters, route.query)
         conditions = read_preconditions(environ) if route.is_conditional else Preconditions()
         request = Request(

@@ -47,7 +47,7 @@ def test_no_id_is_defined_twice() -> None:
 
 
 def test_the_requirements_have_no_gaps() -> None:
-    counts_by_prefix = {"U": 32, "T": 16, "S": 8, "R": 8, "F": 6}
+    counts_by_prefix = {"U": 32, "T": 16, "S": 8, "R": 8, "F": 7}
     expected_ids = {f"{prefix}{number}" for prefix, count in counts_by_prefix.items() for number in range(1, count + 1)}
     assert expected_ids - set(list_defined_ids()) == set()
 

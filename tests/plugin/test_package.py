@@ -255,10 +255,10 @@ def test_plain_fpb_build_works(tmp_path: Path) -> None:
 
 
 def test_invalid_setting_is_reported_with_its_source(master: Jail) -> None:
-    enable_plugin(master, "etc/fuel/cluster/5/astute.yaml", 5, configdb="embedded", parallel="many")
+    enable_plugin(master, "etc/fuel/cluster/5/astute.yaml", 5, configdb="url", configdb_url="nowhere")
     process = run_stage(master, "pre", 5, "--from", "/trees")
     assert process.returncode == 2
-    assert "/etc/fuel/cluster/5/astute.yaml (configdb-sync): invalid value for 'parallel'" in process.stdout
+    assert "/etc/fuel/cluster/5/astute.yaml (configdb-sync): invalid value for 'configdb_url'" in process.stdout
 
 
 def test_removal_keeps_state_and_settings(rpm: Path, tmp_path: Path) -> None:

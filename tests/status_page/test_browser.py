@@ -41,6 +41,12 @@ PAGES = [
     "/status/environments/99",
 ]
 TIMEOUT_SECONDS = 60
+# A page must not reload in the middle of a slow test, so only a test fires its timer.
+HOLD_REFRESH = """
+const startTimer = setTimeout;
+window.setTimeout = (callback, ...rest) =>
+  callback.name === "reloadIfIdle" ? (window.heldRefresh = callback, "held") : startTimer(callback, ...rest);
+"""
 
 
 @pytest.fixture(scope="module")
@@ -49,6 +55,7 @@ def driver(needs_browser: None, tmp_path_factory: pytest.TempPathFactory) -> Ite
     if reason:
         pytest.skip(reason)
     with browser.run_browser(tmp_path_factory.mktemp("profile")) as chrome:
+        chrome.execute_cdp_cmd("Page.addScriptToEvaluateOnNewDocument", {"source": HOLD_REFRESH})
         yield chrome
 
 
@@ -99,6 +106,18 @@ def test_pages_obey_the_content_security_policy_and_run_no_injected_code(
         "return getComputedStyle(document.querySelector('header')).display"
     )
     assert header_display == "flex", "the embedded stylesheet must be applied"
+
+
+def test_page_refreshes_itself_unless_the_user_is_typing(signed_in_browser: Chrome, base_url: str) -> None:
+    signed_in_browser.get(f"{base_url}/status/environments/1")
+    field = signed_in_browser.find_element(By.ID, "node")
+    field.send_keys("2")
+    assert signed_in_browser.execute_script("return heldRefresh()") == "held"
+    signed_in_browser.get(f"{base_url}/status/environments/1/overrides")
+    signed_in_browser.execute_script("window.isOld = true; heldRefresh()")
+    WebDriverWait(signed_in_browser, TIMEOUT_SECONDS).until(
+        lambda chrome: chrome.execute_script("return !window.isOld")
+    )
 
 
 def test_injected_script_and_style_are_blocked(signed_in_browser: Chrome, base_url: str) -> None:

@@ -3,14 +3,21 @@
 from __future__ import annotations
 
 import re
+from pathlib import Path
 from typing import Any
 from urllib.parse import quote, urlencode
 
 import pytest
 
+from configdb_sync.api import Workspace
 from configdb_sync.queries.search import KeyMatch, parse_pattern
+from configdb_sync.status.render.html import suggest_command
+from tests.nailgun.conftest import create_small_nailgun
 from tests.status_page.conftest import SCRIPT, StatusSite
-from tests.tenants.support import Api
+from tests.support.command_line import CommandLine
+from tests.support.nailgun import serve_with_login
+from tests.support.trees import create_node_trees
+from tests.tenants.support import Api, run_tenant_service
 
 ENVIRONMENT = "/environments/1"
 
@@ -76,3 +83,46 @@ def test_pages_of_an_environment_and_their_errors_have_all_menus(site: StatusSit
     header = site.admin.get(base_url + path).body.decode().partition("<main")[0]
     subpages = {f"{base_url}/{name}" for name in ("overrides", "findings", "runs", "lookup", "search")}
     assert set(re.findall(r'(?:href|action)="([^"]+)"', header)) >= {"/status", "/status/tenants", base_url, *subpages}
+
+
+def read_page_text(site: StatusSite, path: str) -> str:
+    return re.sub(r"<[^>]+>", "", site.admin.get(f"/status{path}").body.decode().partition("<body")[2])
+
+
+@pytest.mark.slow
+def test_root_leads_to_the_page_only_on_the_admin_endpoint(site: StatusSite) -> None:
+    reply = site.admin.get("/")
+    assert (reply.status, reply.headers["location"]) == (303, "/status")
+    assert site.public.get("/").status == 404
+
+
+@pytest.mark.slow
+def test_matrix_shows_the_roles(site: StatusSite) -> None:
+    assert "node-3.cloud.example.com compute" in read_page_text(site, ENVIRONMENT)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("page", ["", "/overrides", "/nodes/2", "/findings"])
+def test_pending_item_has_its_command(site: StatusSite, page: str) -> None:
+    text, selection = read_page_text(site, ENVIRONMENT + page), " --node 2" if page else ""
+    assert f"configdb-sync sync --env 1{selection}" in text
+    assert f"configdb-sync deploy --env 1{selection}" in text or page == "/findings"
+
+
+def test_command_is_safe_to_paste_whatever_a_node_calls_itself() -> None:
+    assert suggest_command("drifted", 1, ["2;reboot"]) == "configdb-sync node restore --env 1 --node '2;reboot'"
+
+
+@pytest.mark.slow
+def test_pages_show_fuels_name_and_who_changed_which_override(cli: CommandLine, tmp_path: Path) -> None:
+    sync = ("sync", "--env", 5, "--from", create_node_trees(tmp_path / "trees", "1", "2", "3"))
+    with serve_with_login(create_small_nailgun()) as url:
+        assert cli(*sync, "--nailgun", url).code == 0
+    assert cli(*sync).code == 0  # A run without Nailgun does not erase the name.
+    Workspace(cli.state, author="ann").environment(5).overrides.set("extra", 1, node=2, new_key=True, reason="a test")
+    Workspace(cli.state, author="bob").environment(5).overrides.unset("extra", node=2)
+    with run_tenant_service(cli.state) as (admin, _):
+        site = StatusSite(admin, admin, cli.state)
+        assert "small (environment 5)" in read_page_text(site, "")
+        text = " ".join(read_page_text(site, "/environments/5/overrides").split())
+    assert re.search(r"small \(environment 5\).*bob unset extra for node 2.*ann: a test set extra for node 2", text)

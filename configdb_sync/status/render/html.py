@@ -10,6 +10,7 @@ import base64
 import hashlib
 import json
 import re
+import shlex
 from collections.abc import Collection, Sequence
 from datetime import UTC, datetime
 from functools import cache
@@ -23,8 +24,9 @@ from msgspec import UNSET
 from configdb_sync.common.names import format_names, parse_level_path, sanitize_line
 from configdb_sync.common.package import __version__
 from configdb_sync.overrides.states import State
-from configdb_sync.status.render.links import Links, Navigation, quote_level
+from configdb_sync.status.render.links import Links, Navigation, format_environment_title, quote_level
 from configdb_sync.status.representations import FileStates, MatrixColumn, MatrixView
+from configdb_sync.store.findings import FindingKind
 from configdb_sync.sync.render.wording import format_count, format_printable_key
 
 TEMPLATE_DIRECTORY = Path(__file__).parent / "templates"
@@ -39,6 +41,17 @@ FILE_STATE_DESCRIPTIONS = {
     State.UNKNOWN: "The node or its overrides could not be checked yet.",
     State.CURRENT: "Nothing is known to need a sync or a deployment.",
 }
+_COMMANDS: dict[str, str] = {
+    State.PENDING: "sync",
+    State.SYNCED: "deploy",
+    State.DRIFTED: "node restore",
+    FindingKind.OVERRIDE_EXPIRED: "sync",
+    FindingKind.NOT_DEPLOYED: "deploy",
+    FindingKind.GLOBALS_STALE: "deploy",
+    FindingKind.WITHHELD: "plan",
+}
+"""The next step, by state or kind of finding. The findings ``pending`` and ``drifted`` are named after their states."""
+_MAX_NODES_IN_COMMAND = 10
 _AT_PUNCTUATION = re.compile(r"(?<=[/.,;=>@])|(?=\\)")
 _LONG_RUN = re.compile(r"(\S{25,})")
 _AFTER_SEPARATOR = re.compile(r"(?<=[/.])|(?<=::)")
@@ -145,6 +158,14 @@ def format_age(time: datetime, now: datetime | None) -> str:
     return f"{format_count(count, unit)} ago"
 
 
+def suggest_command(state: str, environment_id: int, node_ids: Sequence[str] = ()) -> str | None:
+    """Return the command that takes nodes out of a state or resolves a finding, or None. Many nodes count as all."""
+    if state not in _COMMANDS:
+        return None
+    selection = f" --node {shlex.quote(','.join(node_ids))}" if 0 < len(node_ids) <= _MAX_NODES_IN_COMMAND else ""
+    return f"configdb-sync {_COMMANDS[state]} --env {environment_id}{selection}"
+
+
 def get_status_css_class(status: str | None) -> str:
     """Return the CSS class for a status or for the outcome of a run."""
     if status in {"OK", "done"}:
@@ -187,6 +208,8 @@ def get_jinja_environment() -> Environment:
         "style": Markup(_read_asset("style.css")),  # noqa: S704  # shipped with the package
         "script": Markup(_read_asset("script.js")),  # noqa: S704  # shipped with the package
         "version": __version__,
+        "environment_title": format_environment_title,
+        "next_command": suggest_command,
         "file_states": FILE_STATE_DESCRIPTIONS,
     }
     return environment

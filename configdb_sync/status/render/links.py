@@ -71,8 +71,13 @@ class Navigation:
     search_url: str = ""
 
 
-def build_navigation(environment_id: int | None) -> Navigation:
-    """Return the menus of a page, given the environment in its URL."""
+def format_environment_title(environment_id: int, name: str | None) -> str:
+    """Return how a page names an environment, given its name in the Fuel UI. Commands need the ID, so it stays."""
+    return f"{name} (environment {environment_id})" if name else f"Environment {environment_id}"
+
+
+def build_navigation(environment_id: int | None, name: str | None = None) -> Navigation:
+    """Return the menus of a page, given the environment in its URL and that environment's name."""
     site = {"Environments": ROOT_URL, "Tenants": f"{ROOT_URL}/tenants", "Audit trail": f"{ROOT_URL}/audit"}
     if environment_id is None:
         return Navigation(site)
@@ -84,7 +89,7 @@ def build_navigation(environment_id: int | None) -> Navigation:
         "Runs": links.runs(environment_id),
         "Lookup": links.lookup(environment_id),
     }
-    return Navigation(site, urls, f"Environment {environment_id}", links.search(environment_id))
+    return Navigation(site, urls, format_environment_title(environment_id, name), links.search(environment_id))
 
 
 def format_level(level: Mapping[str, str]) -> str:

@@ -13,7 +13,7 @@ from configdb_sync.status.parameters import DocumentQuery, MatrixQuery, Override
 from configdb_sync.status.queries import SourceOwner
 from configdb_sync.status.reader import StatusReader
 from configdb_sync.status.render import html
-from configdb_sync.status.render.links import Links, Navigation, format_level
+from configdb_sync.status.render.links import Links, Navigation, format_environment_title, format_level
 from configdb_sync.status.representations import (
     EnvironmentStatus,
     LayersView,
@@ -89,7 +89,10 @@ def render_single_file(reader: StatusReader, environments: Sequence[EnvironmentS
     """Render the file for the given environments."""
     links = FileLinks()
     sections = [_build_section(reader, environment.environment, links) for environment in environments]
-    anchors = {f"Environment {item.environment}": links.environment(item.environment) for item in environments}
+    anchors = {
+        format_environment_title(item.environment, item.name): links.environment(item.environment)
+        for item in environments
+    }
     variables = html.build_base_context(now) | {
         "policy": html.build_security_policy(is_served_over_http=False),
         "navigation": Navigation(anchors),

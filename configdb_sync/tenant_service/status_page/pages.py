@@ -70,6 +70,12 @@ def is_page_target(target: RequestTarget) -> bool:
     return f"/{target.segments[0]}" == ROOT_URL
 
 
+def redirect_from_root(environ: Environ, target: RequestTarget) -> None:
+    """Raise ``HTTPError`` 303 to the first page if a browser asks for ``/``."""
+    if list(target.segments) == [""] and environ["REQUEST_METHOD"] in {"GET", "HEAD"}:
+        raise http_error(303, f"the status page is at {ROOT_URL}", ("Location", ROOT_URL))
+
+
 def parse_form_query(query: str | None, allowed_names: frozenset[str]) -> dict[str, str]:
     """Parse a query as browsers submit it: a plus is a space, and empty fields count as omitted."""
     parameters = parse_query(None if query is None else query.replace("+", "%20"), allowed_names)
@@ -106,9 +112,12 @@ def _check_loopback_host(environ: Environ) -> None:
         raise http_error(403, "without sign-in, the pages are only served at localhost or a loopback address")
 
 
-def enable_navigation(environ: WSGIEnvironment, match: Match) -> None:
+def enable_navigation(context: ServiceContext, environ: WSGIEnvironment, match: Match) -> None:
     """Give the page of an authorized request its menus, which it keeps even if it turns into an error page."""
-    environ[_NAVIGATION_KEY] = build_navigation(match.environment)
+    name = None
+    if context.history is not None and match.environment is not None:
+        name = context.history.runs.get_environment_name(match.environment)
+    environ[_NAVIGATION_KEY] = build_navigation(match.environment, name)
 
 
 def render_error(context: ServiceContext, environ: Environ, error: HTTPError, request_id: str) -> ApiResponse:

@@ -20,7 +20,7 @@ from itsdangerous import BadData, Signer, base64_decode, base64_encode
 from configdb_sync.common.clock import generate_message_id
 from configdb_sync.errors import AccessError, ConfigDBSyncError, SettingsError
 from configdb_sync.http.transport import TransferLimits
-from configdb_sync.keystone.clouds import Cloud, Domain
+from configdb_sync.keystone.clouds import MASTER_DOMAIN, Cloud, Domain
 from configdb_sync.web.access import Access, Caller, TokenAccess
 from configdb_sync.web.errors import HTTPError, http_error
 
@@ -155,7 +155,8 @@ class KeystoneSessions(Sessions):
         return (
             FormField("username", "User"),
             FormField("password", "Password", is_secret=True),
-            FormField("project", "Project"),
+            # The Fuel UI asks for no project, so its users may not know theirs.
+            FormField("project", "Project", value="admin" if domain.value == MASTER_DOMAIN else ""),
             FormField("domain", "Domain", is_required=False, value=domain.value if domain.attribute == "name" else ""),
         )
 

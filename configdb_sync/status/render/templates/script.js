@@ -64,3 +64,14 @@
     cell?.querySelector("a")?.focus();
   });
 })();
+// Reload a page that shows a changing state, unless nobody sees it or that would undo what the user is doing.
+(() => {
+  const seconds = document.body.dataset.refreshSeconds;
+  if (!seconds) return;
+  const isInUse = () =>
+    document.querySelector(":focus-visible, details[open]") ||
+    !getSelection().isCollapsed ||
+    [...document.querySelectorAll("input")].some((field) => field.value !== field.defaultValue);
+  const reloadIfIdle = () => (document.hidden || isInUse() ? setTimeout(reloadIfIdle, 1000) : location.reload());
+  setTimeout(reloadIfIdle, seconds * 1000);
+})();

@@ -68,6 +68,7 @@ def _create_run_tables() -> None:
         "runs",
         *_build_required_columns(id=sa.Text, environment=sa.Integer, source=sa.Text, author=sa.Text, host=sa.Text),
         *_build_required_columns(pid=sa.Integer, kind=sa.Text, started=sa.Double),
+        *_build_optional_columns(environment_name=sa.Text),
         *_build_optional_columns(stage=sa.Text, finished=sa.Double, outcome=sa.Text, exit=sa.Integer, nodes=sa.Integer),
         *_build_optional_columns(
             uploads=sa.Integer, writes=sa.Integer, problems=sa.Integer, digest=sa.Text, bytes=sa.BigInteger
