@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import hashlib
 import os
 import shutil
 import stat
@@ -94,7 +95,7 @@ def run_fpb(action: str, directory: Path, **environ: str) -> None:
 
 
 def build(output_dir: Path) -> Path:
-    """Build and check the RPM, and return its path below ``output_dir``. Raises ``PackageError``."""
+    """Write the checked RPM and its checksum to ``output_dir``, and return the RPM's path. Raises ``PackageError``."""
     missing_programs = [program for program in PROGRAMS if shutil.which(program) is None]
     if missing_programs:
         raise PackageError(f"cannot find {', '.join(missing_programs)}; install rpm, createrepo-c and dpkg-dev")
@@ -111,7 +112,10 @@ def build(output_dir: Path) -> Path:
         if problems:
             raise PackageError("\n".join(["the RPM is invalid:", *problems]))
         output_dir.mkdir(parents=True, exist_ok=True)
-        return Path(shutil.copy2(rpm_files[0], output_dir))
+        rpm = Path(shutil.copy2(rpm_files[0], output_dir))
+    # The format of sha256sum, without a directory, so that `sha256sum -c` works wherever both files are copied.
+    Path(f"{rpm}.sha256").write_text(f"{hashlib.sha256(rpm.read_bytes()).hexdigest()}  {rpm.name}\n", encoding="ascii")
+    return rpm
 
 
 def query_rpm(rpm: Path, *options: str) -> list[str]:

@@ -273,3 +273,8 @@ def test_removal_keeps_state_and_settings(rpm: Path, tmp_path: Path) -> None:
     assert not (tmp_path / "var/cache/configdb-sync").exists()
     assert (tmp_path / "var/lib/configdb-sync").is_dir()
     assert (tmp_path / "etc/configdb-sync").is_dir()
+
+
+def test_checksum_is_written_beside_the_rpm(rpm: Path) -> None:
+    output = subprocess.check_output(["sha256sum", rpm.name], cwd=rpm.parent, text=True)
+    assert Path(f"{rpm}.sha256").read_text() == output
