@@ -19,6 +19,8 @@ def main() -> int:
     parser.add_argument("--replace", action="store_true", help="rewrite the newest generation, which was not released")
     is_replacing = parser.parse_args().replace
     newest = list_generations()[-1]
+    if is_replacing and (newest / "RELEASED").exists():
+        parser.error(f"generation {newest.name} was released; raise the format's version, and omit --replace")
     target = newest if is_replacing else GENERATIONS_DIRECTORY / str(int(newest.name) + 1)
     with tempfile.TemporaryDirectory() as directory:
         scratch = Path(directory)
