@@ -8,6 +8,7 @@ import shlex
 import shutil
 import subprocess
 import sys
+import tempfile
 from collections.abc import Iterator, Mapping
 from contextlib import ExitStack
 from datetime import UTC, datetime, timedelta
@@ -45,6 +46,21 @@ def build_page_parameter(page: Path) -> object:
     return pytest.param(page, id=str(page.relative_to(ROOT)), marks=marks)
 
 
+def list_commands_in_reading_order(page: Path) -> list[Command]:
+    """Return a page's commands after those that a reader has run before: the README's, and then the tutorial's.
+
+    Of the tutorial, only its last section matters to other pages, and only if they send the reader there.
+    """
+    text = page.read_text(encoding="utf-8")
+    readme_commands = parse_commands((ROOT / "README.md").read_text(encoding="utf-8").partition("## Use it")[2])
+    commands = [command for command in readme_commands if not command.text.startswith("export PATH=")]
+    if "tutorial.md#start-over" in text:
+        commands += parse_commands(
+            (ROOT / "docs/tutorial.md").read_text(encoding="utf-8").partition("## Start over")[2]
+        )
+    return commands + parse_commands(text)
+
+
 @pytest.fixture
 def servers() -> Iterator[ExitStack]:
     """Stops the servers that a page starts."""
@@ -65,8 +81,11 @@ def test_commands_on_a_page_print_the_documented_output(
     monkeypatch.chdir(tmp_path)
     environ = processes.build_environ(cli.state, PATH=f"{Path(sys.executable).parent}:{os.environ['PATH']}")
     hours_ahead, server_url = 0, DEFAULT_SERVER_URL
-    for command in parse_commands(page.read_text(encoding="utf-8")):
-        if match := re.fullmatch(r"configdb-sync serve configdb (.*)&", command.text):
+    for command in list_commands_in_reading_order(page):
+        if command.text == "export CONFIGDB_SYNC_STATE=$(mktemp -d)":
+            cli = CommandLine(Path(tempfile.mkdtemp(dir=tmp_path)))
+            environ["CONFIGDB_SYNC_STATE"] = str(cli.state)
+        elif match := re.fullmatch(r"configdb-sync serve configdb (.*)&", command.text):
             server_url, _ = servers.enter_context(run_configdb_server(*shlex.split(match[1]), environ=environ))
         elif match := re.fullmatch(r"export (\w+)=(\S+)", command.text):
             environ[match[1]] = match[2].replace(DEFAULT_SERVER_URL, server_url)
