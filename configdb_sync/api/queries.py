@@ -19,7 +19,7 @@ from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.errors import ConfigDBSyncError, DocumentError, NodeError, SettingsError, UnknownNameError
 from configdb_sync.hiera import hierarchy
 from configdb_sync.hiera.documents import HieraReader
-from configdb_sync.hiera.keys import KeyPath, format_key
+from configdb_sync.hiera.keys import KeyPath, format_key, get_option_title
 from configdb_sync.hiera.layers import LayerBuilder, NodeSettings, PuppetCaller
 from configdb_sync.hiera.lookup import HieraLookupError, MergeStrategy
 from configdb_sync.http.session import NO_RETRIES
@@ -353,6 +353,8 @@ def _build_missing_key_error(message: str, key: KeyPath, nodes: Iterable[NodeSet
     hint = f"did you mean {' or '.join(suggestions)}?" if suggestions else "`configdb-sync find '*'` lists all keys"
     if format_key(key) in suggestions:
         hint = "a file has it, but a higher one hides it; try `merge=deep`, or `explain`"
+    elif get_option_title(key) and not suggestions:
+        hint = "Hiera has a service option only while it is overridden; read its value in the file on the node"
     return MissingKeyError(f"{message} {format_key(key)}", hint=hint)
 
 

@@ -37,11 +37,12 @@ from configdb_sync.deploy.text import (
     render_rollout_report,
 )
 from configdb_sync.errors import SettingsError
+from configdb_sync.hiera.keys import KeyedOutput
 from configdb_sync.sync.render.outputs import ProblemOutput
 from configdb_sync.sync.render.wording import format_count
 
 
-class ChangedKeyOutput(Struct, frozen=True):
+class ChangedKeyOutput(KeyedOutput, frozen=True):
     """A key that has changed on a node, and the tasks that may read it. These are null without manifests."""
 
     node: str

@@ -27,7 +27,7 @@ from configdb_sync.common.jsonvalues import ABSENT, Json
 from configdb_sync.common.names import sanitize_line
 from configdb_sync.common.value_format import format_distinct_values, format_value
 from configdb_sync.errors import SettingsError
-from configdb_sync.hiera.keys import KeyPath, format_key
+from configdb_sync.hiera.keys import KeyedOutput, KeyPath, format_key
 from configdb_sync.queries.comparison import Difference
 from configdb_sync.queries.results import Comparison, KeyCounts
 from configdb_sync.sync.render.wording import format_count
@@ -46,7 +46,7 @@ class ValueOnNodes(msgspec.Struct):
     value: Json = msgspec.UNSET
 
 
-class KeyDifference(msgspec.Struct):
+class KeyDifference(KeyedOutput, frozen=True):
     """The values of one key."""
 
     data_source: str

@@ -172,7 +172,7 @@ def set_overrides(
 
     Give one of --node, --role and --all. Only the named keys change; the rest of their blocks keeps following Fuel.
     A value takes the type of the one it replaces. Write lists and mappings in YAML, such as [a, b]. Give secrets with
-    --from-file. Set any option of a service like this: configuration.nova_config.DEFAULT/debug.value=true.
+    --from-file. Set any option of a service like this: nova.conf:DEFAULT/debug=true.
 
     With manifests, it names the tasks that may read each key, and warns if it finds none.
     """

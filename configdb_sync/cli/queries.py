@@ -38,8 +38,9 @@ from configdb_sync.common.names import format_level_path, sanitize_line
 from configdb_sync.common.value_format import format_value
 from configdb_sync.configdb import typed
 from configdb_sync.errors import SettingsError
-from configdb_sync.hiera.keys import KeyPath, format_key
+from configdb_sync.hiera.keys import KeyedOutput, KeyPath, format_key
 from configdb_sync.hiera.lookup import MergeStrategy
+from configdb_sync.inventory.keys import guess_option_key, parse_key
 from configdb_sync.queries.explanation import Explanation, OtherResult
 from configdb_sync.queries.search import KeyMatch
 from configdb_sync.queries.stored_keys import StoredKey
@@ -48,7 +49,7 @@ QUERY_SETTINGS = (*CONNECTION_SETTINGS, "data_sources", "levels", "parallel")
 _MAX_LISTED_NODES = 3
 
 
-class EffectiveKeyRow(msgspec.Struct):
+class EffectiveKeyRow(KeyedOutput, frozen=True):
     """A key with one of its masked values, and the nodes that have this value."""
 
     data_source: str
@@ -57,7 +58,7 @@ class EffectiveKeyRow(msgspec.Struct):
     nodes: tuple[str, ...]
 
 
-class StoredKeyRow(msgspec.Struct):
+class StoredKeyRow(KeyedOutput, frozen=True):
     """A key with one of its masked values, and the levels at which it is stored as a value or as an override."""
 
     data_source: str
@@ -177,7 +178,8 @@ def find_keys(
 ) -> None:
     """Find keys and values on all nodes.
 
-    PATTERN matches the end of a key, so `user` also finds `rabbit.user`. Each segment may contain *, ? and [...].
+    PATTERN matches the end of a key, so `user` also finds `rabbit.user`, and `debug` finds the service option
+    `nova.conf:DEFAULT/debug`. Each segment may contain *, ? and [...].
     Without --show-secrets, secrets are masked, and match a value only exactly.
     """
     if value_file is not None:
@@ -191,11 +193,20 @@ def find_keys(
     if not rows and output.is_text:
         # The value may be a secret, so it is not repeated.
         show_note(f"No key in environment {env.id} matches {pattern}{'' if value is None else ' with that value'}.")
+        if value is None:
+            show_note(_explain_missing_option(pattern))
     elif stored:
         replace(output, table=_STORED_KEYS).show(StoredKeyList(env.id, rows))
     else:
         output.show(EffectiveKeyList(env.id, rows))
     show_masking_note([(row.key, row.value) for row in rows])
+
+
+def _explain_missing_option(pattern: str) -> str:
+    option = (
+        guess_option_key(parse_key(pattern)) or f"nova.conf:DEFAULT/{pattern if pattern.isidentifier() else 'debug'}"
+    )
+    return f"A service option is found only while it is overridden. Set it as FILE:SECTION/OPTION, such as {option}."
 
 
 def _build_row(match: KeyMatch | StoredKey) -> EffectiveKeyRow | StoredKeyRow:

@@ -19,7 +19,7 @@ from configdb_sync.cli.output import DATA_FORMATS, F, output_option, show_data, 
 from configdb_sync.common.jsonvalues import ABSENT, JsonOrAbsent, dumps
 from configdb_sync.common.names import sanitize_line
 from configdb_sync.errors import SettingsError
-from configdb_sync.hiera.keys import format_key
+from configdb_sync.hiera.keys import KeyedOutput, format_key
 
 _COLUMN_GAP = "  "
 _ORDINARY_ID_LENGTH = 32
@@ -295,6 +295,8 @@ def _list_columns(type_info: msgspec.inspect.Type) -> list[str]:
     tag_field = getattr(type_info, "tag_field", None)
     columns = [tag_field] if tag_field else []
     for field_info in type_info.fields:
+        if field_info.name in KeyedOutput.__struct_fields__:
+            continue  # The column "key" has the same text.
         name = field_info.encode_name
         columns += [f"{name}.{column}" for column in _list_columns(field_info.type)] or [name]
     return columns

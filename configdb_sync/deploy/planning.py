@@ -13,13 +13,12 @@ from typing import NamedTuple
 
 from configdb_sync.common.names import natural_sort_key
 from configdb_sync.deploy import quick
-from configdb_sync.deploy.option_files import is_file_option
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.nailgun.model import MASTER_UID
 from configdb_sync.overrides.derived_values import GLOBALS_TASK
-from configdb_sync.overrides.service_options import ServiceOption
+from configdb_sync.overrides.service_options import ServiceOption, is_file_option
 from configdb_sync.readers.model import ReaderMap
 from configdb_sync.sync.render.wording import format_node_ids, group_by_line
 

@@ -14,11 +14,12 @@ from typing import TypeVar
 
 from configdb_sync.common.clock import Clock
 from configdb_sync.common.names import format_names
-from configdb_sync.deploy.option_files import OPTION_FILES, is_file_option
 from configdb_sync.deploy.planning import Batch
 from configdb_sync.deploy.report import RETRY_HINT, RolloutFailedError, ServiceStoppedError
 from configdb_sync.errors import ConfigDBSyncError, NodeError
+from configdb_sync.hiera.option_files import OPTION_FILES
 from configdb_sync.nodes.services import NodeServices, RunningServices
+from configdb_sync.overrides.service_options import is_file_option
 from configdb_sync.sync.render.wording import format_node_ids
 
 T = TypeVar("T")

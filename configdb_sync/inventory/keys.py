@@ -7,12 +7,17 @@ import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, is_valid_unicode
+from configdb_sync.common.names import CONFIGURATION_KEY
 from configdb_sync.common.secret_patterns import may_be_secret
 from configdb_sync.errors import SettingsError
-from configdb_sync.hiera.keys import KeyPath, format_key, split_key
+from configdb_sync.hiera.keys import KeyPath, format_key, get_option_title, parse_option_key, split_key
+from configdb_sync.hiera.option_files import FILE_NAMES
 
 _SYNTAX_HINT = 'separate segments with dots (a.b), and quote a segment that contains a dot (a."b.c")'
 _ASSIGNMENT = re.compile(r"""((?:"[^"]*"|'[^']*'|[^='"])+)=(.*)""", re.DOTALL)
+_GUESSED_OPTION = re.compile(
+    r"(?P<service>[\w-]+)(\.conf|\.ini)?+[.:/](?P<section>[\w-]+)[.:/](?P<name>[\w-]+)(\.value)?"
+)
 _MAX_SEGMENTS = 50
 _MAX_SUGGESTIONS = 5
 _MIN_SIMILARITY = 0.7
@@ -24,13 +29,13 @@ class NotAMappingError(ValueError):
 
 
 def parse_key(key: str | Sequence[str]) -> KeyPath:
-    """Return the path for a key in Puppet's syntax (``a."b.c".d``), or for a sequence of literal segments.
+    """Return the path for ``a."b.c".d``, for ``nova.conf:DEFAULT/debug``, or for a sequence of literal segments.
 
     Raises ``SettingsError`` if the key is empty or malformed.
     """
     if isinstance(key, str):
         try:
-            path = tuple(segment for segment, _ in split_key(key))
+            path = parse_option_key(key) or tuple(segment for segment, _ in split_key(key))
         except ValueError as error:
             raise SettingsError(str(error), hint=_SYNTAX_HINT) from None
         if not all(segment.strip() for segment in path):
@@ -99,13 +104,29 @@ def iter_leaves(data: Json, path: KeyPath = ()) -> Iterator[tuple[KeyPath, Json]
         yield path, data
 
 
-def suggest_keys(documents: Iterable[Document], path: KeyPath) -> list[str]:
-    """Return up to five existing keys that resemble ``path``, the closest first (U25).
+def guess_option_key(path: KeyPath) -> str | None:
+    """Return the service option that a key like ``SERVICE.SECTION.OPTION`` was probably meant to be (U25)."""
+    if match := _GUESSED_OPTION.fullmatch(".".join(path)):
+        for resource_type, file_name in FILE_NAMES.items():
+            if match["service"] in {resource_type, resource_type.removesuffix("_config"), file_name.partition(".")[0]}:
+                return format_key((CONFIGURATION_KEY, resource_type, f"{match['section']}/{match['name']}", "value"))
+    return None
 
-    A key qualifies if one segment is spelled similarly, or if it has the same last segment in another block.
+
+def suggest_keys(documents: Iterable[Document], path: KeyPath) -> list[str]:
+    """Return up to five keys that resemble ``path``, the closest first (U25).
+
+    A key qualifies if one segment is spelled similarly, or if it has the same last segment in another block or as
+    a service option. If the path looks like an option and its parent does not exist, that option comes first.
     """
     scores: dict[KeyPath, float] = {}
+    guessed_option = guess_option_key(path)
     for document in documents:
+        if path[2:] and isinstance(get_value(document, path[:-1]), Mapping):
+            guessed_option = None
+        for option, _ in iter_leaves(document.get(CONFIGURATION_KEY), (CONFIGURATION_KEY,)):
+            if (get_option_title(option) or "").endswith(f"/{get_option_title(path) or path[-1]}"):
+                scores.setdefault(option, _OTHER_BLOCK_SCORE)
         for depth, segment in enumerate(path):
             parent = get_value(document, path[:depth])
             if not isinstance(parent, Mapping):
@@ -117,5 +138,7 @@ def suggest_keys(documents: Iterable[Document], path: KeyPath) -> list[str]:
         for top_key, top_value in document.items():
             if isinstance(top_value, dict) and path[-1] in top_value and (top_key, path[-1]) != path:
                 scores.setdefault((top_key, path[-1]), _OTHER_BLOCK_SCORE)
+    if guessed_option:
+        scores[parse_key(guessed_option)] = 1
     ranked_paths = sorted(scores, key=lambda candidate: (-scores[candidate], candidate))
     return [format_key(candidate) for candidate in ranked_paths[:_MAX_SUGGESTIONS]]

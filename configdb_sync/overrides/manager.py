@@ -11,7 +11,7 @@ from itertools import chain, islice
 from typing import TypeAlias
 
 from configdb_sync.common import failpoints
-from configdb_sync.common.jsonvalues import ABSENT, Document, find_changed_paths, is_json_equal
+from configdb_sync.common.jsonvalues import ABSENT, Document, is_json_equal
 from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import LevelPath
 from configdb_sync.errors import ConcurrentChangeError, ConfigDBSyncError, ConflictError
@@ -37,6 +37,7 @@ from configdb_sync.overrides.rules import (
     select_active_rules,
 )
 from configdb_sync.overrides.secrets import is_secret_key
+from configdb_sync.overrides.service_options import find_changed_keys
 from configdb_sync.overrides.states import (
     KeyDeployment,
     NodeState,
@@ -391,7 +392,7 @@ class OverrideManager:
             before, after = data.compute_effective(data.rendered), rendering.effective
             masker = masker.with_secrets_in([*before.values(), *after.values()])
             for source in {**before, **after}:
-                for key in find_changed_paths(before.get(source, {}), after.get(source, {})):
+                for key in find_changed_keys(before.get(source, {}), after.get(source, {})):
                     values = [get_value(documents, (source, *key)) for documents in (before, after)]
                     masker = masker.with_keys_of_copies(values[0], key)
                     old_value, new_value = (masker.mask(key, value) for value in values)

@@ -15,7 +15,7 @@ from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import format_level_path, format_names
 from configdb_sync.configdb.model import DocumentVersion
 from configdb_sync.errors import ConfigDBSyncError
-from configdb_sync.hiera.keys import KeyPath
+from configdb_sync.hiera.keys import KeyedOutput, KeyPath
 from configdb_sync.overrides.node_data import RawAddress, RawOverride
 from configdb_sync.overrides.progress import format_progress
 from configdb_sync.overrides.rules import Change, Rule, Scope
@@ -34,7 +34,7 @@ class NodeStateOutput(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     equals_fuel: bool = False
 
 
-class OverrideOutput(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class OverrideOutput(KeyedOutput, frozen=True, forbid_unknown_fields=True):
     """A rule or raw override with its masked value. Only a rule has a scope, and only a raw override has a level.
 
     The kind "removed" is a key whose override is gone, but whose old value some nodes still use.

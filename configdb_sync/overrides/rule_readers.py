@@ -38,7 +38,8 @@ def find_reader_warnings(
         if doubtful_names and reader_map is not None:
             doubtful_names.discard(resource_type if _TASK_AFTER_9_0 in reader_map.list_tasks(None) else old_name)
         if doubtful_names:
-            message = f"write configuration.{old_name} for Fuel 9.0, and configuration.{resource_type} from 9.2 on"
+            old_key, new_key = (format_key((rule.key[0], name, *rule.key[2:])) for name in (old_name, resource_type))
+            message = f"write {old_key} for Fuel 9.0, and {new_key} from 9.2 on"
             yield OverrideWarning(WarningKind.OPTION_NAME, rule.key, message, rule.scope, rule.data_source)
 
 

@@ -6,19 +6,21 @@ Every task merges the key from all files.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from difflib import get_close_matches
 from typing import NamedTuple
 
-from configdb_sync.common.jsonvalues import ABSENT, Json, JsonOrAbsent
+from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, find_changed_paths
 from configdb_sync.common.names import CONFIGURATION_KEY
-from configdb_sync.hiera.keys import KeyPath
+from configdb_sync.hiera.keys import OPTION_PARAMETERS, KeyPath, format_option_key
+from configdb_sync.hiera.option_files import OPTION_FILES
 from configdb_sync.inventory.keys import get_value, iter_leaves
 from configdb_sync.overrides.node_data import Documents
 
 SYNTAX_HINT = (
-    "write an option like configuration.nova_config.DEFAULT/debug.value,"
-    ' and quote a title that contains a dot ("SECTION/a.b")'
+    "write an option like nova.conf:DEFAULT/debug, or as configuration.TYPE.TITLE.value,"
+    ' and there quote a title that contains a dot ("SECTION/a.b")'
 )
 
 FUEL_9_0_NAMES = {
@@ -32,18 +34,9 @@ FUEL_9_0_NAMES = {
 }
 """The resource types that have another name under ``configuration`` in Fuel 9.0."""
 
-_KNOWN_TYPES = frozenset(
-    {
-        *FUEL_9_0_NAMES,
-        *FUEL_9_0_NAMES.values(),
-        *("keystone_config", "nova_config", "nova_paste_api_ini", "neutron_config", "neutron_api_config"),
-        *("neutron_dhcp_agent_config", "neutron_l3_agent_config", "neutron_metadata_agent_config"),
-        *("neutron_sriov_agent_config", "neutron_agent_ovs", "neutron_plugin_ml2"),
-    }
-)
+_KNOWN_TYPES = frozenset({*OPTION_FILES, *FUEL_9_0_NAMES, *FUEL_9_0_NAMES.values()})
 """Common types, to recognize misspellings of them. Their titles are ``SECTION/OPTION``."""
 
-_PARAMETERS = frozenset({"value", "ensure", "secret"})
 _PARAMETER_DEPTH = 4
 _MIN_TYPO_SIMILARITY = 0.9
 
@@ -55,11 +48,19 @@ class ServiceOption(NamedTuple):
     title: str
 
     def __str__(self) -> str:
-        return f"{self.resource_type}[{self.title}]"
+        return format_option_key((CONFIGURATION_KEY, *self, "value")) or f"{self.resource_type}[{self.title}]"
 
 
 _NO_OPTIONS: frozenset[ServiceOption] = frozenset()
 """Shared, because a run keeps the options of every overridden key on every node, and most keys have none."""
+
+
+def is_file_option(option: ServiceOption) -> bool:
+    """Return whether a resource is a line in a configuration file, unlike a package, a service or a whole file."""
+    is_option_type = option.resource_type in OPTION_FILES or re.fullmatch(
+        r"[a-z]\w*_(config|ini)", option.resource_type
+    )
+    return bool(is_option_type and re.fullmatch(r"[^/]+/.+", option.title) and option.title.isprintable())
 
 
 def list_options(documents: Documents, key: KeyPath) -> frozenset[ServiceOption]:
@@ -81,6 +82,13 @@ def iter_option_leaves(key: KeyPath, value: JsonOrAbsent) -> Iterator[tuple[KeyP
         yield from iter_leaves(value, key)
 
 
+def find_changed_keys(before: Document, after: Document) -> Iterator[KeyPath]:
+    """Like ``find_changed_paths``, but yield each option of a mapping that is added or removed as a whole."""
+    for key in find_changed_paths(before, after):
+        leaves = (leaf for document in (before, after) for leaf in iter_option_leaves(key, get_value(document, key)))
+        yield from dict(leaves) or [key]
+
+
 def find_missing_mapping(key: KeyPath, value: JsonOrAbsent) -> KeyPath | None:
     """Return a path that would not hold a mapping although Puppet needs one there. That makes its tasks fail."""
     leaves = iter_option_leaves(key, value)
@@ -90,7 +98,7 @@ def find_missing_mapping(key: KeyPath, value: JsonOrAbsent) -> KeyPath | None:
 def find_likely_mistake(key: KeyPath, value: JsonOrAbsent) -> str | None:
     """Return a hint if a new key under ``configuration`` does not look like the option of a service."""
     for path, _ in iter_option_leaves(key, value):
-        if len(path) != _PARAMETER_DEPTH or path[-1] not in _PARAMETERS:
+        if len(path) != _PARAMETER_DEPTH or path[-1] not in OPTION_PARAMETERS:
             return SYNTAX_HINT
         _, resource_type, title, _ = path
         if resource_type in _KNOWN_TYPES:

@@ -18,7 +18,7 @@ from configdb_sync.errors import SettingsError
 from configdb_sync.hiera import path_template
 from configdb_sync.hiera.data_source_config import PLUGIN_ENTRIES_KEY
 from configdb_sync.hiera.keys import KeyPath, format_key
-from configdb_sync.inventory.keys import get_value, is_overlapping, is_prefix, suggest_keys
+from configdb_sync.inventory.keys import get_value, guess_option_key, is_overlapping, is_prefix, suggest_keys
 from configdb_sync.inventory.nodes import Inventory, Node, UnknownNodeError
 from configdb_sync.overrides import service_options
 from configdb_sync.overrides.node_data import NodeData
@@ -267,8 +267,11 @@ def _check_new_key(
             similar_keys = get_close_matches(rule.key[0], reader_map.keys)
             read_keys = {key: None for key in similar_keys if reader_map.find_readers((key,), roles)}
             sample_documents = chain(sample_documents, [read_keys])
-    suggestions = " or ".join(suggest_keys(sample_documents, rule.key))
-    raise UnknownKeyError(message, hint=f"did you mean {suggestions}? {hint}" if suggestions else hint)
+    suggestions = suggest_keys(sample_documents, rule.key)
+    if (option := guess_option_key(rule.key)) in suggestions:
+        # With `new_key`, the rule would be stored and deployed, but no service would get the option.
+        raise UnknownKeyError(f"{format_key(rule.key)} looks like a service option", hint=f"did you mean {option}?")
+    raise UnknownKeyError(message, hint=f"did you mean {' or '.join(suggestions)}? {hint}" if suggestions else hint)
 
 
 def _check_mergeable(rule: Rule, roles: Collection[str], reader_map: ReaderMap) -> None:

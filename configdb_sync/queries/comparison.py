@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 
 from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, dumps_canonical, is_json_equal
+from configdb_sync.common.names import CONFIGURATION_KEY
 from configdb_sync.configdb import edits
 from configdb_sync.hiera.keys import KeyPath
 
@@ -119,6 +120,11 @@ def _find_differences(
     first_value, *other_values = values_by_node_id.values()
     if all(is_json_equal(first_value, value) for value in other_values):
         return
+    if path[:1] == (CONFIGURATION_KEY,) and all(
+        value is ABSENT or (value and isinstance(value, Mapping)) for value in values_by_node_id.values()
+    ):
+        # Name each service option, even if some nodes have none.
+        values_by_node_id = {node_id: {} if value is ABSENT else value for node_id, value in values_by_node_id.items()}
     if not all(isinstance(value, Mapping) for value in values_by_node_id.values()):
         yield Difference(source, path, group_by_value(values_by_node_id.items()))
         return

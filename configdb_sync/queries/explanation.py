@@ -17,7 +17,7 @@ from configdb_sync.configdb import edits
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import OVERRIDES, VALUES, StoredEnvironment
 from configdb_sync.hiera.gaps import LOOKUP_OPTIONS, describe_lookup_options
-from configdb_sync.hiera.keys import KeyPath
+from configdb_sync.hiera.keys import KeyedOutput, KeyPath
 from configdb_sync.hiera.layers import NodeSettings
 from configdb_sync.hiera.lookup import HieraLookupError, HieraResult, MergeStrategy, Transform, lookup
 from configdb_sync.queries.key_readers import ExplainedReader, KeyReaders
@@ -54,7 +54,7 @@ class OtherResult(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     value: Json = UNSET
 
 
-class Explanation(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class Explanation(KeyedOutput, frozen=True, forbid_unknown_fields=True):
     """The result of a lookup on one node, the documents that have the key, and its readers. Secrets are masked.
 
     The data source is null unless the value comes from exactly one. The readers are null without manifests.

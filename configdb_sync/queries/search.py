@@ -13,7 +13,7 @@ from functools import lru_cache, partial
 from configdb_sync.common.blocks import BlockMemo
 from configdb_sync.common.jsonvalues import ABSENT, Json, JsonOrAbsent, dumps_canonical, is_json_equal, loads
 from configdb_sync.common.masking import Masker, contains_mask
-from configdb_sync.hiera.keys import KeyPath
+from configdb_sync.hiera.keys import KeyPath, get_option_title
 from configdb_sync.inventory.keys import parse_key
 from configdb_sync.queries.comparison import group_by_value
 
@@ -34,7 +34,9 @@ class Pattern:
     exact: bool = False
 
     def matches_key(self, path: KeyPath) -> bool:
-        """Return whether the last segments of a path match."""
+        """Return whether the last segments of a path match, or the name of the service option at that path."""
+        if title := self._get_searched_title(path):
+            return any(map(_compile_glob(self.parts[0]).fullmatch, (title, title.rpartition("/")[2], path[-1])))
         if len(path) < len(self.parts):
             return False
         suffix = path[len(path) - len(self.parts) :]
@@ -56,8 +58,17 @@ class Pattern:
     def probes_secret(self, masked_match: KeyMatch) -> bool:
         """Return whether a match tells something about a secret: that its value, or a part of its key, was guessed."""
         suffix = masked_match.path[len(masked_match.path) - len(self.parts) :]
+        if title := self._get_searched_title(masked_match.path):
+            suffix = (title,)
         is_key_probed = any(part != "*" and contains_mask(name) for part, name in zip(self.parts, suffix, strict=True))
         return is_key_probed or (self.value is not None and contains_mask(masked_match.value))
+
+    def repeats_option(self, path: KeyPath, value: Json) -> bool:
+        """Return whether a key is only the mapping around the value of an option, which matches too."""
+        return isinstance(value, dict) and "value" in value and bool(self._get_searched_title((*path, "value")))
+
+    def _get_searched_title(self, path: KeyPath) -> str | None:
+        return get_option_title(path) if len(self.parts) == 1 else None
 
 
 @dataclass(frozen=True)
@@ -108,11 +119,12 @@ class Search:
         for key, value in children:
             is_candidate = self._is_match_by_segment.get(key)
             if is_candidate is None:
-                is_candidate = _compile_glob(self._pattern.parts[-1]).fullmatch(key) is not None
+                is_candidate = key == "value" or _compile_glob(self._pattern.parts[-1]).fullmatch(key) is not None
                 self._is_match_by_segment[key] = is_candidate
             if is_candidate:
                 path = (*parent_path, key)
-                if self._pattern.matches_key(path) and self._pattern.matches_value(path, value, self.masker):
+                is_match = self._pattern.matches_key(path) and not self._pattern.repeats_option(path, value)
+                if is_match and self._pattern.matches_value(path, value, self.masker):
                     yield path, value
             if type(value) is dict:
                 yield from self._find_matches_recursively((*parent_path, key), value.items())

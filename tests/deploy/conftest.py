@@ -54,7 +54,7 @@ def on_all_releases(*, default: str) -> pytest.MarkDecorator:
 
 
 def format_option_key(title: str) -> str:
-    return f"configuration.nova_config.{title}.value"
+    return f"nova.conf:{title}"
 
 
 @dataclass

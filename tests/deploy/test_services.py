@@ -199,4 +199,4 @@ def test_failure_after_an_option_was_removed_says_that_fuels_value_may_be_missin
     fuel.env.overrides.unset(format_option_key(MANAGED_OPTION), node=2)
     fuel.engine.failing.add(("2", "logging"))
     text = fuel.cloud.cli("deploy", "--yes").out
-    assert f"May lack Fuel's value until it is deployed: nova_config[{MANAGED_OPTION}] (node 2)" in text
+    assert f"May lack Fuel's value until it is deployed: nova.conf:{MANAGED_OPTION} (node 2)" in text

@@ -9,6 +9,7 @@ from hypothesis import strategies as st
 from configdb_sync.common.jsonvalues import ABSENT, find_changed_paths
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import KeyPath, format_key
+from configdb_sync.hiera.option_files import OPTION_FILES
 from configdb_sync.inventory import keys
 
 CHARACTERS = st.sampled_from(""".='" 0\n""") | st.characters(codec="utf-8", min_codepoint=1)
@@ -43,3 +44,36 @@ def test_replacing_a_value_changes_only_its_path() -> None:
 @pytest.mark.parametrize("key", ["nova.wrokers", "novaa.workers", "workers"])
 def test_similar_keys_are_suggested(key: str) -> None:
     assert keys.suggest_keys([{"nova": {"workers": 1, "port": 2}}], keys.parse_key(key)) == ["nova.workers"]
+
+
+@pytest.mark.parametrize(
+    ("text", "path"),
+    [
+        ("nova.conf:DEFAULT/debug", ("configuration", "nova_config", "DEFAULT/debug", "value")),
+        ("nova.conf:a/b.secret", ("configuration", "nova_config", "a/b", "secret")),
+        ("nova/api-paste.ini:filter:a/b.c", ("configuration", "nova_paste_api_ini", "filter:a/b.c", "value")),
+        ('configuration.nova_config."a/b.secret".value', ("configuration", "nova_config", "a/b.secret", "value")),
+        ("configuration.nova_config.a/b c.value", ("configuration", "nova_config", "a/b c", "value")),
+        ("configuration.cinder.a/b.value", ("configuration", "cinder", "a/b", "value")),
+        ('nova."conf:a/b"', ("nova", "conf:a/b")),
+    ],
+)
+def test_service_option_has_the_short_form_only_if_that_is_unambiguous(text: str, path: tuple[str, ...]) -> None:
+    assert (keys.parse_key(text), format_key(path)) == (path, text)
+
+
+def test_each_file_is_known_by_its_path_and_by_a_name_of_its_own() -> None:
+    for resource_type, file in OPTION_FILES.items():
+        path = keys.parse_key(f"{file.path}:a/b")
+        assert path[1] == resource_type
+        assert f"{file.path}:a/b".endswith(format_key(path))
+
+
+@pytest.mark.parametrize(
+    ("text", "advice"),
+    [("nvoa.conf:a/b", "nova.conf"), ("api-paste.ini:a/b", "nova/api-paste.ini"), ("nova.conf:", "SECTION/OPTION")],
+)
+def test_invalid_service_option_gets_advice(text: str, advice: str) -> None:
+    with pytest.raises(SettingsError) as caught:
+        keys.parse_key(text)
+    assert advice in caught.value.hint

@@ -37,9 +37,9 @@ def test_mistakes_are_rejected_and_only_doubtful_ones_can_be_forced(cloud: Cloud
         with pytest.raises(InvalidRuleError, match="must be a mapping"):
             overrides.set(f"configuration.{key}", value, all_nodes=True, new_key=True, change_type=True)
     doubtful = {
-        "nova_config.DEFAULT/debug.valeu": "DEFAULT/debug.value",
+        "nova_config.DEFAULT/debug.valeu": "nova.conf:DEFAULT/debug",
         "nova_config.DEFAULT/a.b.value": "quote",
-        "nova_config.debug.value": "DEFAULT/debug.value",
+        "nova_config.debug.value": "nova.conf:DEFAULT/debug",
         "nova_confg.DEFAULT/debug.value": "nova_config",
         "nova.DEFAULT/debug.value": "nova_config",
     }
@@ -90,7 +90,10 @@ def test_option_that_is_flagged_as_secret_is_masked(cloud: Cloud, flag_source: s
         cloud.sync()
     commands = [
         ("override", "set", *assignments[flag_source], "--node", 2),
-        *map(str.split, ("plan", "sync", "override list", "override export", "find *value", "history list")),
+        *map(
+            str.split,
+            ("plan", "sync", "override list", "override export", "find *value", "find a", "diff", "history list"),
+        ),
         ("lookup", f"{option}.value", "--node", 2, "--explain"),
         ("override", "unset", assignments[flag_source][0].partition("=")[0], "--node", 2, "--sync"),
         ("history", "undo", "last"),
@@ -118,3 +121,53 @@ def test_export_omits_a_value_that_another_rule_labels_as_secret(cloud: Cloud) -
     cloud.env.overrides.set_many({"option.name": "db_password", "option.value": "hunter"}, node=2)
     result = cloud.cli("override", "export")
     assert ("option.value" in result.out, "hunter" in result.out) == (True, False)
+
+
+OPTION = "nova.conf:DEFAULT/cpu_allocation_ratio"
+
+
+@pytest.mark.slow
+def test_every_command_takes_and_prints_the_short_form(cloud: Cloud, tmp_path: Path) -> None:
+    cloud.env.overrides.set("other", 1, all_nodes=True, new_key=True)
+    assert OPTION in cloud.cli("find", "cpu_allocation_ratio").err
+    assert "only while it is overridden" in cloud.cli("lookup", OPTION, "--node", 2).err
+    assert f"+ {OPTION}: (absent) -> 4" in cloud.cli("override", "set", f"{OPTION}=4", "--node", 2).out
+    file = tmp_path / "overrides.yaml"
+    file.write_text(cloud.env.overrides.export().text)
+    assert f"key: {OPTION}" in file.read_text()
+    for command in (
+        *("history show 2", "plan", "watch", "deploy --dry-run", "override list", "diff --details"),
+        *("find cpu_allocation_ratio", f"lookup {OPTION} --node 2 --explain", f"override apply {file}"),
+    ):
+        text = cloud.cli(*command.split()).out
+        assert (OPTION in text, "nova_config" in text) == (True, False), command
+        assert OPTION in cloud.cli(*command.split(), "--format", "json").out, command
+    for pattern in ("cpu_allocation_ratio", "*ratio", "DEFAULT/cpu*", "nova.conf:*", OPTION):
+        assert [match.value for match in cloud.env.find(pattern).matches] == [4], pattern
+    cloud.sync()
+    options = cloud.read(2, "override/node")["configuration"]
+    assert options == {"nova_config": {"DEFAULT/cpu_allocation_ratio": {"value": 4}}}
+    assert OPTION in cloud.cli("lookup", "cpu_allocation_ratio", "--node", 2).err
+    assert OPTION in cloud.cli("override", "unset", "nova.DEFAULT.cpu_allocation_ratio", "--node", 2).err
+    assert f"- {OPTION}: 4" in cloud.cli("override", "unset", OPTION, "--node", 2).out
+
+
+@pytest.mark.slow
+def test_guessed_key_gets_the_option_as_its_only_suggestion(cloud: Cloud) -> None:
+    for prefix in ("nova.DEFAULT.", "nova.conf.DEFAULT.", "nova:DEFAULT/", "nova_config.DEFAULT/"):
+        error = cloud.cli("override", "set", f"{prefix}cpu_allocation_ratio=4", "--all").err
+        assert (OPTION in error, "--new-key" in error) == (True, False), prefix
+    cloud.rewrite(2, nova={"limits": {"a": 1}})
+    cloud.sync()
+    assert "--new-key" in cloud.cli("override", "set", "nova.limits.other=4", "--node", 2).err
+
+
+@pytest.mark.slow
+def test_secret_option_in_the_short_form_is_masked(cloud: Cloud) -> None:
+    key, secret = "nova.conf:database/connection", "hunter"
+    assert "--from-file" in cloud.cli("override", "set", f"{key}={secret}", "--all").err
+    cloud.env.overrides.set(key, secret, all_nodes=True)
+    for command in ("find connection", "override list -f json", "sync", f"override unset {key} --all"):
+        text = cloud.cli(*command.split()).out
+        assert (key in text, secret in text) == (True, False), command
+    assert secret not in cloud.cli("override", "unset", f"{key}={secret}", "--all").err

@@ -14,7 +14,7 @@ from contextlib import nullcontext
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from configdb_sync.deploy.option_files import OPTION_FILES
+from configdb_sync.hiera.option_files import OPTION_FILES
 from configdb_sync.mcollective.outcomes import NoReply, Outcome, Reply, Rpc
 from configdb_sync.nodes.services import NodeServices
 

@@ -10,6 +10,7 @@ import msgspec
 from msgspec import UNSET, Struct, UnsetType
 
 from configdb_sync.errors import ConfigDBSyncError
+from configdb_sync.hiera.keys import KeyedOutput
 from configdb_sync.overrides.rules import Provenance
 from configdb_sync.overrides.warnings import OverrideWarning
 from configdb_sync.store.approvals import UnsafeChange
@@ -62,7 +63,7 @@ class RunWarningOutput(Struct, frozen=True):
     message: str
 
 
-class LeafChangeOutput(Struct, frozen=True):
+class LeafChangeOutput(KeyedOutput, frozen=True):
     """A changed key. ``before`` and ``after`` are masked and shortened texts, or null if the key is absent.
 
     ``override`` describes the rule that causes the change, if any.

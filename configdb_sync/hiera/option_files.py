@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import re
+from collections import Counter
 from collections.abc import Mapping
+from pathlib import PurePosixPath
 from typing import NamedTuple
-
-from configdb_sync.overrides.service_options import ServiceOption
 
 
 class OptionFile(NamedTuple):
@@ -54,10 +53,9 @@ OPTION_FILES: Mapping[str, OptionFile] = {
 }
 """By Puppet resource type."""
 
-
-def is_file_option(option: ServiceOption) -> bool:
-    """Return whether a resource is a line in a configuration file, unlike a package, a service or a whole file."""
-    is_option_type = option.resource_type in OPTION_FILES or re.fullmatch(
-        r"[a-z]\w*_(config|ini)", option.resource_type
-    )
-    return bool(is_option_type and re.fullmatch(r"[^/]+/.+", option.title) and option.title.isprintable())
+_TYPES_PER_NAME = Counter(PurePosixPath(file.path).name for file in OPTION_FILES.values())
+FILE_NAMES: Mapping[str, str] = {
+    resource_type: name if _TYPES_PER_NAME[name := PurePosixPath(path).name] == 1 else path.removeprefix("/etc/")
+    for resource_type, (path, _) in OPTION_FILES.items()
+}
+"""The name of each resource type's file in a key: ``nova.conf``, or ``nova/api-paste.ini`` if it is not unique."""
