@@ -50,6 +50,7 @@ from configdb_sync.inventory.keys import parse_assignment
 from configdb_sync.overrides.results import ChangeResult, OverrideOutput
 from configdb_sync.overrides.states import DeploymentState
 from configdb_sync.overrides.validation import Secret
+from configdb_sync.overrides.warnings import CHANGED_LIST_HINT
 from configdb_sync.sync.render.wording import format_node_ids
 
 _USE_FILE_HINT = "use --from-file KEY=FILE, or --from-file KEY=- for standard input"
@@ -92,6 +93,8 @@ def _format_state_notes(rows: Sequence[OverrideOutput]) -> Iterator[str]:
                 keys_by_note[f"equals Fuel's value on {format_node_ids(group.nodes)}"].add(format_key(row.key))
     for note, keys in keys_by_note.items():
         yield f"{note[0].upper()}{note[1:]}: {format_names(sorted(keys))}."
+    if keys := {format_key(row.key) for row in rows for group in row.states if group.hides_list_change}:
+        yield f"Fuel has changed a list that a rule replaces: {format_names(sorted(keys))}; {CHANGED_LIST_HINT}."
 
 
 _OVERRIDES = Table(

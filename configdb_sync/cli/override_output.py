@@ -159,6 +159,7 @@ def _format_states(status: OverrideStatus) -> list[str]:
         f"{format_node_ids(node_ids)}: {state}{f', {state.deployment}' if state.deployment else ''}"
         + (", may be shadowed" if state.may_be_shadowed else "")
         + (", equals Fuel's value" if state.equals_fuel else "")
+        + (", replaces a list that Fuel has changed" if state.hides_list_change else "")
         for state, node_ids in status.group_nodes().items()
     ]
 

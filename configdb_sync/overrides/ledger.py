@@ -46,6 +46,15 @@ class HeldBackValue(NamedTuple):
     digest: str
 
 
+class ChangedList(NamedTuple):
+    """A list that Fuel changed while a rule replaced it. ``digest`` is that of Fuel's list before the change."""
+
+    data_source: str
+    key: KeyPath
+    rule_digest: str
+    digest: str
+
+
 class CopiedValue(NamedTuple):
     """A value in ``globals`` that Fuel's task took from an overridden key of a base file."""
 
@@ -73,6 +82,7 @@ class Ledger:
     synced: frozenset[KeyDigest] = frozenset()
     held_back: frozenset[HeldBackValue] = frozenset()
     copied: frozenset[CopiedValue] = frozenset()
+    changed_lists: frozenset[ChangedList] = frozenset()
 
     @classmethod
     def from_document(cls, document: Document) -> Ledger:

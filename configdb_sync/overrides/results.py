@@ -32,6 +32,7 @@ class NodeStateOutput(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     deployment: DeploymentState | None = None
     may_be_shadowed: bool = False
     equals_fuel: bool = False
+    hides_list_change: bool = False
 
 
 class OverrideOutput(KeyedOutput, frozen=True, forbid_unknown_fields=True):
@@ -124,7 +125,13 @@ class OverrideStatus:
             progress=self.progress,
             states=[
                 NodeStateOutput(
-                    state.state, state.cause, node_ids, state.deployment, state.may_be_shadowed, state.equals_fuel
+                    state.state,
+                    state.cause,
+                    node_ids,
+                    state.deployment,
+                    state.may_be_shadowed,
+                    state.equals_fuel,
+                    state.hides_list_change,
                 )
                 for state, node_ids in groups.items()
             ],

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, fields, replace
 from datetime import datetime
 from functools import cached_property
@@ -17,6 +17,7 @@ from configdb_sync.common.names import LevelPath, format_level_path, natural_sor
 from configdb_sync.common.redaction import describe_validation_error
 from configdb_sync.errors import ConfigDBError
 from configdb_sync.hiera.keys import KeyPath, format_key
+from configdb_sync.inventory.keys import iter_leaves
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.overrides.expiry import format_time
 
@@ -133,6 +134,16 @@ class Rule:
     def effect_digest(self) -> str:
         """Like ``digest``, but without the reason, which changes nothing on a node."""
         return hash_value(msgspec.to_builtins(self) | {"author": None, "created_at": None, "reason": None})
+
+    @cached_property
+    def lists(self) -> Mapping[KeyPath, Json]:
+        """The lists that the rule sets, by key."""
+        return {key: leaf for key, leaf in iter_leaves(self.value, self.key) if isinstance(leaf, list)}
+
+    @cached_property
+    def review_digest(self) -> str:
+        """The digest of the value and the reason. Changing either acknowledges Fuel's changes to the ``lists``."""
+        return hash_value([self.value, self.reason])
 
     @property
     def id(self) -> RuleID:

@@ -98,6 +98,7 @@ class NodeState:
         deployment: For a synced override, why it does not count as deployed. For a deployed one, ``quick`` or None.
         may_be_shadowed: It seems to have an effect, but a part of the hierarchy that was not read may hide it (U33).
         equals_fuel: It changes nothing, because Fuel's own value is the same (U36).
+        hides_list_change: It replaces a whole list that Fuel has changed since.
     """
 
     state: State
@@ -106,6 +107,7 @@ class NodeState:
     deployment: DeploymentState | None = None
     may_be_shadowed: bool = False
     equals_fuel: bool = False
+    hides_list_change: bool = False
 
     def __str__(self) -> str:
         return f"{self.state} by {self.cause}" if self.cause else str(self.state)
@@ -150,8 +152,22 @@ def compute_state(
     documents = rendering.data.values, rendering.effective
     if is_json_equal(*(_get_values_by_source(get_blocks(files, override.key[0]), override.key) for files in documents)):
         state = replace(state, equals_fuel=True)
+    if isinstance(override, Rule) and find_hidden_list_sources(rendering, override):
+        state = replace(state, hides_list_change=True)
     gaps = rendering.data.find_unread_gaps(rendering.effective, override.key[0])
     return replace(state, may_be_shadowed=True) if gaps else state
+
+
+def find_hidden_list_sources(rendering: Rendering, rule: Rule) -> set[str]:
+    """Return the data sources in which a rule keeps Fuel's change of a list from the node (U32)."""
+    return {
+        source
+        for source, key, rule_digest, _ in rendering.data.ledger.changed_lists
+        if key in rule.lists
+        and rule_digest == rule.review_digest
+        and is_json_equal(get_value(rendering.effective, (source, *key)), rule.lists[key])
+        and not is_json_equal(get_value(rendering.data.values, (source, *key)), rule.lists[key])
+    }
 
 
 def compute_key_state(rendering: Rendering, key: KeyPath, deployments: Iterable[KeyDeployment]) -> NodeState:

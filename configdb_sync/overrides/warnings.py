@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from datetime import datetime
 from enum import StrEnum
+from itertools import product
 
 from configdb_sync.common.jsonvalues import ABSENT, Document, dumps_canonical, find_changed_paths, is_json_equal
 from configdb_sync.common.names import LevelPath
@@ -14,12 +15,15 @@ from configdb_sync.hiera.layers import BASE_SOURCES
 from configdb_sync.inventory.keys import get_value
 from configdb_sync.overrides.derived_values import DERIVED_KEYS, GLOBALS, find_stale_copies, is_read_by_globals_task
 from configdb_sync.overrides.expiry import format_time
-from configdb_sync.overrides.ledger import CopiedValue, HeldBackValue, compute_digest
+from configdb_sync.overrides.ledger import ChangedList, CopiedValue, HeldBackValue, compute_digest
 from configdb_sync.overrides.node_data import Documents, NodeData, RawOverride
 from configdb_sync.overrides.rendering import Rendering, get_block_value
 from configdb_sync.overrides.rules import Rule, Scope
-from configdb_sync.overrides.states import State, compute_state
+from configdb_sync.overrides.states import State, compute_state, find_hidden_list_sources
 
+CHANGED_LIST_HINT = (
+    "compare them with `configdb-sync lookup KEY --node NODE --explain`, then give the rule a new value or reason"
+)
 _GLOBALS_HINT = "on a master, the deploy command runs it"
 
 
@@ -149,7 +153,7 @@ def find_globals_input_warnings(
 
 
 def find_stale_value_warnings(rendering: Rendering) -> Iterator[OverrideWarning]:
-    """Yield a warning for each outdated value that a raw override, or the ``globals`` task, keeps on the node."""
+    """Yield a warning for each outdated value that an override, or the ``globals`` task, keeps on the node."""
     ledger = rendering.data.ledger
     for source, key, _ in sorted(ledger.held_back):
         message = (
@@ -158,6 +162,10 @@ def find_stale_value_warnings(rendering: Rendering) -> Iterator[OverrideWarning]
             " environment's), and set rules instead"
         )
         yield OverrideWarning(WarningKind.HELD_BACK, key, message, data_source=source)
+    for rule in rendering.rules:
+        for source in sorted(find_hidden_list_sources(rendering, rule)):
+            message = f"Fuel has changed a list that the rule on {format_key(rule.key)} replaces; {CHANGED_LIST_HINT}"
+            yield OverrideWarning(WarningKind.HELD_BACK, rule.key, message, data_source=source)
     for copy in find_stale_copies(ledger.copied, rendering.effective):
         message = (
             f"Fuel's globals task must run: {format_key(copy.key)} in {GLOBALS} still comes from an earlier override"
@@ -186,3 +194,17 @@ def find_held_back_values(data: NodeData, override: RawOverride, previous_values
         held_value = get_block_value(override.value, key)
         if not is_json_equal(held_value, get_value(values, key)):
             yield HeldBackValue(source, key, compute_digest(held_value))
+
+
+def find_changed_lists(data: NodeData, rule: Rule, previous_values: Documents) -> Iterator[ChangedList]:
+    """Yield the lists of a rule for which Fuel's own list is no longer the one that the rule first replaced.
+
+    ``previous_values`` are the last uploaded values of the data sources that have changed since.
+    """
+    for key, source in product(rule.lists, data.values):
+        list_id = source, key, rule.review_digest
+        entry = next((entry for entry in data.ledger.changed_lists if entry[:-1] == list_id), None)
+        if entry is None and isinstance(previous_list := get_value(previous_values, (source, *key)), list):
+            entry = ChangedList(*list_id, compute_digest(previous_list))
+        if entry is not None and entry.digest != compute_digest(get_value(data.values[source], key)):
+            yield entry

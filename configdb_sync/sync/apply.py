@@ -168,7 +168,9 @@ class _NodeApplier:
         """
         if self.work.rendering is not None:
             ledger = self.work.rendering.data.ledger
-            self._update_ledger(partial(replace, held_back=ledger.held_back, copied=ledger.copied))
+            self._update_ledger(
+                partial(replace, held_back=ledger.held_back, copied=ledger.copied, changed_lists=ledger.changed_lists)
+            )
 
     def _update_ledger(self, update: Callable[[Ledger], Ledger]) -> None:
         remote_node, remote_environment = self.work.remote, self.context.remote

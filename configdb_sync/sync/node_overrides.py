@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
 from datetime import datetime
 
@@ -22,10 +22,10 @@ from configdb_sync.overrides.derived_values import (
 from configdb_sync.overrides.ledger import HeldBackValue, Ledger
 from configdb_sync.overrides.node_data import Documents, NodeData
 from configdb_sync.overrides.rendering import Rendering, render
-from configdb_sync.overrides.rules import RuleSet, select_active_rules
+from configdb_sync.overrides.rules import Rule, RuleSet, select_active_rules
 from configdb_sync.overrides.secrets import build_masker
 from configdb_sync.overrides.storage import OverrideStorage, check_rules_exist
-from configdb_sync.overrides.warnings import OverrideWarning, WarningKind, find_held_back_values
+from configdb_sync.overrides.warnings import OverrideWarning, WarningKind, find_changed_lists, find_held_back_values
 from configdb_sync.store.records import Record
 
 
@@ -92,18 +92,22 @@ class RunRules:
     def compute_digest(self, node: Node, rule_set: RuleSet | None = None) -> str:
         """Return a digest of the rules that apply to a node, for its fingerprint."""
         rules = select_active_rules((rule_set or self.rule_set).rules, node, self.now)
-        return hash_value([rule.effect_digest for rule in rules])
+        # A new reason ends the warning about a changed list, and the fingerprint keeps the warnings.
+        return hash_value([rule.digest if rule.lists else rule.effect_digest for rule in rules])
 
 
-def add_stale_values_to_ledger(data: NodeData, stored_values: Documents, records: Mapping[str, Record]) -> Ledger:
+def add_stale_values_to_ledger(
+    data: NodeData, stored_values: Documents, records: Mapping[str, Record], rules: Iterable[Rule]
+) -> Ledger:
     """Return the node's ledger, updated with the values that overrides make stale.
 
-    These are Fuel's new values that a raw override holds back, and overridden values that Fuel has copied to
-    ``globals``.
+    These are Fuel's new values that a raw override or a rule's list holds back, and overridden values that Fuel has
+    copied to ``globals``.
 
     Args:
         stored_values: The stored values of the data sources that are about to be uploaded.
         records: What earlier runs wrote to the node's files, by data source.
+        rules: The rules in force on the node.
     """
     held_back: set[HeldBackValue] = set()
     for override in data.raw:
@@ -124,7 +128,8 @@ def add_stale_values_to_ledger(data: NodeData, stored_values: Documents, records
                             data_source, key, value, stored_values[GLOBALS], data.values[GLOBALS]
                         )
                     )
-    return replace(data.ledger, held_back=frozenset(held_back), copied=frozenset(copies))
+    lists = frozenset(entry for rule in rules for entry in find_changed_lists(data, rule, stored_values))
+    return replace(data.ledger, held_back=frozenset(held_back), copied=frozenset(copies), changed_lists=lists)
 
 
 def find_orphan_warnings(

@@ -412,7 +412,8 @@ class NodePlanner:
             for name, loaded in documents.items()
             if loaded.node_values.digest != remote.get_values_digest(name)
         }
-        ledger = add_stale_values_to_ledger(data, replaced_values, records)
+        active_rules = select_active_rules(rule_set.rules, inventory_node, rules.now)
+        ledger = add_stale_values_to_ledger(data, replaced_values, records, active_rules)
         return rule_set, render(replace(data, ledger=ledger), rule_set.rules, rules.now)
 
     def _find_override_warnings(

@@ -25,7 +25,7 @@ _HEADLINES = {
     FindingKind.NODE_WITHOUT_RUN: "nodes have not been synced recently",
     FindingKind.OVERRIDE_EXPIRED: "expired overrides are still on nodes",
     FindingKind.OVERRIDE_WITHOUT_EFFECT: "overrides have no effect",
-    FindingKind.VALUE_HELD_BACK: "raw overrides hold back values that Fuel has changed",
+    FindingKind.VALUE_HELD_BACK: "overrides hold back values that Fuel has changed",
     FindingKind.GLOBALS_STALE: "Fuel's globals task must run",
     FindingKind.ROLE_MISMATCH: "nodes have other roles in their files than in Fuel",
     FindingKind.NOT_DEPLOYED: "changes are synced but not deployed",

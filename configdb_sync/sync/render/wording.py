@@ -77,6 +77,6 @@ def format_warnings(plans: Iterable[NodePlan], environment_warnings: Iterable[Ov
 def group_by_line(lines_of_nodes: Iterable[tuple[str, str]]) -> list[str]:
     """Return each distinct line of the ``(node ID, line)`` pairs once, with its nodes."""
     node_ids_by_line = defaultdict(list)
-    for node_id, line in lines_of_nodes:
+    for node_id, line in dict.fromkeys(lines_of_nodes):
         node_ids_by_line[line].append(node_id)
     return append_node_ids(node_ids_by_line)
