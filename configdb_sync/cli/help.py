@@ -8,9 +8,10 @@ import importlib
 import logging
 import re
 import shlex
+import textwrap
 from collections import Counter
-from collections.abc import Callable, Mapping
-from typing import Any, TypeAlias
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any, TypeAlias, TypeGuard
 
 import click
 from click.shell_completion import CompletionItem
@@ -23,7 +24,10 @@ CommandTable: TypeAlias = Mapping[str, Mapping[str, tuple[str, str]]]
 TARGET_HEADING = "Target"
 GENERAL_HEADING = "General"
 _DEFAULT_HEADING = "Options"
-_LEADING_HEADINGS = (TARGET_HEADING, _DEFAULT_HEADING, "Run")
+_OWN_HEADINGS = (TARGET_HEADING, _DEFAULT_HEADING)
+"""The headings in a command's help. The options under all others are shared, and described in one help topic."""
+_SETTINGS_TOPIC = "settings"
+SETTINGS_REFERENCE = f"For --quiet, connections and other settings: configdb-sync --help {_SETTINGS_TOPIC}"
 _QUIET_META_KEY = "configdb_sync.quiet"
 
 
@@ -39,6 +43,32 @@ class GroupedOption(click.Option):
         extra: Any = super().get_help_extra(ctx)
         extra.pop("range", None)
         return extra
+
+
+def is_shared_option(parameter: click.Parameter) -> TypeGuard[GroupedOption]:
+    """Return whether an option is described once for all commands, such as those for connections."""
+    return isinstance(parameter, GroupedOption) and parameter.heading not in _OWN_HEADINGS
+
+
+def collect_shared_options(root: click.Group) -> dict[str, dict[str, click.Option]]:
+    """Return the shared options of all commands by heading and flag. This imports every command."""
+    options: dict[str, dict[str, click.Option]] = {}
+    context, commands = click.Context(root), list[click.Command]([root])
+    while commands:
+        current = commands.pop(0)
+        if isinstance(current, click.Group):
+            commands += filter(None, (current.get_command(context, name) for name in current.list_commands(context)))
+        for option in filter(is_shared_option, current.params):
+            options.setdefault(option.heading, {}).setdefault(option.opts[0], option)
+    return options
+
+
+def _write_options(
+    ctx: click.Context, formatter: click.HelpFormatter, heading: str, options: Iterable[click.Option]
+) -> None:
+    if records := [record for option in options if (record := option.get_help_record(ctx))]:
+        with formatter.section(heading):
+            formatter.write_dl(records, col_max=22)
 
 
 def _enable_quiet_mode(context: click.Context, _parameter: click.Parameter, is_set: bool) -> None:
@@ -169,7 +199,7 @@ def _get_flags_by_parameter_name(command: click.Command) -> dict[str | None, str
 
 
 class DocumentedCommand(click.Command):
-    """A command whose help groups the options under headings and ends with an example."""
+    """A command whose help starts with examples, one per line of ``example``, and omits the shared options."""
 
     def __init__(self, *args: Any, example: str, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
@@ -184,23 +214,16 @@ class DocumentedCommand(click.Command):
             replace_parameter_names_in_error(error)
             raise
 
-    def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        """Write the target options, then the command's own, then the settings by topic."""
-        records_by_heading: dict[str, list[tuple[str, str]]] = {heading: [] for heading in _LEADING_HEADINGS}
-        for parameter in self.get_params(ctx):
-            record = parameter.get_help_record(ctx)
-            if record is not None and isinstance(parameter, click.Option):
-                default_heading = GENERAL_HEADING if "--help" in parameter.opts else _DEFAULT_HEADING
-                records_by_heading.setdefault(getattr(parameter, "heading", default_heading), []).append(record)
-        records_by_heading[GENERAL_HEADING] = records_by_heading.pop(GENERAL_HEADING)
-        for heading, records in records_by_heading.items():
-            if records:
-                with formatter.section(heading):
-                    formatter.write_dl(records)
-
-    def format_epilog(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        """Write the example on one line, so that it can be copied."""
-        formatter.write(f"\nExample:\n  {self.example}\n")
+    def format_help(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        """Write the help. Examples are not wrapped, so that they can be copied."""
+        self.format_usage(ctx, formatter)
+        formatter.write(f"\nExamples:\n{textwrap.indent(self.example, '  ')}\n")
+        self.format_help_text(ctx, formatter)
+        all_options = [parameter for parameter in self.params if isinstance(parameter, click.Option)]
+        for heading in _OWN_HEADINGS:
+            options = (option for option in all_options if getattr(option, "heading", _DEFAULT_HEADING) == heading)
+            _write_options(ctx, formatter, heading, options)
+        formatter.write(f"\n{SETTINGS_REFERENCE}\n")
 
 
 class CommandGroup(click.Group):
@@ -244,7 +267,7 @@ def _must_be_unique(parameter: click.Parameter) -> bool:
     return (
         isinstance(parameter, click.Option)
         and not (parameter.multiple or parameter.is_flag or parameter.count)
-        and getattr(parameter, "heading", _DEFAULT_HEADING) in {TARGET_HEADING, _DEFAULT_HEADING}
+        and not is_shared_option(parameter)
     )
 
 
@@ -265,6 +288,17 @@ class LazyGroup(CommandGroup):
     def list_commands(self, ctx: click.Context) -> list[str]:
         """Return the names of all commands."""
         return list(self._commands_by_name)
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        """Parse the arguments, or print the help topic and exit."""
+        if args[1:] == [_SETTINGS_TOPIC] and args[0] in ctx.help_option_names and not ctx.resilient_parsing:
+            formatter = ctx.make_formatter()
+            formatter.write_text("Each command takes those of these options that it uses.")
+            for heading, options in collect_shared_options(self).items():
+                _write_options(ctx, formatter, heading, options.values())
+            click.echo(formatter.getvalue(), nl=False)
+            ctx.exit()
+        return super().parse_args(ctx, args)
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         """Import and return a command, or return None if the name is unknown."""
@@ -298,5 +332,5 @@ class LazyGroup(CommandGroup):
 
 
 def command(name: str, *, example: str) -> Callable[[Callable[..., Any]], DocumentedCommand]:
-    """Declare a command. ``example`` is a complete command line for its help."""
+    """Declare a command. ``example`` has complete command lines for its help."""
     return click.command(name, cls=DocumentedCommand, example=example)

@@ -11,7 +11,7 @@ from typing import Any
 import click
 
 from configdb_sync.cli import output, shell
-from configdb_sync.cli.help import CommandTable, LazyGroup
+from configdb_sync.cli.help import SETTINGS_REFERENCE, CommandTable, LazyGroup
 from configdb_sync.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.common.jsonvalues import is_valid_unicode
 from configdb_sync.common.names import sanitize_line
@@ -50,7 +50,10 @@ COMMANDS: CommandTable = {
 
 
 @click.group(
-    cls=LazyGroup, table=COMMANDS, context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 110}
+    cls=LazyGroup,
+    table=COMMANDS,
+    epilog=SETTINGS_REFERENCE,
+    context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 110},
 )
 @click.version_option(__version__, prog_name="configdb-sync")
 def cli() -> None:

@@ -250,10 +250,10 @@ class NamedPath(click.Path):
         return super().convert(value, param, ctx)
 
 
-def file_option(*names: str, text: str, allow_dash: bool = False) -> Callable[[F], F]:
+def file_option(*names: str, text: str, allow_dash: bool = False, **attributes: Any) -> Callable[[F], F]:
     """Return an option that takes a file path. With ``allow_dash``, ``-`` means standard input or output."""
     path_type = click.Path(dir_okay=False, allow_dash=True, path_type=Path) if allow_dash else NamedPath()
-    return click.option(*names, type=path_type, metavar="FILE", help=text)
+    return click.option(*names, type=path_type, metavar="FILE", help=text, **attributes)
 
 
 def read_text(path: Path, description: str, hint: str, *, private: bool = False) -> str:

@@ -151,7 +151,11 @@ def _reject_sync_options() -> None:
             )
 
 
-@override.command("set", example="configdb-sync override set debug=true --role compute --for 8h")
+@override.command(
+    "set",
+    example="configdb-sync override set nova.conf:DEFAULT/cpu_allocation_ratio=4 --all\n"
+    "configdb-sync override set debug=true --role compute --for 8h",
+)
 @_with_change_options
 @click.argument("assignments", nargs=-1, metavar="[KEY=VALUE]...")
 @click.option(
@@ -159,7 +163,7 @@ def _reject_sync_options() -> None:
     "files",
     multiple=True,
     metavar="KEY=FILE",
-    help="Set a key to the text in a file, and always mask it; - is standard input.",
+    help="Read a secret from FILE; - is standard input.",
 )
 @click.option("--remove", "removals", multiple=True, metavar="KEY", help="Remove this nested key from the nodes.")
 @click.option("--for", "duration", metavar="DURATION", help="Expire after this time, such as 30m, 8h, 7d or 2w.")
@@ -173,11 +177,8 @@ def set_overrides(
 ) -> ChangeResult:
     """Override keys.
 
-    Give one of --node, --role and --all. Only the named keys change; the rest of their blocks keeps following Fuel.
-    A value takes the type of the one it replaces. Write lists and mappings in YAML, such as [a, b]. Give secrets with
-    --from-file. Set any option of a service like this: nova.conf:DEFAULT/debug=true.
-
-    With manifests, it names the tasks that may read each key, and warns if it finds none.
+    Give one of --node, --role and --all. A key is a.b.c, or FILE:SECTION/OPTION for an option of a service. A value
+    takes the type of the one it replaces. Write lists and mappings in YAML, such as [a, b].
     """
     arguments = [parse_non_secret_assignment(text, _USE_FILE_HINT) for text in assignments]
     values = [*arguments, *_read_secrets(files), *((key, ABSENT) for key in removals)]

@@ -9,7 +9,11 @@ from pathlib import Path
 import click
 
 from configdb_sync import __version__
-from configdb_sync.cli.help import GENERAL_HEADING, DocumentedCommand, GroupedOption
+from configdb_sync.cli.help import (
+    DocumentedCommand,
+    collect_shared_options,
+    is_shared_option,
+)
 from configdb_sync.cli.main import COMMANDS, cli
 from configdb_sync.cli.shell import COMPLETION_VARIABLE, PortableBashComplete
 from configdb_sync.common.exit_codes import ExitCode
@@ -19,7 +23,6 @@ PROGRAM_NAME = "configdb-sync"
 MAN_PAGE_PATH = Path("man/man1/configdb-sync.1")
 COMPLETION_PATH = Path("bash-completion/completions/configdb-sync")
 """Both paths are relative to /usr/share."""
-_SETTING_HEADINGS = ("Run", "ConfigDB", "State and database", "Nailgun", "Puppet", "MCollective", GENERAL_HEADING)
 _FILES = {
     "/etc/configdb-sync/settings.yaml": "The default settings file, mode 0600.",
     "/var/lib/configdb-sync": "The state directory of root, mode 0700: databases, tokens, keys and locks.",
@@ -66,15 +69,14 @@ def _render_lines() -> Iterator[str]:
     yield from _render_options(
         cli, [parameter for parameter in cli.get_params(click.Context(cli)) if isinstance(parameter, click.Option)]
     )
-    setting_options: dict[str, dict[str, click.Option]] = {heading: {} for heading in _SETTING_HEADINGS}
     yield ".SH COMMANDS"
     for name, command in cli.load_commands().items():
-        yield from _render_command((name,), command, setting_options)
+        yield from _render_command((name,), command)
     yield ".SH SETTINGS"
     yield escape_troff("Each can also be set in the settings file or a variable. Commands only take those they use.")
-    for heading, options in setting_options.items():
+    for heading, options in collect_shared_options(cli).items():
         yield f".SS {escape_troff(heading)}"
-        yield from _render_options(cli, [*options.values()])
+        yield from _render_options(cli, [option for option in options.values() if option.expose_value])
     for heading, items in (("ENVIRONMENT", _VARIABLES), ("FILES", _FILES)):
         yield f".SH {heading}"
         for name, text in items.items():
@@ -84,19 +86,14 @@ def _render_lines() -> Iterator[str]:
         yield from _render_definition(str(int(code)), code.name)
 
 
-def _render_command(
-    path: tuple[str, ...], command: click.Command, setting_options: dict[str, dict[str, click.Option]]
-) -> Iterator[str]:
-    """Yield the troff lines for a command, or for all commands of a group.
-
-    Options that are settings are not rendered here. They are added to ``setting_options``, by heading and flag.
-    """
+def _render_command(path: tuple[str, ...], command: click.Command) -> Iterator[str]:
+    """Yield the troff lines for a command, or for all commands of a group. Shared options are omitted."""
     context = click.Context(command, info_name=" ".join((PROGRAM_NAME, *path)))
     if isinstance(command, click.Group):
         for name in command.list_commands(context):
             subcommand = command.get_command(context, name)
             assert subcommand is not None
-            yield from _render_command((*path, name), subcommand, setting_options)
+            yield from _render_command((*path, name), subcommand)
         return
     yield f".SS {escape_troff(' '.join(path))}"
     yield from (
@@ -105,14 +102,9 @@ def _render_command(
     )
     for paragraph in (command.help or "").split("\n\n"):
         yield from (".PP", escape_troff(" ".join(paragraph.split())))
-    command_options = []
-    for parameter in command.params:
-        if not isinstance(parameter, click.Option) or not parameter.expose_value:
-            continue  # --quiet and --debug are listed once, for all commands.
-        if isinstance(parameter, GroupedOption) and parameter.heading in setting_options:
-            setting_options[parameter.heading].setdefault(parameter.opts[0], parameter)
-        else:
-            command_options.append(parameter)
+    command_options = [
+        option for option in command.params if isinstance(option, click.Option) and not is_shared_option(option)
+    ]
     yield from _render_options(command, command_options)
     if isinstance(command, DocumentedCommand):
         yield from (".PP", "Example:", ".PP", ".nf", escape_troff(command.example), ".fi")

@@ -15,18 +15,8 @@ from configdb_sync.settings.loader import PARSERS
 from configdb_sync.sync.run_options import Stage
 from tests.cli.support import walk_commands
 
-HEADINGS = [
-    "Target",
-    "Options",
-    "Run",
-    "ConfigDB",
-    "State and database",
-    "Nailgun",
-    "Puppet",
-    "MCollective",
-    "General",
-    "Example",
-]
+HEADINGS = ["Examples", "Target", "Options"]
+MAX_HELP_LINES = 50
 MAX_SHORT_HELP_LENGTH = 60
 
 
@@ -35,7 +25,8 @@ LEAF_COMMANDS = {path: command for path, command in ALL_COMMANDS.items() if not 
 
 
 def get_help(*path: str) -> str:
-    result = CliRunner().invoke(cli, [*path, "--help"], prog_name="configdb-sync")
+    # click leaves a margin of two on a terminal of 80 columns.
+    result = CliRunner().invoke(cli, [*path, "--help"], prog_name="configdb-sync", terminal_width=78)
     assert result.exit_code == 0
     return result.output
 
@@ -85,20 +76,36 @@ def test_short_help_is_a_sentence(path: tuple[str, ...]) -> None:
 def test_headings_are_in_order(path: tuple[str, ...]) -> None:
     headings = [line.rstrip(":") for line in get_help(*path).splitlines() if line.endswith(":") and line[0].isalpha()]
     assert headings == [heading for heading in HEADINGS if heading in headings]
-    assert headings[-1] == "Example"
-    assert "General" in headings
+    assert get_help(*path).split("\n\n")[1].startswith("Examples:")
+
+
+@pytest.mark.parametrize("path", [(), *ALL_COMMANDS], ids=" ".join)
+def test_help_is_short(path: tuple[str, ...]) -> None:
+    assert len(get_help(*path).splitlines()) <= MAX_HELP_LINES
+
+
+def test_every_option_is_in_its_commands_help_or_in_the_shared_topic() -> None:
+    topic = CliRunner().invoke(cli, ["--help", "settings"]).output
+    assert "--configdb-ca FILE" in topic
+    for path, command in LEAF_COMMANDS.items():
+        text = get_help(*path)
+        assert "configdb-sync --help settings" in text
+        assert "--configdb-ca" not in text
+        flags = {option.opts[0] for option in command.params if isinstance(option, click.Option)}
+        assert flags <= set((text + topic).replace(",", " ").split()), path
 
 
 @pytest.mark.parametrize("path", LEAF_COMMANDS, ids=" ".join)
 def test_example_is_a_valid_command_line(path: tuple[str, ...]) -> None:
     command = LEAF_COMMANDS[path]
     assert isinstance(command, DocumentedCommand)
-    name, *words = shlex.split(command.example)
-    assert name == "configdb-sync"
-    assert tuple(words[: len(path)]) == path
-    # Raises a usage error for unknown or missing options and for invalid values.
-    command.make_context(path[-1], words[len(path) :])
-    assert command.example in get_help(*path)
+    for example in command.example.splitlines():
+        name, *words = shlex.split(example)
+        assert name == "configdb-sync"
+        assert tuple(words[: len(path)]) == path
+        # Raises a usage error for unknown or missing options and for invalid values.
+        command.make_context(path[-1], words[len(path) :])
+        assert example in get_help(*path)
 
 
 @pytest.mark.parametrize("path", LEAF_COMMANDS, ids=" ".join)
