@@ -71,6 +71,7 @@ def output_option(output_type: Any, *, formats: Sequence[str] = ("text", *DATA_F
     return click.option(
         "--format",
         "-f",
+        "-o",
         "output_format",
         cls=FormatOption,
         output_type=output_type,

@@ -54,11 +54,11 @@ class ApplyOutput(msgspec.Struct):
     errors: list[str]
 
 
-@click.command("export", cls=DocumentedCommand, example="configdb-sync override export --name cloud -o cloud.yaml")
-@with_environment(*READ_SETTINGS)
-@file_option(
-    "--output", "-o", "output", text="Write this file, with mode 0600.  [default: standard output]", allow_dash=True
+@click.command(
+    "export", cls=DocumentedCommand, example="configdb-sync override export --name cloud --output cloud.yaml"
 )
+@with_environment(*READ_SETTINGS)
+@file_option("--output", text="Write this file, with mode 0600.  [default: standard output]", allow_dash=True)
 @click.option("--name", metavar="NAME", help="The name that identifies the file's rules.  [default: a random name]")
 @show_secrets_option
 def export_overrides(env: Environment, *, output: Path | None, name: str | None, show_secrets: bool) -> None:

@@ -249,7 +249,7 @@ ERROR_CASES: list[tuple[str, ExitCode, str, str, str]] = [
     ("override apply TMP/until.yaml", USAGE, "until", "'tomorrow'", "2027-03-01"),
     ("override apply TMP/no-name.yaml", USAGE, "overrides file", "'name'", "docs/reference/overrides.md"),
     ("override apply TMP/ok.yaml --env 2", USAGE, "environment 1", "not 2", "select that environment"),
-    ("override export --env 1 -o TMP/no/x.yaml", USAGE, "TMP/no/x.yaml", "No such file", "--output"),
+    ("override export --env 1 --output TMP/no/x.yaml", USAGE, "TMP/no/x.yaml", "No such file", "--output"),
     # Versions, runs, digests
     (
         "diff --env 1 --level nodes=2 -r globals --values --old 7",

@@ -72,6 +72,8 @@ def test_each_short_flag_stands_for_the_same_long_flag_in_every_command() -> Non
     assert {name: long_flags for name, long_flags in long_flags_by_short.items() if len(long_flags) > 1} == {}
 
 
-def test_format_always_has_its_short_flag() -> None:
-    commands_without_flag = [path for path, option in OPTIONS if "--format" in option.opts and "-f" not in option.opts]
+def test_format_always_has_its_short_flags() -> None:
+    commands_without_flag = [
+        path for path, option in OPTIONS if "--format" in option.opts and not {"-f", "-o"} <= {*option.opts}
+    ]
     assert commands_without_flag == []

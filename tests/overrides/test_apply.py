@@ -171,12 +171,12 @@ def test_export_writes_a_private_file_and_reports_omitted_secrets_and_raw_overri
     cloud.put_overrides(2, "astute", {"workers": 9})
     path = tmp_path / "export.yaml"
     path.touch(0o644)
-    result = cloud.cli("override", "export", "--name", "cloud", "-o", path)
+    result = cloud.cli("override", "export", "--name", "cloud", "--output", path)
     assert stat.S_IMODE(path.stat().st_mode) == 0o600
     assert "OVERRIDE_NODE_1_NOVA_DB_PASSWORD" in result.err
     assert "workers in astute" in result.err
     assert cloud.cli("override", "export", "--name", "cloud").out == path.read_text()
-    assert cloud.cli("override", "export", "-o", tmp_path / "missing/file").code == ExitCode.USAGE
+    assert cloud.cli("override", "export", "--output", tmp_path / "missing/file").code == ExitCode.USAGE
     assert cloud.cli("override", "export", "--name", "").code == ExitCode.USAGE
 
 
