@@ -14,7 +14,7 @@ from configdb_sync.api.sources import find_last_source, get_provider, list_nailg
 from configdb_sync.api.tracking import is_deleted_in_fuel
 from configdb_sync.common.names import format_names
 from configdb_sync.errors import SettingsError
-from configdb_sync.inventory.discovery import has_environment_node
+from configdb_sync.inventory.discovery import iter_environment_ids
 from configdb_sync.inventory.nodes import Inventory, Node, UnknownNodeError
 from configdb_sync.overrides import edits
 from configdb_sync.overrides.manager import ChangeRequest, OverrideManager
@@ -157,7 +157,7 @@ class EnvironmentNodes:
         if source_nodes is not None:
             nodes_by_id = {node_id: Node(node_id) for node_id in source_nodes.list_ids()}
             if not has_nailgun:
-                if not has_environment_node(source_nodes, self.environment_id):
+                if self.environment_id not in iter_environment_ids(source_nodes):
                     raise SettingsError(
                         f"{source} has no node of environment {self.environment_id}, so it cannot show which are gone",
                         hint="check `source`, or set `nailgun`",

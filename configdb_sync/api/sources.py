@@ -20,6 +20,7 @@ from configdb_sync.api.session import Session
 from configdb_sync.common.jsonvalues import Document
 from configdb_sync.common.names import natural_sort_key, sanitize_line
 from configdb_sync.errors import EnvironmentMismatchError, NodeError, SettingsError
+from configdb_sync.inventory.discovery import iter_environment_ids
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.mcollective.bus_settings import BusLimits, BusSettings, read_config
 from configdb_sync.nailgun.client import NailgunClient
@@ -82,7 +83,7 @@ class Provider(ABC):
     ) -> Iterator[RemovalResult | NodeError]:
         """Run the program that removes the Hiera backend on the given nodes, or on all."""
 
-    def open_all_existing_nodes(self, environment_id: int) -> Nodes | None:
+    def open_all_existing_nodes(self, environment_id: int | None) -> Nodes | None:
         """Return the nodes if this provider lists every existing one, so that an unlisted node is gone. Else None."""
         del environment_id
         return None
@@ -170,7 +171,7 @@ class _DirectoryProvider(Provider):
         all_ids = self.open_all_existing_nodes(request.environment).list_ids()
         return remove_in_trees(self.root, program, node_ids or all_ids, request)
 
-    def open_all_existing_nodes(self, environment_id: int) -> Nodes:
+    def open_all_existing_nodes(self, environment_id: int | None) -> Nodes:
         return DirectoryNodes(self.root, env=environment_id)
 
 
@@ -205,6 +206,12 @@ def find_last_source(session: Session, environment_id: int) -> str | Path:
             hint="set `source` to mcollective, nailgun or a directory of node trees",
         )
     return next((source for source in sources if get_provider(source).supports_writes), sources[0])
+
+
+def read_environment_ids(source: str | Path | None) -> list[int]:
+    """Return the environments that the files in a directory name; none for other sources. Raises ``SettingsError``."""
+    nodes = None if source is None else get_provider(source).open_all_existing_nodes(None)
+    return [] if nodes is None else sorted(set(iter_environment_ids(nodes)))
 
 
 def can_forget_nodes(session: Session, environment_id: int, source: str | Path | None = None) -> bool:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 import socket
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import AbstractContextManager, closing, contextmanager, nullcontext
+from contextlib import AbstractContextManager, closing, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
 from functools import partial
@@ -15,7 +15,7 @@ from configdb_sync.api.environment import Environment
 from configdb_sync.api.override_manager import open_manager
 from configdb_sync.api.runs import build_run_options, open_run
 from configdb_sync.api.session import Session
-from configdb_sync.api.sources import MCOLLECTIVE, find_last_source
+from configdb_sync.api.sources import MCOLLECTIVE, find_last_source, read_environment_ids
 from configdb_sync.api.tracking import is_deleted_in_fuel, refresh_deployments
 from configdb_sync.common.clock import generate_run_id
 from configdb_sync.common.exit_codes import ExitCode, get_exit_code
@@ -220,6 +220,9 @@ class Watcher:
 
         Raises ``ConfigDBError`` only if no run is recorded, so that an outage of ConfigDB becomes a finding.
         """
+        with suppress(SettingsError):  # A directory that cannot be listed becomes a finding too.
+            if len(file_ids := read_environment_ids(self.source)) == 1:
+                return file_ids
         environment_ids = set(RunStore(database, self.session.clock).list_environments())
         try:
             with self.session.open_client() as client:

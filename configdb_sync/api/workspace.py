@@ -87,9 +87,9 @@ class Workspace:
     def environment(self, id: int | None = None, source: str | Path | None = None) -> Environment:  # noqa: A002
         """Return an environment, which need not exist yet. On a Fuel master, its plugin settings apply (U3).
 
-        ``id`` defaults to the ``env`` setting, else to the only environment that was not deleted in Fuel. ``source`` is
-        ``"mcollective"``, ``"nailgun"`` or a directory of node trees; a ``Path`` always means a directory. It defaults
-        to the source of the environment's last sync.
+        ``id`` defaults to the ``env`` setting, else to the only environment in the files of a directory, else to the
+        only one that was not deleted in Fuel. ``source`` is ``"mcollective"``, ``"nailgun"`` or a directory of node
+        trees; a ``Path`` always means a directory. It defaults to the source of the environment's last sync.
 
         Raises ``SettingsError`` if an argument is invalid or there is no default environment, and ``ConfigDBError``
         if the environments must be listed and ConfigDB is unavailable.
@@ -97,7 +97,7 @@ class Workspace:
         if isinstance(source, str) and parsers.is_empty(source):
             raise SettingsError("the source is empty", hint="give mcollective, nailgun or a directory")
         if id is None:
-            environment_id = self.session.settings.env or self._find_only_environment_id()
+            environment_id = self.session.settings.env or self._find_only_environment_id(source)
         else:
             environment_id = parsers.parse_setting(
                 "environment", "id", id, parsers.create_int_parser(0, MAX_ENVIRONMENT_ID)
@@ -140,7 +140,14 @@ class Workspace:
             identities += select_node_ids(env.session, env.id, MCOLLECTIVE, unresolved, prefer_stored=True)
         return tuple(dict.fromkeys(identities))
 
-    def _find_only_environment_id(self) -> int:
+    def _find_only_environment_id(self, source: str | Path | None) -> int:
+        file_ids = []
+        if source is not None:
+            from configdb_sync.api.sources import read_environment_ids
+
+            file_ids = read_environment_ids(source)
+        if len(file_ids) == 1:
+            return file_ids[0]
         with closing(self.session.open_database()) as database:
             deleted_ids = FindingStore(database, self.session.clock).list_deleted()
         environment_ids = [known_id for known_id in self.list_environment_ids() if known_id not in deleted_ids]
@@ -153,8 +160,8 @@ class Workspace:
         if len(environment_ids) == 1:
             return environment_ids[0]
         reason = "all were deleted in Fuel" if self.list_environment_ids() else "no environment has been synced yet"
-        if environment_ids:
-            reason = f"there are several: {', '.join(map(str, environment_ids))}"
+        if candidate_ids := file_ids or environment_ids:
+            reason = f"there are several: {', '.join(map(str, candidate_ids))}"
         raise SettingsError(
             f"no environment was given, and {reason}",
             hint="give `env`, or set CONFIGDB_SYNC_ENV",

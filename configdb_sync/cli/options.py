@@ -183,11 +183,12 @@ def with_environment(
     def decorate(function: F) -> F:
         @functools.wraps(function)
         def wrapper(session: Session, *args: Any, environment: int | None, **kwargs: Any) -> Any:
-            node_source = kwargs.pop("source") if source else None
+            # A command may declare a --from of its own. Its directory tells the environment too.
+            node_source = kwargs.pop("source") if source else kwargs.get("source") or kwargs.get("files")
             with Workspace.from_session(session) as workspace:
                 return function(workspace.environment(environment, node_source), *args, **kwargs)
 
-        help_text = "The environment's ID.  [default: the setting env, else the only environment]"
+        help_text = "The environment's ID.  [default: the setting env, else the only one]"
         decorated: Any = _source_option(wrapper) if source else wrapper
         decorated = env_option(help_text, min_id=min_id, required=False)(decorated)
         return with_session(*setting_names, needs_state=needs_state)(decorated)  # type: ignore[no-any-return]

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
 from configdb_sync.common.names import format_names
@@ -50,15 +50,12 @@ def select_in_source(
     return tuple(node.id for node in select_nodes(candidates, names, roles))
 
 
-def has_environment_node(source: Nodes, environment_id: int) -> bool:
-    """Return whether the files of any node say that it belongs to the environment."""
+def iter_environment_ids(source: Nodes) -> Iterator[int]:
+    """Yield the environment of each node according to its files. Unreadable nodes are skipped."""
     reader = HieraReader()
-    all_facts = (
-        _read_facts(snapshot, reader)
-        for snapshot in source.read(source.list_ids())
-        if isinstance(snapshot, NodeSnapshot)
-    )
-    return any(facts is not None and facts.environment == environment_id for facts in all_facts)
+    for snapshot in source.read(source.list_ids()):
+        if isinstance(snapshot, NodeSnapshot) and (facts := _read_facts(snapshot, reader)):
+            yield facts.environment
 
 
 def _read_facts(snapshot: NodeSnapshot, reader: HieraReader) -> NodeFacts | None:
