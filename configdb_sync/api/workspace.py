@@ -22,6 +22,7 @@ from configdb_sync.store.runs import RunStore
 if TYPE_CHECKING:
     from configdb_sync.api.history import History
     from configdb_sync.api.tenants import Tenants
+    from configdb_sync.status.export import EnvironmentSummary
 
 
 class Workspace:
@@ -104,6 +105,17 @@ class Workspace:
             )
         session = self.session.for_environment(environment_id)
         return Environment(environment_id, session, source)
+
+    def environments(self) -> list[Environment]:
+        """Return the environments that are in ConfigDB or were synced, by ID (U35). Raises ``ConfigDBError``."""
+        return [self.environment(environment_id) for environment_id in self.list_environment_ids()]
+
+    def status(self, environment_id: int | None = None) -> list[EnvironmentSummary]:
+        """Return the status of all synced environments, or of one (U35). Raises ``SettingsError`` if that has none."""
+        from configdb_sync.api.status import export_status
+
+        session = self.session if environment_id is None else self.environment(environment_id).session
+        return export_status(session, environment_id).summaries
 
     def approve(self, digest: str) -> int | None:
         """Let the next sync that finds exactly the unsafe changes with this digest apply them, once (F5).

@@ -16,24 +16,16 @@ from configdb_sync.cli.output import show_note, write_output_file
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.names import format_names, sanitize_line
-from configdb_sync.overrides.progress import KeyProgress
-from configdb_sync.status.export import StatusExport
-from configdb_sync.status.representations import EnvironmentStatus
-
-
-class EnvironmentRow(EnvironmentStatus, kw_only=True):
-    """The status of an environment, with the progress of its overridden keys. That is null if it has none."""
-
-    overridden_keys: KeyProgress | None
+from configdb_sync.status.export import EnvironmentSummary, StatusExport
 
 
 class StatusOutput(msgspec.Struct):
     """The status of environments."""
 
-    environments: list[EnvironmentRow]
+    environments: list[EnvironmentSummary]
 
 
-def _format_key_count(state: str, row: EnvironmentRow) -> str:
+def _format_key_count(state: str, row: EnvironmentSummary) -> str:
     count = getattr(row.overridden_keys, state, "")
     return "unknown" if count is None else str(count)
 
@@ -41,7 +33,7 @@ def _format_key_count(state: str, row: EnvironmentRow) -> str:
 _KEY_COLUMNS = {f"overridden_keys.{state}": state for state in ("pending", "synced", "deployed")}
 _ENVIRONMENTS = Table(
     "environments",
-    EnvironmentRow,
+    EnvironmentSummary,
     (
         *("environment", "status", "last_run.started_at", "last_run.outcome", "last_run.node_count"),
         *("last_run.failed_node_count", "finding_count", *_KEY_COLUMNS, "status_details"),
@@ -89,11 +81,7 @@ def status(
     are pending, synced and deployed. A key counts once per node.
     """
     export = export_status(session, environment or session.settings.env, with_html=html_file is not None)
-    rows = [
-        EnvironmentRow(**msgspec.structs.asdict(row), overridden_keys=export.progress.get(row.environment))
-        for row in export.environments
-    ]
-    output.show(StatusOutput(rows), empty_message="No environment has a status yet.")
+    output.show(StatusOutput(export.summaries), empty_message="No environment has a status yet.")
     _explain_missing_status(export)
     _explain_undeployed_keys(export)
     if html_file is not None and export.html is not None:

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
+from msgspec.structs import asdict
+
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.errors import SettingsError
 from configdb_sync.overrides.progress import DeploymentSummary, KeyProgress
@@ -21,6 +23,12 @@ _NO_LIMIT = 1_000_000
 """The page size for all lists, because a file cannot have a second page."""
 
 
+class EnvironmentSummary(EnvironmentStatus, kw_only=True):
+    """The status of an environment, with the progress of its overridden keys. That is null if it has none."""
+
+    overridden_keys: KeyProgress | None
+
+
 @dataclass(frozen=True)
 class StatusExport:
     """The status of environments and, if requested, the status page as one HTML file."""
@@ -33,6 +41,14 @@ class StatusExport:
     """The tracked keys by environment ID (U34)."""
     progress: Mapping[int, KeyProgress] = field(default_factory=dict)
     """The numbers of pending, synced and deployed keys, for the environments that have any."""
+
+    @property
+    def summaries(self) -> list[EnvironmentSummary]:
+        """The status of each environment, with the progress of its keys."""
+        return [
+            EnvironmentSummary(**asdict(status), overridden_keys=self.progress.get(status.environment))
+            for status in self.environments
+        ]
 
     @property
     def exit_code(self) -> ExitCode:

@@ -33,3 +33,20 @@ def test_commands_take_the_environment_from_the_files(cli: CommandLine, tmp_path
         assert cli("sync", "--from", root, "-o", "json").json["environment"] == environment_id
         assert cli("lookup", "debug", "--node", 1, "--from", root).out == "false\n"
         assert cli("watch", "--from", root).out == f"environment {environment_id}: no findings\n"
+
+
+@pytest.mark.slow
+def test_environments_are_listed_with_their_status(tmp_path: Path) -> None:
+    workspace = Workspace(tmp_path / "state")
+    assert workspace.environments() == []
+    for environment_id in (8, 7):
+        workspace.environment(source=write_node(tmp_path / f"cloud-{environment_id}", 1, environment_id)).sync()
+    workspace.environment(8).overrides.set("debug", True, all_nodes=True)
+    assert [env.id for env in workspace.environments()] == [7, 8]
+    first, second = workspace.status()
+    assert workspace.status(8) == [second]
+    assert (first.environment, first.status, first.overridden_keys) == (7, "ACTIVE", None)
+    assert second.overridden_keys is not None
+    assert second.overridden_keys.pending == 1
+    with pytest.raises(SettingsError, match="has no status"):
+        workspace.status(9)
