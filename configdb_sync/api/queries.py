@@ -50,15 +50,16 @@ class _StoredNodes:
     def iter_settings(self) -> Iterator[NodeSettings]:
         """Yield one node at a time: the settings of all nodes may not fit into memory."""
         levels_by_node_id = {node.id: node.levels for node in self.nodes}
-        is_empty = True
+        is_empty, skipped_ids_by_reason = True, defaultdict(list)
         for node_id, settings in read_node_settings(
             self.client, self.environment, levels_by_node_id, self.layer_builder, parallel=self.parallel
         ):
             if isinstance(settings, NodeError):
-                self.notes.append(f"node {node_id} is skipped: {settings.message}")
+                skipped_ids_by_reason[settings.message].append(node_id)
             else:
                 is_empty = False
                 yield settings
+        self.notes += [f"node {format_names(ids)} is skipped: {text}" for text, ids in skipped_ids_by_reason.items()]
         if is_empty:
             raise UnknownNameError(
                 f"ConfigDB has no node settings for environment {self.environment.id}",

@@ -91,7 +91,7 @@ class Watcher:
         apply: Sync each environment that has pending files or the values of expired overrides. Changes that
             were made on a node are not uploaded (U36).
         notify: Post new findings to the Fuel UI, if Nailgun is configured.
-        create_plan_listener, create_sync_listener: Return the progress listener for one plan or sync.
+        create_listener: Returns the progress listener for one plan or sync.
         on_run_id: Called with the ID of each sync before it starts, and with the session's ID after it.
     """
 
@@ -101,8 +101,7 @@ class Watcher:
     limits: WatchLimits = field(default_factory=WatchLimits)
     apply: bool = False
     notify: bool = True
-    create_plan_listener: Callable[[], AbstractContextManager[ProgressListener | None]] = nullcontext
-    create_sync_listener: Callable[[], AbstractContextManager[ProgressListener | None]] = nullcontext
+    create_listener: Callable[[], AbstractContextManager[ProgressListener | None]] = nullcontext
     on_run_id: Callable[[str], None] = lambda _: None
 
     def check(self) -> WatchReport:
@@ -174,7 +173,7 @@ class Watcher:
         run_id = generate_run_id()
         self.on_run_id(run_id)
         try:
-            with self.create_sync_listener() as listener:
+            with self.create_listener() as listener:
                 report = env.sync(node_changes="keep", run_id=run_id, listener=listener)
             return replace(report, default_source=str(source)) if self.source is None else report
         finally:
@@ -195,7 +194,7 @@ class Watcher:
         if session.settings.origins["parallel"] == "default":
             session = replace(session, settings=replace(session.settings, parallel=_DEFAULT_PARALLEL))
         options, source = build_run_options(session.settings, environment_id), self._get_source(environment_id)
-        with self.create_plan_listener() as listener, open_run(session, source, options, listener) as run:
+        with self.create_listener() as listener, open_run(session, source, options, listener) as run:
             yield run
 
     def _open_manager(self, environment_id: int) -> AbstractContextManager[OverrideManager]:

@@ -23,7 +23,7 @@ from configdb_sync.overrides.expiry import format_time
 from configdb_sync.overrides.rules import Change, Rule
 from configdb_sync.sync.diff import LeafChange
 from configdb_sync.sync.render.outputs import LeafChangeOutput, ReportOutput, convert_leaf_change
-from configdb_sync.sync.render.wording import format_count, format_leaf_change
+from configdb_sync.sync.render.wording import format_count, format_leaf_change, format_problems
 
 SHORT_RUN_ID_LENGTH = 12
 
@@ -205,7 +205,7 @@ def show_version_diff(diff: VersionDiff, output: TableOutput) -> None:
 
 
 def _warn_about_unreadable_changes(errors: Iterable[ConfigDBSyncError]) -> None:
-    for error in errors:
+    for error in format_problems(errors):
         show_message(sanitize_line(f"Warning: changes are missing, because they cannot be read: {error}"), err=True)
 
 

@@ -43,7 +43,7 @@ from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.overrides.results import OverrideOutput
 from configdb_sync.sync.forget import ForgetResult, RemovedNode
 from configdb_sync.sync.render.outputs import ProblemOutput
-from configdb_sync.sync.render.wording import format_count
+from configdb_sync.sync.render.wording import format_count, format_problems
 from configdb_sync.sync.report import get_plan_exit_code
 
 _CHANGE_SETTINGS = (*CONNECTION_SETTINGS, "tenant", "wait")
@@ -276,7 +276,7 @@ def _format_forget_result(environment_id: int, result: ForgetResult) -> Iterator
     yield from (f"Note: {replace_parameter_names(note)}" for note in result.notes)
     for removed_node in result.nodes:
         yield from _format_removed_node(removed_node)
-    yield from (f"Failed: {error}" for error in result.errors)
+    yield from (f"Failed: {problem}" for problem in format_problems(result.errors))
     if not result.nodes:
         yield f"There is no node to forget in environment {environment_id}."
     elif result.forgotten_ids is None:

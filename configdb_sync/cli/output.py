@@ -24,6 +24,7 @@ import click
 import msgspec
 
 from configdb_sync.cli.help import add_options_to_suggestions, is_quiet
+from configdb_sync.common.clock import SystemClock
 from configdb_sync.common.jsonvalues import OUTPUT_VERSION
 from configdb_sync.common.masking import contains_mask
 from configdb_sync.common.names import sanitize_line
@@ -192,19 +193,17 @@ def show_masking_note(printed_values: object) -> None:
         show_message("Secrets are masked. Add --show-secrets to see them.", err=True)
 
 
-_MAX_PROGRESS_LINES = 10
+PROGRESS_INTERVAL_SECONDS = 10.0
 
 
 class LineProgress:
-    """Reports progress as a few plain lines, for logs. Prints nothing if ``quiet``."""
+    """Reports the progress of a long run as plain lines, for logs. A short run prints its result first."""
 
-    def __init__(self, *, quiet: bool = False, show_problems: bool = True) -> None:
-        self._quiet = quiet
-        self._show_problems = show_problems
-        self._node_count = 0
-        self._done_count = 0
-        self._last_printed_tenth = 0
+    def __init__(self) -> None:
+        self._quiet = is_quiet()
+        self._clock = SystemClock()
         self._is_uneventful = True
+        self.on_start(0)
 
     def __enter__(self) -> Self:
         return self
@@ -214,22 +213,16 @@ class LineProgress:
 
     def on_start(self, node_count: int) -> None:
         """Reset the count for a run on this many nodes."""
-        self._node_count, self._done_count, self._last_printed_tenth = node_count, 0, 0
+        self._node_count, self._done_count, self._last_line_time = node_count, 0, self._clock.monotonic()
 
     def on_node_done(self, node_id: str, problem_count: int, *, has_changes: bool) -> None:
-        """Count a finished node. Print a line if it has problems, and another after each tenth of the nodes.
-
-        Nothing is printed until some node has had changes or problems.
-        """
+        """Count a finished node. Nothing is printed until some node has had changes or problems."""
         self._done_count += 1
         self._is_uneventful = self._is_uneventful and not problem_count and not has_changes
         if self._quiet or self._is_uneventful:
             return
-        if problem_count and self._show_problems:
-            print(f"node {node_id}: {problem_count} problem{'s' if problem_count > 1 else ''}", file=sys.stderr)
-        completed_tenths = self._done_count * _MAX_PROGRESS_LINES // self._node_count if self._node_count else 0
-        if completed_tenths > self._last_printed_tenth and self._node_count > _MAX_PROGRESS_LINES:
-            self._last_printed_tenth = completed_tenths
+        if self._clock.monotonic() - self._last_line_time >= PROGRESS_INTERVAL_SECONDS:
+            self._last_line_time = self._clock.monotonic()
             print(f"{self._done_count} of {self._node_count} nodes done", file=sys.stderr)
 
 
@@ -241,12 +234,9 @@ def set_log_run_id(run_id: str) -> None:
             handler.setFormatter(logging.Formatter(f"{time_format}%(levelname)s {run_id} %(name)s: %(message)s"))
 
 
-def create_progress(*, show_problems: bool = True) -> AbstractContextManager[ProgressListener]:
-    """Return a progress bar if standard error is a terminal, and plain lines otherwise. Honors ``--quiet``.
-
-    ``show_problems`` adds a plain line for each node with problems.
-    """
-    return BarProgress() if can_show_bar() else LineProgress(quiet=is_quiet(), show_problems=show_problems)
+def create_progress() -> AbstractContextManager[ProgressListener]:
+    """Return a progress bar if standard error is a terminal, and plain lines otherwise. Honors ``--quiet``."""
+    return BarProgress() if can_show_bar() else LineProgress()
 
 
 def can_show_bar() -> bool:

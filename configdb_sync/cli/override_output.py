@@ -19,7 +19,7 @@ from configdb_sync.overrides.raw_documents import RawResult
 from configdb_sync.overrides.results import ChangeResult, OverrideStatus, RemovedOverride, ValueChange
 from configdb_sync.overrides.rules import Rule
 from configdb_sync.overrides.states import State
-from configdb_sync.sync.render.wording import format_count, format_node_ids
+from configdb_sync.sync.render.wording import format_count, format_node_ids, format_problems
 
 _MAX_VALUE_CHANGES = 20
 
@@ -62,8 +62,8 @@ def show_raw_change(result: RawResult, verb: str, *, dry_run: bool) -> ExitCode:
 def show_errors_or_next_step(result: ChangeResult, *, dry_run: bool = False, syncing: bool = False) -> ExitCode:
     """Print the errors or the next step after a change whose details have been shown. Return the exit code."""
     if result.errors:
-        for error in result.errors:
-            show_error(sanitize_line(replace_parameter_names(str(error))))
+        for problem in format_problems(result.errors):
+            show_error(sanitize_line(replace_parameter_names(problem)))
         show_message(
             "The change is stored, but some nodes' documents in ConfigDB were not updated. The next sync retries."
         )

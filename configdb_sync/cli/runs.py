@@ -110,7 +110,7 @@ def plan(
 @output_option(ReportOutput, formats=_FORMATS)
 @_report_option
 @click.option("--digest", metavar="DIGEST", help="Apply exactly the plan with this digest, or nothing.")
-@click.option("--verbose", is_flag=True, help="Show all notes and warnings even if nothing changed.")
+@click.option("--verbose", is_flag=True, help="List the changes by node, and show all notes.")
 def sync(
     env: Environment,
     *,

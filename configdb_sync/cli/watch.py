@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import secrets
-from collections.abc import Iterator, Mapping
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
 from datetime import datetime, timedelta
 from functools import partial
 from pathlib import Path
@@ -22,9 +23,9 @@ from configdb_sync.cli.output import create_progress, set_log_run_id, show_error
 from configdb_sync.cli.service_options import with_service_options
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.common.names import sanitize_line
+from configdb_sync.common.names import format_names, sanitize_line
 from configdb_sync.overrides.expiry import format_time, parse_duration
-from configdb_sync.sync.render.wording import format_count
+from configdb_sync.sync.render.wording import format_count, group_by_line, identify_cause
 from configdb_sync.watch.round import WatchLimits
 
 
@@ -140,9 +141,7 @@ def watch(
         ),
         apply=options["apply"],
         notify=not options["no_notify"],
-        # Do not print problems twice: the findings list them, and --apply plans before and after its sync.
-        create_plan_listener=partial(create_progress, show_problems=False),
-        create_sync_listener=create_progress,
+        create_listener=create_progress,
         on_run_id=set_log_run_id,
     )
     if last:
@@ -177,8 +176,8 @@ def _show_report(report: WatchReport, output: TableOutput) -> ExitCode:
     for check in report.checks:
         if check.sync_error is not None:
             _show_error_with_flags(f"cannot sync environment {check.result.round.environment}: {check.sync_error}")
-        for node_id, message in check.discarded_edits:
-            show_error(sanitize_line(f"environment {check.result.round.environment}, node {node_id}: {message}"))
+        for line in group_by_line(check.discarded_edits):
+            show_error(sanitize_line(f"environment {check.result.round.environment}: {line}"))
     environments = [_build_watched_environment(check) for check in report.checks]
     if output.is_text:
         lines = [line for environment in environments for line in _format_environment(environment)]
@@ -234,15 +233,27 @@ def _format_environment(environment: WatchedEnvironment) -> Iterator[str]:
         yield f"{prefix} synced{source} ({sync.outcome}): {uploads} uploaded, {writes} written"
         yield f"  Run `configdb-sync history show {sync.run[:SHORT_RUN_ID_LENGTH]}` for details."
     findings = format_count(len(environment.findings), "finding") if environment.findings else "no findings"
-    yield f"{prefix} {findings}" + (f" (skipped: {environment.text})" if environment.outcome == SKIPPED else "")
+    groups = defaultdict(list)
     for finding in environment.findings:
-        text = replace_parameter_names(add_options_to_suggestions(finding.text, finding.environment))
-        since = format_time(finding.first_seen)
-        yield f"  {finding.kind.value}: {_format_finding_location(finding)}{text}; since {since}"
+        groups[finding.kind, finding.level, finding.key, identify_cause(finding.text)].append(finding)
+    if len(groups) < len(environment.findings):
+        findings += f" with {format_count(len(groups), 'cause')}"
+    yield f"{prefix} {findings}" + (f" (skipped: {environment.text})" if environment.outcome == SKIPPED else "")
+    for group in groups.values():
+        text = replace_parameter_names(add_options_to_suggestions(group[0].text, environment.environment))
+        example_label = "for example, " if len({finding.text for finding in group}) > 1 else ""
+        since = format_time(min(finding.first_seen for finding in group))
+        yield f"  {group[0].kind.value}: {_format_location(group)}{example_label}{text}; since {since}"
 
 
-def _format_finding_location(finding: FindingRow) -> str:
-    """Return a prefix such as "node 2 astute key debug: ", or "" if the finding is about the whole environment."""
-    names_by_label = {"node ": finding.node, "": finding.data_source, "at ": finding.level, "key ": finding.key}
+def _format_location(findings: Sequence[FindingRow]) -> str:
+    """Return a prefix such as "node 2 astute key debug: ", or "" if the findings are about the whole environment."""
+    node_ids = dict.fromkeys(finding.node for finding in findings)
+    names_by_label = {
+        "nodes " if len(node_ids) > 1 else "node ": format_names(node_ids),
+        "": format_names(dict.fromkeys(finding.data_source for finding in findings)),
+        "at ": findings[0].level,
+        "key ": findings[0].key,
+    }
     location = " ".join(f"{label}{name}" for label, name in names_by_label.items() if name)
     return f"{location}: " if location else ""

@@ -14,7 +14,13 @@ from configdb_sync.hiera.keys import format_key
 from configdb_sync.nailgun.model import MASTER_UID
 from configdb_sync.nailgun.transactions import TaskStatus
 from configdb_sync.overrides.service_options import is_file_option
-from configdb_sync.sync.render.wording import append_node_ids, format_count, format_node_ids, group_by_line
+from configdb_sync.sync.render.wording import (
+    append_node_ids,
+    format_count,
+    format_node_ids,
+    format_problems,
+    group_by_line,
+)
 
 _WIDTH = 80
 _MAX_LISTED_BATCHES = 8
@@ -114,7 +120,7 @@ def render_rollout_report(report: RolloutReport) -> Iterator[str]:
     for transaction in report.transactions:
         yield from _render_transaction(transaction)
     yield from (f"Note: {note}" for note in report.notes)
-    yield from (f"Problem: {problem}" for problem in report.problems)
+    yield from (f"Problem: {problem}" for problem in format_problems(report.problems))
     if not report.is_declined:
         yield from _render_omissions(report.plan)
     if report.exit_code is not ExitCode.OK and (report.deployed_ids or report.undeployed or report.errors):

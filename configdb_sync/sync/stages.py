@@ -14,7 +14,13 @@ from configdb_sync.common.names import format_names, sanitize_line
 from configdb_sync.errors import AccessError, ConfigDBError, ConfigDBSyncError, UnavailableError
 from configdb_sync.nailgun.roster import DEPLOYING, READY
 from configdb_sync.sync.render.text import summarize_outcome
-from configdb_sync.sync.render.wording import find_shared_notes, format_count, format_warnings, group_by_line
+from configdb_sync.sync.render.wording import (
+    find_shared_notes,
+    format_count,
+    format_problems,
+    format_warnings,
+    group_by_line,
+)
 from configdb_sync.sync.report import Report
 from configdb_sync.sync.run_options import Stage
 
@@ -115,10 +121,11 @@ def format_stage_log(report: Report, result: StageResult) -> Iterator[str]:
         yield sanitize_line(f"note: {warning}", MAX_LINE_CHARS)
     if len(warnings) > MAX_LOGGED_PROBLEMS:
         yield f"note: ... and {len(warnings) - MAX_LOGGED_PROBLEMS} more: configdb-sync history show {report.run_id}"
-    for problem in report.problems[:MAX_LOGGED_PROBLEMS]:
-        yield sanitize_line(str(problem), MAX_LINE_CHARS)
-    if len(report.problems) > MAX_LOGGED_PROBLEMS:
-        yield f"... and {len(report.problems) - MAX_LOGGED_PROBLEMS} more: configdb-sync history show {report.run_id}"
+    problems = format_problems(report.problems)
+    for problem in problems[:MAX_LOGGED_PROBLEMS]:
+        yield sanitize_line(problem, MAX_LINE_CHARS)
+    if len(problems) > MAX_LOGGED_PROBLEMS:
+        yield f"... and {len(problems) - MAX_LOGGED_PROBLEMS} more: configdb-sync history show {report.run_id}"
     if report.unattempted_nodes:
         yield f"not processed: {sanitize_line(format_names(report.unattempted_nodes), MAX_LINE_CHARS)}"
     if report.exit_code is ExitCode.OK and len(skipped_plans) == len(report.nodes):

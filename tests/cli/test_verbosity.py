@@ -29,8 +29,9 @@ def source_options(cli: CommandLine, tmp_path: Path) -> tuple[object, ...]:
 @pytest.mark.slow
 @pytest.mark.parametrize("flag", ["-q", "--quiet"])
 def test_quiet_hides_progress_and_notes_but_not_results_or_errors(
-    cli: CommandLine, source_options: tuple[object, ...], tmp_path: Path, flag: str
+    cli: CommandLine, source_options: tuple[object, ...], tmp_path: Path, flag: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    monkeypatch.setattr(output, "PROGRESS_INTERVAL_SECONDS", 0)
     result = cli("sync", *source_options)
     assert "11 of 11 nodes done" in result.err
     for words in ((flag, "plan", *source_options), ("plan", *source_options, flag), ("plan", flag, *source_options)):

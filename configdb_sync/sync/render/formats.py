@@ -29,7 +29,7 @@ def detect_format(path: Path) -> str:
 def render_result(result: Plan | Report, output_format: str, *, brief: bool = False) -> Iterator[str]:
     """Yield the lines of a plan or report as ``text`` or ``markdown``.
 
-    With ``brief``, a plan groups identical changes, and the text of an idle run has at most three lines.
+    With ``brief``, identical changes are grouped (in a run, if many nodes changed), and an idle run has three lines.
     """
     if isinstance(result, Plan):
         render_plan = render_plan_markdown if output_format == "markdown" else render_plan_text

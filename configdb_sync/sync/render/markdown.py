@@ -23,6 +23,7 @@ from configdb_sync.sync.render.wording import (
     find_shared_notes,
     format_count,
     format_leaf_change,
+    format_problems,
     format_upload_size,
     format_warnings,
 )
@@ -145,7 +146,7 @@ def _render_leaf_changes(changes: Sequence[LeafChange]) -> Iterator[str]:
 def _render_footer(
     plans: Sequence[NodePlan], problems: Sequence[ConfigDBSyncError], unsafe_digest: str | None
 ) -> Iterator[str]:
-    yield from _render_section("Problems", [str(problem) for problem in problems])
+    yield from _render_section("Problems", format_problems(problems))
     if unsafe_digest:
         yield ""
         yield f"Withheld as unsafe. To allow exactly these changes, run `configdb-sync approve {unsafe_digest}`."

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from configdb_sync.sync.decision import FileAction
@@ -39,27 +39,29 @@ class ChangeGroup:
         return [(text, [] if len(node_ids) == len(self.nodes) else node_ids) for text, node_ids in changes]
 
 
-def group_changes(plans: Iterable[NodePlan]) -> list[ChangeGroup]:
+def group_changes(
+    plans: Iterable[NodePlan], upload_verb: str = "upload", write_verbs: Mapping[FileAction, str] = WRITE_ACTIONS
+) -> list[ChangeGroup]:
     """Group the nodes' changes by document and action, in order of first appearance."""
     groups: dict[tuple[str, str], ChangeGroup] = {}
     for plan in plans:
         for document in plan.changes:
-            for name, action, changes in _list_actions(document):
+            for subject, action, changes in _list_actions(document, upload_verb, write_verbs):
+                name = subject.replace(plan.fqdn, "%{fqdn}") if plan.fqdn else subject
                 groups.setdefault((name, action), ChangeGroup(name, action)).add(plan.node, changes)
     return list(groups.values())
 
 
-def _list_actions(document: DocumentChange) -> Iterator[tuple[str, str, Sequence[LeafChange]]]:
+def _list_actions(
+    document: DocumentChange, upload_verb: str, write_verbs: Mapping[FileAction, str]
+) -> Iterator[tuple[str, str, Sequence[LeafChange]]]:
     """Yield the subject (data source or file), the action's label and the changed keys of each planned action."""
     if document.uploads_values and document.is_first_upload:
         yield document.data_source, "first upload", ()
     elif document.uploads_values:
-        yield (
-            document.data_source,
-            "upload from the node" if document.node_changes else "upload",
-            document.value_changes,
-        )
+        action = f"{upload_verb} from the node" if document.node_changes else upload_verb
+        yield document.data_source, action, document.value_changes
     if document.updates_overrides and document.file_action is FileAction.NONE:
         yield document.data_source, RENDER_ACTION, ()
     if document.file_action is not FileAction.NONE:
-        yield document.path, WRITE_ACTIONS[document.file_action], document.file_changes
+        yield document.path, write_verbs[document.file_action], document.file_changes

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 
 from configdb_sync.common.names import format_names, sanitize_line
+from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.sync.decision import FileAction
 from configdb_sync.sync.diff import LeafChange
@@ -17,6 +19,7 @@ from configdb_sync.sync.render.wording import (
     format_count,
     format_leaf_change,
     format_node_ids,
+    format_problems,
     format_upload_size,
     format_warnings,
 )
@@ -24,6 +27,7 @@ from configdb_sync.sync.report import Report
 
 MAX_CHANGES = 20
 MAX_SECTION_LINES = 20
+_MAX_UNGROUPED_NODES = 3
 _COMPLETED_WRITE_ACTIONS = {FileAction.REPLACE: "wrote", FileAction.CREATE: "created", FileAction.REMOVE: "removed"}
 
 
@@ -32,23 +36,12 @@ def render_plan_text(plan: Plan, *, brief: bool = False) -> Iterator[str]:
     yield (
         f"Plan for {_format_environment_and_source(plan)}: {format_count(len(plan.nodes), 'node')},"
         f" {format_count(plan.uploads, 'document')} to upload, {format_count(plan.writes, 'file')} to write"
+        f"{_format_problem_count(plan.problems)}"
     )
     yield from _render_environment_change(plan.environment_change, "will create", "will add")
-    shared_notes = find_shared_notes(plan.nodes, min_nodes=1 if brief else 2)
-    if brief:
-        yield from _render_change_groups(group_changes(plan.nodes))
-    else:
-        for node in plan.nodes:
-            if _has_changes_or_own_notes(node, shared_notes):
-                yield ""
-                yield _format_node_heading(node)
-                for change in node.changes:
-                    yield from _render_document_change(change, "upload", WRITE_ACTIONS)
-                yield from _render_own_notes(node, shared_notes)
-    yield from _render_unchanged_nodes([node for node in plan.nodes if _is_unchanged(node, shared_notes)])
-    yield from _render_section("Notes:", append_node_ids(shared_notes))
+    yield from _render_nodes(plan.nodes, "upload", WRITE_ACTIONS, group=brief)
     yield from _render_section("Warnings:", format_warnings(plan.nodes, plan.warnings))
-    yield from _render_section(f"Problems ({len(plan.problems)}):", list(map(str, plan.problems)))
+    yield from _render_problems(plan.problems)
     yield ""
     if plan.missing_ids:
         yield f"Not found: {format_node_ids(plan.missing_ids)}"
@@ -58,13 +51,13 @@ def render_plan_text(plan: Plan, *, brief: bool = False) -> Iterator[str]:
 
 
 def render_report_text(report: Report, *, brief: bool = False) -> Iterator[str]:
-    """Yield the lines of a report, ending with the outcome. With ``brief``, an idle run has at most three lines."""
+    """Yield the lines of a report, ending with the outcome. For ``brief``, see ``render_result``."""
     yield (
         f"Synced {_format_environment_and_source(report)}: {format_count(len(report.nodes), 'node')},"
         f" {format_count(report.uploads, 'document')} uploaded, {format_count(report.writes, 'file')} written"
-        f" in {report.seconds:.1f} s"
+        f" in {report.seconds:.1f} s{_format_problem_count(report.problems)}"
     )
-    yield from _render_idle_summary(report) if brief and report.is_idle else _render_report_details(report)
+    yield from _render_idle_summary(report) if brief and report.is_idle else _render_report_details(report, brief=brief)
     yield from _render_undeployed_keys(report)
     yield f"Run {report.run_id}: {summarize_outcome(report)}"
 
@@ -106,22 +99,31 @@ def _render_idle_summary(report: Report) -> Iterator[str]:
         yield ". ".join(sentences)
 
 
-def _render_report_details(report: Report) -> Iterator[str]:
-    yield from _render_environment_change(report.environment_change, "created", "added")
-    shared_notes = find_shared_notes(node.plan for node in report.nodes)
-    for node in report.nodes:
-        if _has_changes_or_own_notes(node.plan, shared_notes):
-            yield ""
-            yield _format_node_heading(node.plan)
-            for change in node.applied_changes:
-                yield from _render_document_change(change, "uploaded", _COMPLETED_WRITE_ACTIONS)
-            yield from _render_own_notes(node.plan, shared_notes)
-    yield from _render_unchanged_nodes(
-        [node.plan for node in report.nodes if _is_unchanged(node.plan, shared_notes) and not node.problems]
-    )
+def _render_nodes(
+    plans: Sequence[NodePlan], upload_verb: str, write_verbs: Mapping[FileAction, str], *, group: bool
+) -> Iterator[str]:
+    """Yield the changes by node or, with ``group``, each change once. Then yield the notes."""
+    shared_notes = find_shared_notes(plans, min_nodes=1 if group else 2)
+    if group:
+        yield from _render_change_groups(group_changes(plans, upload_verb, write_verbs))
+    else:
+        for plan in plans:
+            lines = [
+                line for change in plan.changes for line in _render_document_change(change, upload_verb, write_verbs)
+            ]
+            if lines := [*lines, *_render_own_notes(plan, shared_notes)]:
+                yield from ("", _format_node_heading(plan), *lines)
+    yield from _render_unchanged_nodes([plan for plan in plans if _is_unchanged(plan, shared_notes)])
     yield from _render_section("Notes:", append_node_ids(shared_notes))
+
+
+def _render_report_details(report: Report, *, brief: bool) -> Iterator[str]:
+    yield from _render_environment_change(report.environment_change, "created", "added")
+    plans = [replace(node.plan, changes=node.applied_changes, problems=node.problems) for node in report.nodes]
+    group = brief and sum(bool(plan.changes) for plan in plans) > _MAX_UNGROUPED_NODES
+    yield from _render_nodes(plans, "uploaded", _COMPLETED_WRITE_ACTIONS, group=group)
     yield from _render_section("Warnings:", format_warnings(node.plan for node in report.nodes))
-    yield from _render_section(f"Problems ({len(report.problems)}):", list(map(str, report.problems)))
+    yield from _render_problems(report.problems)
     if report.unattempted_nodes:
         yield f"Not processed: {format_names(report.unattempted_nodes)}"
     if report.unsafe_digest:
@@ -162,12 +164,8 @@ def _render_environment_change(change: EnvironmentChange, create_verb: str, add_
         yield f"ConfigDB: {add_verb} data sources {names} (component {change.component})"
 
 
-def _has_changes_or_own_notes(plan: NodePlan, shared_notes: Collection[str]) -> bool:
-    return bool(plan.changes) or any(note not in shared_notes for note in collect_notes(plan))
-
-
 def _is_unchanged(plan: NodePlan, shared_notes: Collection[str]) -> bool:
-    return not _has_changes_or_own_notes(plan, shared_notes) and not plan.problems
+    return not plan.changes and not plan.problems and all(note in shared_notes for note in collect_notes(plan))
 
 
 def _format_node_heading(plan: NodePlan) -> str:
@@ -217,6 +215,15 @@ def _render_unchanged_nodes(plans: Sequence[NodePlan]) -> Iterator[str]:
     if plans:
         yield ""
         yield f"Nothing to do on {format_count(len(plans), 'node')}: {format_names([node.node for node in plans])}"
+
+
+def _format_problem_count(problems: Sequence[ConfigDBSyncError]) -> str:
+    return f"; {format_count(len(format_problems(problems)), 'problem')}" if problems else ""
+
+
+def _render_problems(problems: Sequence[ConfigDBSyncError]) -> Iterator[str]:
+    lines = format_problems(problems)
+    return _render_section(f"Problems ({len(lines)}):", lines)
 
 
 def _render_section(title: str, lines: Sequence[str]) -> Iterator[str]:

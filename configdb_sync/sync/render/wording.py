@@ -2,16 +2,22 @@
 
 from __future__ import annotations
 
+import re
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
 
 from configdb_sync.common.names import format_names, sanitize_line
+from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.overrides.warnings import OverrideWarning
 from configdb_sync.sync.diff import LeafChange
 from configdb_sync.sync.plan import DocumentChange, NodePlan
 
 _MAX_PROVENANCE_LENGTH = 200
+_MAX_NAMED_FILES = 3
+_LOCATION = re.compile(r"(?<!\S)(\w+:)?/\S+|\bnode[- ][0-9]+|\breq-[\w-]+")
+"""A path, a URL, a node's name or a request's ID."""
 
 
 def format_count(count: int, noun: str) -> str:
@@ -80,3 +86,27 @@ def group_by_line(lines_of_nodes: Iterable[tuple[str, str]]) -> list[str]:
     for node_id, line in dict.fromkeys(lines_of_nodes):
         node_ids_by_line[line].append(node_id)
     return append_node_ids(node_ids_by_line)
+
+
+def identify_cause(message: str) -> str:
+    """Return a text that is the same for messages that differ only in where the problem occurred."""
+    return _LOCATION.sub("", message)
+
+
+def format_problems(problems: Iterable[ConfigDBSyncError]) -> list[str]:
+    """Return one line for each cause, with the nodes and files that it affects (U14)."""
+    problems_by_cause = defaultdict(list)
+    for problem in problems:
+        problems_by_cause[identify_cause(f"{problem.message} {problem.hint}")].append(problem)
+    return [_format_cause(group) if group[1:] else str(group[0]) for group in problems_by_cause.values()]
+
+
+def _format_cause(problems: Sequence[ConfigDBSyncError]) -> str:
+    node_ids = list(dict.fromkeys(problem.node for problem in problems if problem.node))
+    files = [name for problem in problems if (name := problem.file or problem.data_source)]
+    places = [format_node_ids(node_ids)] if node_ids else []
+    places += sorted(set(files)) if len(set(files)) <= _MAX_NAMED_FILES else [format_count(len(files), "file")]
+    if len({(problem.message, problem.hint) for problem in problems}) > 1:
+        places.append("for example")
+    text = str(replace(problems[0], node=None, file=None, data_source=None))
+    return f"{', '.join(places)}: {text}" if places else text
