@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import dataclasses
 import errno
+import re
 import sys
 from dataclasses import dataclass, field
 from typing import Self
@@ -31,6 +32,13 @@ _FULL_DISK_HINT = "free space on the full disk, and try again"
 _SQLITE_FULL_DISK_ERRORS = frozenset({"SQLITE_FULL", "SQLITE_IOERR_SHMSIZE"})
 """The second means that the index of the write-ahead log cannot grow, which happens even to a reader."""
 _POSTGRESQL_FULL_DISK_STATE = "53100"
+_LOCATION = re.compile(r"(?<!\S)(\w+:)?/\S+|\bnode[- ][0-9]+|\breq-[\w-]+")
+"""A path, a URL, a node's name or a request's ID."""
+
+
+def identify_cause(message: str) -> str:
+    """Return a text that is the same for messages that differ only in where the problem occurred."""
+    return _LOCATION.sub("", message)
 
 
 def is_handling_full_disk() -> bool:
@@ -85,6 +93,11 @@ class ConfigDBSyncError(Exception):
         context = ", ".join(context_phrases)
         text = f"{context}: {self.message}" if context else self.message
         return f"{text} ({self.hint})" if self.hint else text
+
+    @property
+    def cause_id(self) -> str:
+        """A text that is the same wherever this problem occurs."""
+        return identify_cause(f"{self.message} {self.hint}")
 
     def detach(self) -> Self:
         """Return a copy without the traceback and the cause. Store and re-raise only such copies (U13).

@@ -107,7 +107,7 @@ def get_value(
         kind = "values" if values else "overrides" if overrides else None
         value = env.config.get(data_source, key, level=level, kind=kind, show_secrets=show_secrets)
         show_data(typed.render_value(value, value_format))
-    show_masking_note(value)
+    show_masking_note(value, is_bare_value=True)
 
 
 @config.command("set", example="configdb-sync config set --env 1 --data-source globals --key debug --type bool -v true")

@@ -9,7 +9,7 @@ import msgspec
 
 from configdb_sync.api.session import Session
 from configdb_sync.api.workspace import Workspace
-from configdb_sync.cli.help import command
+from configdb_sync.cli.help import command, is_quiet
 from configdb_sync.cli.history_output import VERSION_DIFF_TABLE, VersionDiffOutput, show_version_diff
 from configdb_sync.cli.options import (
     data_source_option,
@@ -158,6 +158,7 @@ def diff(
         if data_source is None:
             comparison = env.compare(*other_envs, key=key, node=node, role=role, show_secrets=show_secrets)
             _show_comparison(comparison, output, details=details)
+            show_notes(comparison.notes)
             show_masking_note(
                 [(item.path, group.value) for items in comparison.keys for item in items for group in item.groups]
             )
@@ -179,7 +180,6 @@ def _reject_given_options(options: Mapping[str, object], problem: str, *, hint: 
 
 
 def _show_comparison(comparison: Comparison, output: TableOutput, *, details: bool) -> None:
-    show_notes(comparison.notes)
     differences = [
         _build_key_difference(per_environment, comparison.environment_ids) for per_environment in comparison.keys
     ]
@@ -249,8 +249,8 @@ def _format_summary_table(comparison: Comparison) -> Iterator[str]:
     yield from format_table(headings, rows, truncate=("source",))
     if len(counts_by_block) > len(rows):
         yield f"... and {len(counts_by_block) - len(rows)} more"
-    yield ""
-    yield "Add --key KEY to compare one key, or --details to see all differences."
+    if not is_quiet():
+        yield from ("", "Add --key KEY to compare one key, or --details to see all differences.")
 
 
 def _format_difference(difference: KeyDifference, environment_ids: Sequence[int]) -> Iterator[str]:

@@ -15,8 +15,8 @@ import click
 
 from configdb_sync.api.environment import Environment, Side
 from configdb_sync.api.runs import SyncJob
-from configdb_sync.cli.help import add_options_to_suggestions, replace_parameter_names_in_error
-from configdb_sync.cli.output import create_progress, format_json, show_lines
+from configdb_sync.cli.help import replace_parameter_names_in_error
+from configdb_sync.cli.output import create_progress, format_json, show_escaped_lines
 from configdb_sync.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.common.private_files import write_file_atomically
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
@@ -72,7 +72,7 @@ class ResultWriter:
         """Print the result."""
         lines = _render_lines(result, self.output_format, brief=self.brief)
         if self.output_format == "text":
-            show_lines(map(add_options_to_suggestions, lines))
+            show_escaped_lines(lines)
         else:
             click.echo("\n".join(lines))
 

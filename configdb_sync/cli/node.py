@@ -38,7 +38,7 @@ from configdb_sync.cli.override_options import dry_run_option
 from configdb_sync.cli.override_output import format_override_status, format_rule_change, show_errors_or_next_step
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.common.names import format_level_path, format_names, sanitize_line
+from configdb_sync.common.names import Note, format_level_path, format_names, sanitize_line
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.overrides.results import OverrideOutput
 from configdb_sync.sync.forget import ForgetResult, RemovedNode
@@ -201,7 +201,7 @@ def replace_node(env: Environment, *, dry_run: bool, **options: Any) -> ExitCode
     """
     replacement = env.nodes.replace(dry_run=dry_run, **options)
     show_escaped_lines(
-        [*format_rule_change(replacement.result), *(f"Warning: {warning}" for warning in replacement.warnings)]
+        [*format_rule_change(replacement.result), *(Note(f"Warning: {warning}") for warning in replacement.warnings)]
     )
     return show_errors_or_next_step(replacement.result, dry_run=dry_run)
 

@@ -27,7 +27,7 @@ from configdb_sync.cli.help import add_options_to_suggestions, is_quiet
 from configdb_sync.common.clock import SystemClock
 from configdb_sync.common.jsonvalues import OUTPUT_VERSION
 from configdb_sync.common.masking import contains_mask
-from configdb_sync.common.names import sanitize_line
+from configdb_sync.common.names import Note, sanitize_line
 from configdb_sync.common.private_files import write_file_atomically
 from configdb_sync.configdb import typed
 from configdb_sync.errors import SettingsError
@@ -163,8 +163,9 @@ def show_lines(lines: Iterable[str], *, err: bool = False, color: bool = True) -
 
 
 def show_escaped_lines(lines: Iterable[str], *, err: bool = False) -> None:
-    """Like ``show_lines``, but escape control characters and complete the suggested commands."""
-    show_lines((add_options_to_suggestions(sanitize_line(line)) for line in lines), err=err)
+    """Like ``show_lines``, but escape control characters, complete the suggested commands, and honor ``--quiet``."""
+    wanted_lines = (line for line in lines if not (isinstance(line, Note) and is_quiet()))
+    show_lines((add_options_to_suggestions(sanitize_line(line)) for line in wanted_lines), err=err)
 
 
 def write_output_file(path: Path, text: str, flag: str, *, mode: int = 0o600) -> None:
@@ -182,14 +183,14 @@ def show_note(text: str) -> None:
 
 
 def show_notes(notes: Iterable[str]) -> None:
-    """Print several notes, with control characters escaped."""
-    for note in notes:
+    """Print each distinct note, with control characters escaped."""
+    for note in dict.fromkeys(notes):
         show_note(sanitize_line(note))
 
 
-def show_masking_note(printed_values: object) -> None:
-    """Say so on standard error if values contain a masked secret. ``--quiet`` does not hide this from a script."""
-    if contains_mask(printed_values):
+def show_masking_note(printed_values: object, *, is_bare_value: bool = False) -> None:
+    """Note that secrets are masked. A script could take a bare value for the secret, so ``--quiet`` spares that."""
+    if contains_mask(printed_values) and (is_bare_value or not is_quiet()):
         show_message("Secrets are masked. Add --show-secrets to see them.", err=True)
 
 
@@ -204,12 +205,6 @@ class LineProgress:
         self._clock = SystemClock()
         self._is_uneventful = True
         self.on_start(0)
-
-    def __enter__(self) -> Self:
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        pass
 
     def on_start(self, node_count: int) -> None:
         """Reset the count for a run on this many nodes."""
@@ -236,7 +231,7 @@ def set_log_run_id(run_id: str) -> None:
 
 def create_progress() -> AbstractContextManager[ProgressListener]:
     """Return a progress bar if standard error is a terminal, and plain lines otherwise. Honors ``--quiet``."""
-    return BarProgress() if can_show_bar() else LineProgress()
+    return BarProgress() if can_show_bar() else contextlib.nullcontext(LineProgress())
 
 
 def can_show_bar() -> bool:

@@ -12,11 +12,9 @@ import click
 import msgspec
 
 from configdb_sync.api.environment import Environment
-from configdb_sync.cli import execution
 from configdb_sync.cli.assignments import parse_non_secret_assignment
 from configdb_sync.cli.help import EditGroup
 from configdb_sync.cli.options import (
-    BUS_SETTINGS,
     READER_SETTINGS,
     read_text,
     reason_option,
@@ -30,15 +28,15 @@ from configdb_sync.cli.override_file import apply_overrides, export_overrides
 from configdb_sync.cli.override_options import (
     READ_SETTINGS,
     RULE_SETTINGS,
+    SYNC_ONLY_SETTINGS,
     change_type_option,
+    check_sync_options,
     dry_run_option,
     new_key_option,
     new_node_option,
+    sync_option,
 )
-from configdb_sync.cli.override_output import (
-    format_override_status,
-    show_rule_change,
-)
+from configdb_sync.cli.override_output import format_override_status, show_change_and_sync, show_rule_change
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.jsonvalues import ABSENT
@@ -54,7 +52,6 @@ from configdb_sync.overrides.warnings import CHANGED_LIST_HINT
 from configdb_sync.sync.render.wording import format_node_ids
 
 _USE_FILE_HINT = "use --from-file KEY=FILE, or --from-file KEY=- for standard input"
-_SYNC_SETTINGS = ("writable", "parallel", "unsafe_share", "time_limit", "keep_runs", *BUS_SETTINGS)
 
 
 class OverrideList(msgspec.Struct):
@@ -120,35 +117,19 @@ def override() -> None:
 def _with_change_options(change_rules: Callable[..., ChangeResult]) -> Callable[..., ExitCode]:
     """Add the options that ``set`` and ``unset`` share, print the command's result, and sync if ``--sync`` is given."""
 
-    @with_environment(*RULE_SETTINGS, *_SYNC_SETTINGS, source=True)
+    @with_environment(*RULE_SETTINGS, *SYNC_ONLY_SETTINGS, source=True)
     @selection_options
     @target_option("--all", "all_nodes", is_flag=True, help="All nodes, including those that are added later.")
     @reason_option
     @dry_run_option
-    @click.option("--sync", is_flag=True, help="Then sync the whole environment.")
+    @sync_option
     @functools.wraps(change_rules)
     def run(env: Environment, *, dry_run: bool, sync: bool, **options: Any) -> ExitCode:
-        if not sync:
-            _reject_sync_options()
-            return show_rule_change(change_rules(env, dry_run=dry_run, **options), dry_run=dry_run)
-        if dry_run:
-            raise SettingsError("--sync cannot be combined with --dry-run", hint="give only one of them")
-        env.check_source()
-        exit_code = show_rule_change(change_rules(env, **options), syncing=True)
-        click.echo()
-        return execution.sync(env, execution.ResultWriter(brief=True)) or exit_code
+        check_sync_options(env, sync=sync, dry_run=dry_run)
+        result = change_rules(env, dry_run=dry_run, **options)
+        return show_change_and_sync(env, result) if sync else show_rule_change(result, dry_run=dry_run)
 
     return run
-
-
-def _reject_sync_options() -> None:
-    """Raise ``SettingsError`` if an option was given that applies only with ``--sync``."""
-    context = click.get_current_context()
-    for option in context.command.params:
-        if option.name in {"source", *_SYNC_SETTINGS} and context.params[option.name] is not None:
-            raise SettingsError(
-                f"{option.opts[0]} has no effect without --sync", hint=f"add --sync, or omit {option.opts[0]}"
-            )
 
 
 @override.command(

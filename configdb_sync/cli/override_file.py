@@ -12,9 +12,9 @@ import msgspec
 
 from configdb_sync.api.environment import Environment
 from configdb_sync.api.override_file import check_overrides_file
-from configdb_sync.cli.help import DocumentedCommand, add_options_to_suggestions
+from configdb_sync.cli.help import DocumentedCommand
 from configdb_sync.cli.options import file_option, read_text, reason_option, show_secrets_option, with_environment
-from configdb_sync.cli.output import output_option, show_json, show_message, write_output_file
+from configdb_sync.cli.output import output_option, show_json, show_message, show_note, show_notes, write_output_file
 from configdb_sync.cli.override_options import (
     READ_SETTINGS,
     RULE_SETTINGS,
@@ -25,7 +25,7 @@ from configdb_sync.cli.override_options import (
 )
 from configdb_sync.cli.override_output import show_rule_change
 from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.common.names import format_names, sanitize_line
+from configdb_sync.common.names import format_names
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.overrides.file import OverridesFile, parse_file
@@ -73,12 +73,11 @@ def export_overrides(env: Environment, *, output: Path | None, name: str | None,
         write_output_file(output, export.text, "--output")
         show_message(f"Wrote {format_count(len(export.rules), 'rule')} to {output}.")
     if export.variables:
-        _show_warning("Secrets are left out. Add --show-secrets, or set these variables before you apply the file:")
-        for variable in export.variables:
-            _show_warning(f"  {variable}")
+        show_note("Secrets are left out. Add --show-secrets, or set these variables before you apply the file:")
+        show_notes(f"  {variable}" for variable in export.variables)
     if export.omitted:
         omitted_names = format_names(f"{address.key} {address.location}" for address in export.omitted)
-        _show_warning(f"Raw overrides are left out: {omitted_names}")
+        show_notes([f"Raw overrides are left out: {omitted_names}"])
 
 
 def _with_overrides_file(command: Callable[..., ExitCode]) -> Callable[..., ExitCode]:
@@ -131,8 +130,9 @@ def apply_overrides(
         show_json(_build_apply_output(file.content.name, env.id, result, dry_run=dry_run), output_format)
     else:
         show_rule_change(result, dry_run=dry_run)
-    for note in _format_notes(result):
-        _show_warning(note)
+    show_notes(_format_notes(result))
+    if output_format == "text":
+        show_message(_format_total(result, dry_run=dry_run))
     if result.errors:
         return ExitCode.PARTIAL
     return ExitCode.DRIFT if exit_code and result.has_differences else ExitCode.OK
@@ -163,15 +163,24 @@ def _build_apply_output(name: str, environment_id: int, result: ApplyResult, *, 
 def _format_notes(result: ApplyResult) -> Iterator[str]:
     if result.replaced_damaged:
         yield "The rules document was damaged or missing. --force replaces it with only this file's rules."
-    for key in result.expired_keys:
-        yield f"The entry for {format_key(key)} has expired."
-    for rule in result.undeclared:
-        yield f"The file no longer declares {rule}; --prune removes it."
-    for rule in result.unmanaged:
-        yield f"The file lacks {rule}, set by {describe_manager(rule)}."
-    for address in result.raw:
-        yield f"The file cannot declare the raw override of {format_key([address.key])} {address.location}."
+    if result.expired_keys:
+        yield f"The entry for {format_names(map(format_key, dict.fromkeys(result.expired_keys)))} has expired."
+    if rules := result.undeclared:
+        pronoun = "them" if rules[1:] else "it"
+        yield f"The file no longer declares {format_names(map(str, rules))}; --prune removes {pronoun}."
+    for manager in dict.fromkeys(map(describe_manager, result.unmanaged)):
+        names = format_names(str(rule) for rule in result.unmanaged if describe_manager(rule) == manager)
+        yield f"The file lacks {names}, set by {manager}."
+    if names := format_names(f"{format_key([address.key])} {address.location}" for address in result.raw):
+        yield f"The file cannot declare the raw override of {names}."
 
 
-def _show_warning(message: str) -> None:
-    show_message(sanitize_line(add_options_to_suggestions(message)), err=True)
+def _format_total(result: ApplyResult, *, dry_run: bool) -> str:
+    new_ids = {rule.id for rule in (result.change.added if result.change else ())}
+    old_ids = {rule.id for rule in (result.change.removed if result.change else ())}
+    other_count = len(result.undeclared) + len(result.unmanaged)
+    return (
+        f"Total{' (dry run)' if dry_run else ''}: {format_count(len(new_ids - old_ids), 'rule')} added,"
+        f" {len(new_ids & old_ids)} changed, {len(old_ids - new_ids)} removed,"
+        f" {len(result.statuses) - len(new_ids)} unchanged{f', {other_count} not in the file' if other_count else ''}."
+    )

@@ -1,12 +1,16 @@
-"""The options that several ``override`` commands share."""
+"""The options that the commands that change overrides share."""
 
 import click
 
-from configdb_sync.cli.options import CONNECTION_SETTINGS, READER_SETTINGS
+from configdb_sync.api.environment import Environment
+from configdb_sync.cli.options import BUS_SETTINGS, CONNECTION_SETTINGS, READER_SETTINGS
+from configdb_sync.errors import SettingsError
 
 READ_SETTINGS = (*CONNECTION_SETTINGS, "levels", "data_sources")
 RULE_SETTINGS = (*READ_SETTINGS, "tenant", "wait", *READER_SETTINGS)
+SYNC_ONLY_SETTINGS = ("writable", "parallel", "unsafe_share", "time_limit", "keep_runs", *BUS_SETTINGS)
 
+sync_option = click.option("--sync", is_flag=True, help="Then sync the whole environment.")
 dry_run_option = click.option("--dry-run", is_flag=True, help="Show what would change, and change nothing.")
 new_key_option = click.option("--new-key", is_flag=True, help="Accept a key that none of the nodes has or reads.")
 new_node_option = click.option(
@@ -15,3 +19,18 @@ new_node_option = click.option(
 change_type_option = click.option(
     "--change-type", is_flag=True, help="Do not convert a value to the type of the one it replaces."
 )
+
+
+def check_sync_options(env: Environment, *, sync: bool, dry_run: bool) -> None:
+    """Raise ``ConfigDBSyncError`` if ``--sync`` cannot work, or if it is missing although another option needs it."""
+    if sync and dry_run:
+        raise SettingsError("--sync cannot be combined with --dry-run", hint="give only one of them")
+    if sync:
+        env.check_source()
+        return
+    context = click.get_current_context()
+    for option in context.command.params:
+        if option.name in {"source", *SYNC_ONLY_SETTINGS} and context.params[option.name] is not None:
+            raise SettingsError(
+                f"{option.opts[0]} has no effect without --sync", hint=f"add --sync, or omit {option.opts[0]}"
+            )

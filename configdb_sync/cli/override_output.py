@@ -3,41 +3,51 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from dataclasses import replace
 
-from configdb_sync.cli.help import add_options_to_suggestions, replace_parameter_names
+from configdb_sync.api.environment import Environment
+from configdb_sync.cli import execution
+from configdb_sync.cli.help import replace_parameter_names
 from configdb_sync.cli.output import show_error, show_escaped_lines, show_message, show_notes
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.jsonvalues import ABSENT, JsonOrAbsent
 from configdb_sync.common.masking import Masker
-from configdb_sync.common.names import format_names, sanitize_line
+from configdb_sync.common.names import Note, format_names, sanitize_line
 from configdb_sync.common.value_format import format_distinct_values, format_value
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.overrides.expiry import format_time
 from configdb_sync.overrides.node_data import RawOverride
 from configdb_sync.overrides.raw_documents import RawResult
 from configdb_sync.overrides.results import ChangeResult, OverrideStatus, RemovedOverride, ValueChange
-from configdb_sync.overrides.rules import Rule
+from configdb_sync.overrides.rules import Rule, Scope
 from configdb_sync.overrides.states import State
+from configdb_sync.overrides.warnings import WarningKind
 from configdb_sync.sync.render.wording import format_count, format_node_ids, format_problems
 
 _MAX_VALUE_CHANGES = 20
+_WARNINGS_OF_SYNC = (WarningKind.BLOCKED, WarningKind.SHADOWED, WarningKind.MAYBE_SHADOWED, WarningKind.GLOBALS_INPUT)
 
 
-def show_rule_change(result: ChangeResult, *, dry_run: bool = False, syncing: bool = False) -> ExitCode:
-    """Print a change of rules and what happens next. Return ``ExitCode.PARTIAL`` if it could not be rendered.
-
-    ``syncing`` means that a sync follows, so the user is not told to run one.
-    """
+def show_rule_change(result: ChangeResult, *, dry_run: bool = False) -> ExitCode:
+    """Print a change of rules and what happens next. Return ``ExitCode.PARTIAL`` if it could not be rendered."""
     show_escaped_lines(format_rule_change(result))
-    return show_errors_or_next_step(result, dry_run=dry_run, syncing=syncing)
+    return show_errors_or_next_step(result, dry_run=dry_run)
 
 
-def show_raw_change(result: RawResult, verb: str, *, dry_run: bool) -> ExitCode:
-    """Print the changed keys of each document, then the effect on the nodes.
+def show_change_and_sync(env: Environment, result: ChangeResult) -> ExitCode:
+    """Print a change, without the values and warnings that the sync reports itself, and then sync."""
+    if isinstance(result, RawResult):
+        _show_documents(result, "changed", dry_run=False)
+    show_escaped_lines([*_format_changed_rules(result, syncing=True), ""])
+    exit_code = show_errors_or_next_step(result) if result.errors else ExitCode.OK
+    try:
+        return execution.sync(env, execution.ResultWriter(brief=True)) or exit_code
+    finally:
+        show_escaped_lines(_format_warnings(result, _WARNINGS_OF_SYNC))
 
-    ``verb`` says what happened to the keys, such as "deleted".
-    """
+
+def _show_documents(result: RawResult, verb: str, *, dry_run: bool) -> None:
     for document in result.documents:
         address = document.address
         keys = format_names(format_key(result.masker.mask_path(key)) for key in document.changed_keys)
@@ -45,12 +55,12 @@ def show_raw_change(result: RawResult, verb: str, *, dry_run: bool) -> ExitCode:
         show_message(
             sanitize_line(f"{address.data_source} at {address.level_text}, environment {address.env}: {outcome}.")
         )
+
+
+def show_raw_change(result: RawResult, verb: str, *, dry_run: bool) -> ExitCode:
+    """Print the keys of each document with a ``verb`` such as "deleted", then the effect on the nodes."""
+    _show_documents(result, verb, dry_run=dry_run)
     show_escaped_lines(format_rule_change(result))
-    for status in result.statuses:
-        if isinstance(status.override, RawOverride) and status.nodes and not status.has_effect:
-            show_message(
-                sanitize_line(f"Warning: the raw override of {format_key(status.key)} has no effect on any node.")
-            )
     show_notes(result.notes)
     has_changed_keys = any(document.changed_keys for document in result.documents)
     if result.change is None and has_changed_keys and not (dry_run or result.errors):
@@ -59,7 +69,7 @@ def show_raw_change(result: RawResult, verb: str, *, dry_run: bool) -> ExitCode:
     return show_errors_or_next_step(result, dry_run=dry_run)
 
 
-def show_errors_or_next_step(result: ChangeResult, *, dry_run: bool = False, syncing: bool = False) -> ExitCode:
+def show_errors_or_next_step(result: ChangeResult, *, dry_run: bool = False) -> ExitCode:
     """Print the errors or the next step after a change whose details have been shown. Return the exit code."""
     if result.errors:
         for problem in format_problems(result.errors):
@@ -73,46 +83,70 @@ def show_errors_or_next_step(result: ChangeResult, *, dry_run: bool = False, syn
         show_message("Dry run: nothing was changed.")
     elif not result.value_changes and not is_pending:
         show_message("No effective value changes." if result.change else "Nothing changed.")
-    elif result.can_deploy and not syncing:
-        show_message(add_options_to_suggestions("Run `configdb-sync deploy` to update the nodes and their services."))
-    elif not syncing:
-        show_message(add_options_to_suggestions("Run `configdb-sync sync` to update the nodes."))
+    elif result.can_deploy:
+        show_escaped_lines([Note("Run `configdb-sync deploy` to update the nodes and their services.")])
+    else:
+        show_escaped_lines([Note("Run `configdb-sync sync` to update the nodes.")])
     return ExitCode.OK
 
 
 def format_rule_change(result: ChangeResult) -> Iterator[str]:
     """Yield lines about the rules that change, the values that change with them, and the warnings."""
-    added_rules = set(result.change.added if result.change else ())
-    added_ids = {rule.id for rule in added_rules}
+    yield from _format_changed_rules(result)
+    yield from _format_value_changes(result.value_changes)
+    yield from _format_warnings(result)
+
+
+def _format_changed_rules(result: ChangeResult, *, syncing: bool = False) -> Iterator[str]:
+    """Yield the rules with their states and readers. ``syncing`` omits "pending", which is about to end."""
+    added_rules, removed_rules = (result.change.added, result.change.removed) if result.change else ((), ())
+    statuses = {status.override: status for status in result.statuses if isinstance(status.override, Rule)}
+    # A permanent rule also replaces the temporary one, unless the same change sets a new temporary rule.
+    added_by_id = {rule.id: rule for rule in added_rules if rule in statuses}
+    successors = {old: added_by_id.get(old.id) or added_by_id.get((old.scope, old.key, False)) for old in removed_rules}
     # A raw change lists an existing rule only if that rule is blocked.
     existing_label = "Blocked rule:" if isinstance(result, RawResult) else "Unchanged:"
-    removed_rules = list(result.change.removed if result.change else ())
+    groups = [("Set", rules) for rules in _group_rules(rule for rule in statuses if rule in added_rules)]
+    groups += [(existing_label, rules) for rules in _group_rules(rule for rule in statuses if rule not in added_rules)]
+    for label, rules in groups:
+        yield f"{label} {_format_rules(rules, result.masker)}"
+        for old_rules in _group_rules(old for old, new in successors.items() if new in rules):
+            yield f"  replaces {_format_rules(old_rules, result.masker)}"
+            if (manager := old_rules[0].manager) != rules[0].manager:
+                yield f"  taken over from {f'the file {manager}' if manager else 'the command line'}"
+        for covered_rules in _group_rules(filter(None, map(result.covered.get, rules))):
+            yield f"  temporarily covers {_format_rules(covered_rules, result.masker)}"
+        states = {node_id: state for rule in rules for node_id, state in statuses[rule].nodes.items()}
+        if not syncing or {state.state for state in states.values()} != {State.PENDING}:
+            yield from (f"  {line}" for line in _format_states(replace(statuses[rules[0]], nodes=states)))
+        yield from _format_readers(rules, result)
     for status in result.statuses:
-        rule = status.override
-        if not isinstance(rule, Rule):
+        if not isinstance(status.override, Rule):
             yield from format_override_status(status)
-            continue
-        yield f"{'Set' if rule in added_rules else existing_label} {format_rule(rule, result.masker)}"
-        for old_rule in list(filter(rule.replaces, removed_rules)) if rule in added_rules else ():
-            if old_rule.id != rule.id and old_rule.id in added_ids:
-                continue  # The same change sets a new temporary rule, and that is what replaces it.
-            removed_rules.remove(old_rule)
-            yield f"  replaces {format_rule(old_rule, result.masker)}"
-            if old_rule.manager != rule.manager:
-                origin = f"the file {old_rule.manager}" if old_rule.manager else "the command line"
-                yield f"  taken over from {origin}"
-        if rule in result.covered:
-            yield f"  temporarily covers {format_rule(result.covered[rule], result.masker)}"
-        yield from (f"  {state}" for state in _format_states(status))
-        yield from _format_readers(result.readers.get(rule, {}))
-    for rule in removed_rules:
-        origin = f" (from the file {rule.manager})" if rule.manager else ""
-        yield f"Unset {format_rule(rule, result.masker)}{origin}"
-        yield from _format_readers(result.readers.get(rule, {}))
-    yield from _format_value_changes(result.value_changes)
+    for rules in _group_rules(old for old, new in successors.items() if new is None):
+        origin = f" (from the file {rules[0].manager})" if rules[0].manager else ""
+        yield f"Unset {_format_rules(rules, result.masker)}{origin}"
+        yield from _format_readers(rules, result)
+
+
+def _group_rules(rules: Iterable[Rule]) -> Iterable[list[Rule]]:
+    """Group the rules that differ only in their node, as `--node 1,2,3` creates them."""
+    groups = defaultdict(list)
+    for rule in rules:
+        groups[replace(rule, scope=Scope("node")) if rule.scope.kind == "node" else rule].append(rule)
+    return groups.values()
+
+
+def _format_warnings(result: ChangeResult, omitted_kinds: Collection[WarningKind] = ()) -> Iterator[Note]:
+    node_ids_by_message: dict[str, dict[str, None]] = defaultdict(dict)
     for warning, node_ids in result.warnings.items():
-        nodes = f" ({format_node_ids(node_ids)})" if node_ids else ""
-        yield f"Warning: {add_options_to_suggestions(warning.message)}{nodes}"
+        if warning.kind not in omitted_kinds:
+            node_ids_by_message[warning.message] |= dict.fromkeys(node_ids)
+    for message, ids in node_ids_by_message.items():
+        yield Note(f"Warning: {message} ({format_node_ids(list(ids))})" if ids else f"Warning: {message}")
+    for status in result.statuses:
+        if isinstance(status.override, RawOverride) and status.nodes and not status.has_effect:
+            yield Note(f"Warning: the raw override of {format_key(status.key)} has no effect on any node.")
 
 
 def format_override_status(status: OverrideStatus) -> Iterator[str]:
@@ -138,17 +172,17 @@ def format_rule_author(rule: Rule) -> str:
     return f"by {rule.author}{file_text}, {format_time(rule.created_at)}{reason_text}"
 
 
-def format_rule(rule: Rule, masker: Masker) -> str:
-    """Return a rule's key, masked value, scope and expiry."""
-    return format_assignment(rule, masker.mask(rule.key, rule.value))
+def _format_rules(rules: Sequence[Rule], masker: Masker) -> str:
+    scope = format_node_ids([rule.scope.name for rule in rules]) if rules[1:] else None
+    return format_assignment(rules[0], masker.mask(rules[0].key, rules[0].value), scope)
 
 
-def format_assignment(rule: Rule, masked_value: JsonOrAbsent) -> str:
-    """Like ``format_rule``, for a value that is already masked."""
+def format_assignment(rule: Rule, masked_value: JsonOrAbsent, scope: str | None = None) -> str:
+    """Return a rule's key, value and expiry, with its own scope or the given one."""
     value = "(removed)" if rule.remove else format_value(masked_value)
     source = f" in {rule.data_source}" if rule.data_source else ""
     expiry = f" until {format_time(rule.expires_at)}" if rule.expires_at else ""
-    return f"{format_key(rule.key)} = {value}{source} for {rule.scope}{expiry}"
+    return f"{format_key(rule.key)} = {value}{source} for {scope or rule.scope}{expiry}"
 
 
 def _format_states(status: OverrideStatus) -> list[str]:
@@ -164,14 +198,17 @@ def _format_states(status: OverrideStatus) -> list[str]:
     ]
 
 
-def _format_readers(tasks_by_node_id: Mapping[str, tuple[str, ...]]) -> Iterator[str]:
-    """Yield one line for each group of nodes on which the same tasks may read a rule's key."""
+def _format_readers(rules: Iterable[Rule], result: ChangeResult) -> Iterator[Note]:
+    """Yield one line for each group of nodes on which the same tasks may read the rules' key."""
     node_ids_by_tasks = defaultdict(list)
-    for node_id, tasks in tasks_by_node_id.items():
-        node_ids_by_tasks[tasks].append(node_id)
+    for rule in rules:
+        for node_id, tasks in result.readers.get(rule, {}).items():
+            node_ids_by_tasks[tasks].append(node_id)
+    if not any(node_ids_by_tasks):
+        return  # A warning says so.
     for tasks, node_ids in node_ids_by_tasks.items():
         readers = f"may be read by {format_names(tasks)}" if tasks else "no reader found"
-        yield f"  {format_node_ids(node_ids)}: {readers}"
+        yield Note(f"  {format_node_ids(node_ids)}: {readers}")
 
 
 def _format_value_changes(changes: Sequence[ValueChange]) -> Iterator[str]:

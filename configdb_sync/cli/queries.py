@@ -146,7 +146,8 @@ def lookup_key(env: Environment, *, key: str, output_format: str, **options: Any
     show_notes(lookup.notes)
     layers = lookup.explanation.layers if lookup.explanation else ()
     others = lookup.explanation.other_results if lookup.explanation else ()
-    show_masking_note([lookup.display_value, [layer.value for layer in layers], [other.value for other in others]])
+    values = [lookup.display_value, [layer.value for layer in layers], [other.value for other in others]]
+    show_masking_note(values, is_bare_value=lookup.explanation is None)
     if lookup.error is not None:
         raise lookup.error
 
@@ -188,7 +189,6 @@ def find_keys(
         value = read_text(value_file, "the value file", "check --value-file").removesuffix("\n").removesuffix("\r")
     search = env.find_stored if stored else env.find
     search_result = search(pattern, value=value, exact=value_file is not None, **options)
-    show_notes(search_result.notes)
     rows: list[Any] = [_build_row(match) for match in search_result.matches]
     if not rows and output.is_text:
         # The value may be a secret, so it is not repeated.
@@ -199,6 +199,7 @@ def find_keys(
         replace(output, table=_STORED_KEYS).show(StoredKeyList(env.id, rows))
     else:
         output.show(EffectiveKeyList(env.id, rows))
+    show_notes(search_result.notes)
     show_masking_note([(row.key, row.value) for row in rows])
 
 

@@ -24,7 +24,7 @@ from configdb_sync.cli.options import (
     with_environment,
     with_session,
 )
-from configdb_sync.cli.output import create_progress, output_option, show_message
+from configdb_sync.cli.output import create_progress, output_option, show_message, show_note
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.errors import SettingsError
 from configdb_sync.sync.render.outputs import PlanOutput, ReportOutput
@@ -146,4 +146,4 @@ def approve(session: Session, *, digest: str) -> None:
         show_message(f"Approved digest {digest}. No sync has withheld these changes yet.")
     else:
         show_message(f"Approved {format_count(change_count, 'change')}.")
-    show_message(f"Now sync or deploy again. The approval expires after {APPROVAL_LIFETIME_RUNS} runs.")
+    show_note(f"Now sync or deploy again. The approval expires after {APPROVAL_LIFETIME_RUNS} runs.")

@@ -12,10 +12,10 @@ from configdb_sync.api.session import Session
 from configdb_sync.api.status import export_status
 from configdb_sync.cli.help import command
 from configdb_sync.cli.options import CONNECTION_SETTINGS, READER_SETTINGS, env_option, file_option, with_session
-from configdb_sync.cli.output import show_note, write_output_file
+from configdb_sync.cli.output import show_note, show_notes, write_output_file
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.common.names import format_names, sanitize_line
+from configdb_sync.common.names import format_names
 from configdb_sync.status.export import EnvironmentSummary, StatusExport
 
 
@@ -91,6 +91,7 @@ def status(
 
 
 def _explain_undeployed_keys(export: StatusExport) -> None:
+    ids_by_note: dict[str, list[str]] = {}
     for environment_id, summary in export.deployments.items():
         if summary.unknown_reason and summary.keys:
             note = f"it is unknown which overrides are deployed: {summary.unknown_reason}."
@@ -98,7 +99,8 @@ def _explain_undeployed_keys(export: StatusExport) -> None:
             note = f"not deployed: {format_names(names)}. Run `configdb-sync deploy --env {environment_id}`."
         else:
             continue
-        show_note(sanitize_line(f"Environment {environment_id}: {note}"))
+        ids_by_note.setdefault(note, []).append(str(environment_id))
+    show_notes(f"Environment{'s' if ids[1:] else ''} {format_names(ids)}: {note}" for note, ids in ids_by_note.items())
 
 
 def _explain_missing_status(export: StatusExport) -> None:

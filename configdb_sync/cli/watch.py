@@ -16,7 +16,7 @@ import msgspec
 from configdb_sync.api import SKIPPED, FindingKind, StoredFinding
 from configdb_sync.api.session import Session
 from configdb_sync.api.watch import EnvironmentCheck, Watcher, WatchReport
-from configdb_sync.cli.help import add_options_to_suggestions, command, replace_parameter_names
+from configdb_sync.cli.help import add_options_to_suggestions, command, is_quiet, replace_parameter_names
 from configdb_sync.cli.history_output import SHORT_RUN_ID_LENGTH
 from configdb_sync.cli.options import PLAN_SETTINGS, env_option, file_option, target_option, with_session
 from configdb_sync.cli.output import create_progress, set_log_run_id, show_error, show_lines, write_output_file
@@ -24,8 +24,9 @@ from configdb_sync.cli.service_options import with_service_options
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.names import format_names, sanitize_line
+from configdb_sync.errors import identify_cause
 from configdb_sync.overrides.expiry import format_time, parse_duration
-from configdb_sync.sync.render.wording import format_count, group_by_line, identify_cause
+from configdb_sync.sync.render.wording import format_count, group_by_line
 from configdb_sync.watch.round import WatchLimits
 
 
@@ -171,11 +172,11 @@ def _choose_random_delay_seconds(max_delay: timedelta) -> int:
 def _show_report(report: WatchReport, output: TableOutput) -> ExitCode:
     """Print the errors and findings of one round, and return its exit code."""
     if report.error is not None:
-        _show_error_with_flags(str(report.error))
+        show_error(replace_parameter_names(str(report.error)))
         return report.exit_code
     for check in report.checks:
-        if check.sync_error is not None:
-            _show_error_with_flags(f"cannot sync environment {check.result.round.environment}: {check.sync_error}")
+        if error := check.sync_error:
+            show_error(replace_parameter_names(f"cannot sync environment {check.result.round.environment}: {error}"))
         for line in group_by_line(check.discarded_edits):
             show_error(sanitize_line(f"environment {check.result.round.environment}: {line}"))
     environments = [_build_watched_environment(check) for check in report.checks]
@@ -185,10 +186,6 @@ def _show_report(report: WatchReport, output: TableOutput) -> ExitCode:
     else:
         output.show(WatchOutput(environments), rows=(row for env in environments for row in env.findings))
     return report.exit_code
-
-
-def _show_error_with_flags(message: str) -> None:
-    show_error(replace_parameter_names(message))
 
 
 def _build_watched_environment(check: EnvironmentCheck) -> WatchedEnvironment:
@@ -231,7 +228,8 @@ def _format_environment(environment: WatchedEnvironment) -> Iterator[str]:
         uploads, writes = format_count(sync.uploads, "document"), format_count(sync.writes, "file")
         source = f" from {sync.default_source}" if sync.default_source else ""
         yield f"{prefix} synced{source} ({sync.outcome}): {uploads} uploaded, {writes} written"
-        yield f"  Run `configdb-sync history show {sync.run[:SHORT_RUN_ID_LENGTH]}` for details."
+        if not is_quiet():
+            yield f"  Run `configdb-sync history show {sync.run[:SHORT_RUN_ID_LENGTH]}` for details."
     findings = format_count(len(environment.findings), "finding") if environment.findings else "no findings"
     groups = defaultdict(list)
     for finding in environment.findings:

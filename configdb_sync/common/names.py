@@ -41,6 +41,12 @@ _MAX_SUGGESTIONS = 5
 _DIGITS = re.compile(r"([0-9]+)")
 
 
+class Note(str):
+    """A line of output that is neither a result nor an error. ``--quiet`` omits it."""
+
+    __slots__ = ()
+
+
 def suggest_names(name: str, candidates: Iterable[str]) -> str:
     """Return ``did you mean a or b? `` for a misspelled name, or an empty string if no candidate is similar."""
     matches = difflib.get_close_matches(name, list(candidates), _MAX_SUGGESTIONS)

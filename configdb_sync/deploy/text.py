@@ -7,7 +7,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator
 
 from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.common.names import format_names, natural_sort_key, sanitize_line
+from configdb_sync.common.names import Note, format_names, natural_sort_key, sanitize_line
 from configdb_sync.deploy.planning import Batch, ChangedKey, RolloutPlan
 from configdb_sync.deploy.report import RolloutReport, TaskResult, TransactionResult
 from configdb_sync.hiera.keys import format_key
@@ -27,10 +27,11 @@ _MAX_LISTED_BATCHES = 8
 
 
 def render_rollout_plan(plan: RolloutPlan) -> Iterator[str]:
-    """Yield the lines of a plan, wrapped to 80 columns. Nodes with the same changes are listed together."""
+    """Yield the lines of a plan, wrapped to 80 columns. Each change is listed once, under its nodes."""
     for line in _iter_plan_lines(plan):
         indent = " " * (len(line) - len(line.lstrip()) + 4)
-        yield from textwrap.wrap(sanitize_line(line), _WIDTH, subsequent_indent=indent, break_on_hyphens=False)
+        parts = textwrap.wrap(sanitize_line(line), _WIDTH, subsequent_indent=indent, break_on_hyphens=False)
+        yield from map(Note, parts) if isinstance(line, Note) else parts
 
 
 def _iter_plan_lines(plan: RolloutPlan) -> Iterator[str]:
@@ -52,21 +53,25 @@ def _iter_plan_lines(plan: RolloutPlan) -> Iterator[str]:
     yield from _render_omissions(plan)
     yield from (f"Warning: {warning}" for warning in plan.warnings)
     if not plan.is_deployed_known:
-        yield "Without Nailgun, it is unknown what is already deployed."
+        yield Note("Without Nailgun, it is unknown what is already deployed.")
     if plan.batches and not plan.is_noop:
         if any(batch.is_quick for batch in plan.batches):
-            yield "After a quick rollout, other services may keep the old value."
-            yield f"If one does, run `fuel2 env redeploy {plan.environment}`."
+            yield Note("After a quick rollout, other services may keep the old value.")
+            yield Note(f"If one does, run `fuel2 env redeploy {plan.environment}`.")
         if any(key.option_types for keys in plan.keys.values() for key in keys):
-            yield "A service that has not read its changed options afterward is restarted."
-        yield "The tasks may restart services. The first failure stops the rollout."
+            yield Note("A service that has not read its changed options afterward is restarted.")
+        yield Note("The tasks may restart services. The first failure stops the rollout.")
 
 
 def _describe_changes(plan: RolloutPlan) -> Iterator[str]:
     node_ids_by_lines = defaultdict(list)
     for node_id, keys in plan.keys.items():
-        node_ids_by_lines[tuple(line for key in keys for line in _describe_key(key, plan))].append(node_id)
-    for lines, node_ids in node_ids_by_lines.items():
+        for key in keys:
+            node_ids_by_lines[tuple(_describe_key(key, plan))].append(node_id)
+    lines_by_node_ids: dict[tuple[str, ...], list[str]] = defaultdict(list)
+    for key_lines, ids in node_ids_by_lines.items():
+        lines_by_node_ids[tuple(ids)] += key_lines
+    for node_ids, lines in lines_by_node_ids.items():
         yield f"  {format_node_ids(node_ids)}:"
         yield from (f"    {line}" for line in lines)
 
@@ -119,7 +124,7 @@ def render_rollout_report(report: RolloutReport) -> Iterator[str]:
         return
     for transaction in report.transactions:
         yield from _render_transaction(transaction)
-    yield from (f"Note: {note}" for note in report.notes)
+    yield from (Note(f"Note: {note}") for note in dict.fromkeys(report.notes))
     yield from (f"Problem: {problem}" for problem in format_problems(report.problems))
     if not report.is_declined:
         yield from _render_omissions(report.plan)

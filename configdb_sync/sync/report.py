@@ -29,7 +29,6 @@ from configdb_sync.sync.decision import FileAction
 from configdb_sync.sync.fingerprint import NodeFingerprint
 from configdb_sync.sync.observations import NodeObservation
 from configdb_sync.sync.plan import DocumentChange, EnvironmentChange, NodePlan, Plan
-from configdb_sync.sync.render.wording import format_problems
 
 
 @dataclass(frozen=True)
@@ -151,7 +150,7 @@ class Report:
             "nodes": len(self.nodes),
             "uploads": self.uploads,
             "writes": self.writes,
-            "problems": len(format_problems(self.problems)),
+            "problems": len({problem.cause_id for problem in self.problems}),
             "bytes": self.transferred_bytes,
             "digest": self.plan_digest,
         }

@@ -209,7 +209,9 @@ def test_command_shows_no_secret(site: Site, name: str, *, is_exhaustive: bool) 
 )
 def test_masked_output_names_the_option_that_shows_the_secrets(site: Site, name: str) -> None:
     command = f"{name} {INVOCATIONS[name][0]}"
-    assert "--show-secrets" in site.run(f"{command} --quiet").err
+    assert "--show-secrets" in site.run(command).err
+    prints_bare_value = name in {"lookup", "config get"}
+    assert ("--show-secrets" in site.run(f"{command} --quiet").err) == prints_bare_value
     result = site.run(f"{command} --show-secrets")
     assert CANARY in result.out.upper()
     assert not contains_mask(result.out)

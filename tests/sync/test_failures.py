@@ -450,7 +450,8 @@ def test_two_nodes_cannot_share_a_level_value(cli: CommandLine, nodes_dir: Path)
     """Two nodes with the same innermost level would overwrite each other's documents."""
     code, text = sync(cli, nodes_dir, "--levels", "nodes=%{uid},role=%{role}")
     assert code == ExitCode.PARTIAL
-    assert text.count("would share data") == 2
+    assert text.count("would share data") == 1
+    assert "2 nodes with problems" in text
     assert "nodes=%{uid}" in text
 
 

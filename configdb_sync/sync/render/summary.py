@@ -30,7 +30,8 @@ class ChangeGroup:
         """Add a node with its changes."""
         self.nodes.append(node_id)
         for text in dict.fromkeys(map(format_leaf_change, changes)):
-            self.changes.setdefault(text, []).append(node_id)
+            shared_text = text.replace(f"(override for node {node_id} ", "(override for the node ")
+            self.changes.setdefault(shared_text, []).append(node_id)
 
     @property
     def ranked_changes(self) -> list[tuple[str, list[str]]]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
-from configdb_sync.common.names import format_names, sanitize_line
+from configdb_sync.common.names import Note, format_names, sanitize_line
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.sync.decision import FileAction
@@ -40,7 +40,7 @@ def render_plan_text(plan: Plan, *, brief: bool = False) -> Iterator[str]:
     )
     yield from _render_environment_change(plan.environment_change, "will create", "will add")
     yield from _render_nodes(plan.nodes, "upload", WRITE_ACTIONS, group=brief)
-    yield from _render_section("Warnings:", format_warnings(plan.nodes, plan.warnings))
+    yield from map(Note, _render_section("Warnings:", format_warnings(plan.nodes, plan.warnings)))
     yield from _render_problems(plan.problems)
     yield ""
     if plan.missing_ids:
@@ -71,7 +71,7 @@ def _render_undeployed_keys(report: Report) -> Iterator[str]:
     keys = {key for node_id, key in report.changed_keys if summary.unknown_reason or (node_id, key) in outstanding}
     if keys:
         location = " on the master" if summary.unknown_reason else ""
-        yield (
+        yield Note(
             f"Services do not get the change of {sanitize_line(format_names(map(format_key, sorted(keys))))} until you"
             f" run `configdb-sync deploy --env {report.environment}`{location}."
         )
@@ -96,7 +96,7 @@ def _render_idle_summary(report: Report) -> Iterator[str]:
     if omitted_text:
         sentences.append(f"Not shown: {omitted_text}; see `configdb-sync plan --env {report.environment}`")
     if sentences:
-        yield ". ".join(sentences)
+        yield Note(". ".join(sentences))
 
 
 def _render_nodes(
@@ -114,7 +114,7 @@ def _render_nodes(
             if lines := [*lines, *_render_own_notes(plan, shared_notes)]:
                 yield from ("", _format_node_heading(plan), *lines)
     yield from _render_unchanged_nodes([plan for plan in plans if _is_unchanged(plan, shared_notes)])
-    yield from _render_section("Notes:", append_node_ids(shared_notes))
+    yield from map(Note, _render_section("Notes:", append_node_ids(shared_notes)))
 
 
 def _render_report_details(report: Report, *, brief: bool) -> Iterator[str]:
@@ -122,7 +122,7 @@ def _render_report_details(report: Report, *, brief: bool) -> Iterator[str]:
     plans = [replace(node.plan, changes=node.applied_changes, problems=node.problems) for node in report.nodes]
     group = brief and sum(bool(plan.changes) for plan in plans) > _MAX_UNGROUPED_NODES
     yield from _render_nodes(plans, "uploaded", _COMPLETED_WRITE_ACTIONS, group=group)
-    yield from _render_section("Warnings:", format_warnings(node.plan for node in report.nodes))
+    yield from map(Note, _render_section("Warnings:", format_warnings(node.plan for node in report.nodes)))
     yield from _render_problems(report.problems)
     if report.unattempted_nodes:
         yield f"Not processed: {format_names(report.unattempted_nodes)}"
@@ -197,7 +197,7 @@ def _render_leaf_changes(changes: Sequence[LeafChange]) -> Iterator[str]:
 def _render_own_notes(plan: NodePlan, shared_notes: Collection[str]) -> Iterator[str]:
     for note in collect_notes(plan):
         if note not in shared_notes:
-            yield f"  note: {sanitize_line(note)}"
+            yield Note(f"  note: {sanitize_line(note)}")
 
 
 def _render_change_groups(groups: Iterable[ChangeGroup]) -> Iterator[str]:

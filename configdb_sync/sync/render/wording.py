@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
@@ -16,8 +15,6 @@ from configdb_sync.sync.plan import DocumentChange, NodePlan
 
 _MAX_PROVENANCE_LENGTH = 200
 _MAX_NAMED_FILES = 3
-_LOCATION = re.compile(r"(?<!\S)(\w+:)?/\S+|\bnode[- ][0-9]+|\breq-[\w-]+")
-"""A path, a URL, a node's name or a request's ID."""
 
 
 def format_count(count: int, noun: str) -> str:
@@ -88,25 +85,20 @@ def group_by_line(lines_of_nodes: Iterable[tuple[str, str]]) -> list[str]:
     return append_node_ids(node_ids_by_line)
 
 
-def identify_cause(message: str) -> str:
-    """Return a text that is the same for messages that differ only in where the problem occurred."""
-    return _LOCATION.sub("", message)
-
-
 def format_problems(problems: Iterable[ConfigDBSyncError]) -> list[str]:
     """Return one line for each cause, with the nodes and files that it affects (U14)."""
     problems_by_cause = defaultdict(list)
     for problem in problems:
-        problems_by_cause[identify_cause(f"{problem.message} {problem.hint}")].append(problem)
+        problems_by_cause[problem.cause_id].append(problem)
     return [_format_cause(group) if group[1:] else str(group[0]) for group in problems_by_cause.values()]
 
 
 def _format_cause(problems: Sequence[ConfigDBSyncError]) -> str:
     node_ids = list(dict.fromkeys(problem.node for problem in problems if problem.node))
     files = [name for problem in problems if (name := problem.file or problem.data_source)]
-    places = [format_node_ids(node_ids)] if node_ids else []
-    places += sorted(set(files)) if len(set(files)) <= _MAX_NAMED_FILES else [format_count(len(files), "file")]
+    phrases = [format_node_ids(node_ids)] if node_ids else []
+    phrases += sorted(set(files)) if len(set(files)) <= _MAX_NAMED_FILES else [format_count(len(files), "file")]
     if len({(problem.message, problem.hint) for problem in problems}) > 1:
-        places.append("for example")
+        phrases.append("for example")
     text = str(replace(problems[0], node=None, file=None, data_source=None))
-    return f"{', '.join(places)}: {text}" if places else text
+    return f"{', '.join(phrases)}: {text}" if phrases else text
