@@ -7,6 +7,7 @@ from typing import Any
 
 import click
 
+from configdb_sync.api.environment import Environment
 from configdb_sync.api.history import DocumentHistory, History
 from configdb_sync.api.session import Session
 from configdb_sync.api.workspace import Workspace
@@ -32,23 +33,20 @@ from configdb_sync.cli.options import (
     env_option,
     level_option,
     reason_option,
+    with_environment,
     with_session,
 )
-from configdb_sync.cli.override_options import dry_run_option
-from configdb_sync.cli.override_output import show_raw_change
+from configdb_sync.cli.override_options import (
+    RULE_SETTINGS,
+    SYNC_ONLY_SETTINGS,
+    check_sync_options,
+    dry_run_option,
+    sync_option,
+)
+from configdb_sync.cli.override_output import show_change_and_sync, show_raw_change
 from configdb_sync.cli.tables import TableOutput, table_options
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.errors import SettingsError
-
-_env_option = env_option(
-    "The environment.  [default: the setting env, else all or the only one]", min_id=0, required=False
-)
-
-
-def _select_history(session: Session, environment_id: int | None) -> History:
-    """Return the history without asking ConfigDB for the default environment, so that runs can be read without it."""
-    workspace = Workspace.from_session(session)
-    return workspace.history if environment_id is None else workspace.environment(environment_id).history
 
 
 def _with_history(function: F) -> F:
@@ -58,7 +56,7 @@ def _with_history(function: F) -> F:
     """
 
     @with_session(*CONNECTION_SETTINGS)
-    @_env_option
+    @env_option("The environment.  [default: the setting env, else all or the only one]", min_id=0, required=False)
     @data_source_option("Show the versions of this data source, which include other tools' writes.")
     @level_option
     @click.option("--values", is_flag=True, help="The data source's values, not its overrides.")
@@ -74,7 +72,9 @@ def _with_history(function: F) -> F:
     ) -> Any:
         if data_source is None and (level is not None or values):
             raise SettingsError("--level and --values need a data source", hint="add --data-source NAME")
-        env_history = _select_history(session, environment)
+        # Do not ask ConfigDB for the default environment, so that runs can be read without it.
+        workspace = Workspace.from_session(session)
+        env_history = workspace.history if environment is None else workspace.environment(environment).history
         document = None if data_source is None else env_history.document(data_source, level=level, values=values)
         return function(env_history, document, **options)
 
@@ -130,17 +130,18 @@ def show_entry(env_history: History, document: DocumentHistory | None, *, entry_
         show_version_diff(document.diff(new=entry_id), output)
 
 
-@history.command("undo", example="configdb-sync history undo last --env 1 --dry-run")
-@with_session(*CONNECTION_SETTINGS, "wait")
-@_env_option
+@history.command("undo", example="configdb-sync history undo last --sync")
+@with_environment(*RULE_SETTINGS, *SYNC_ONLY_SETTINGS, min_id=0, source=True)
 @reason_option
 @dry_run_option
+@sync_option
 @click.argument("entry_id", metavar="ID")
-def undo(session: Session, *, environment: int | None, entry_id: str, reason: str | None, dry_run: bool) -> ExitCode:
+def undo(env: Environment, *, entry_id: str, reason: str | None, dry_run: bool, sync: bool) -> ExitCode:
     """Reverse a change.
 
     ID is a change's number, or `last` for the last change. Rules get their reason, author and expiry back. An undo is
     itself a change, and can be undone.
     """
-    raw_result = _select_history(session, environment).undo(entry_id, reason=reason, dry_run=dry_run)
-    return show_raw_change(raw_result, "reverted", dry_run=dry_run)
+    check_sync_options(env, sync=sync, dry_run=dry_run)
+    result = env.history.undo(entry_id, reason=reason, dry_run=dry_run)
+    return show_change_and_sync(env, result) if sync else show_raw_change(result, "reverted", dry_run=dry_run)
