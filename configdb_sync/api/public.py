@@ -62,7 +62,7 @@ from configdb_sync.overrides.warnings import OverrideWarning, WarningKind
 from configdb_sync.queries.explanation import Explanation
 from configdb_sync.queries.results import Comparison, LookupResult, MissingKeyError, SearchResult
 from configdb_sync.queries.stored_keys import StoredKey
-from configdb_sync.status.export import EnvironmentSummary
+from configdb_sync.status.representations import EnvironmentSummary
 from configdb_sync.store.approvals import APPROVAL_LIFETIME_RUNS
 from configdb_sync.store.findings import SKIPPED, FindingKind, StoredFinding
 from configdb_sync.store.runs import RunNode, StoredRun

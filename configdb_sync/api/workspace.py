@@ -22,7 +22,7 @@ from configdb_sync.store.runs import RunStore
 if TYPE_CHECKING:
     from configdb_sync.api.history import History
     from configdb_sync.api.tenants import Tenants
-    from configdb_sync.status.export import EnvironmentSummary
+    from configdb_sync.status.representations import EnvironmentSummary
 
 
 class Workspace:

@@ -7,7 +7,6 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
 
 from configdb_sync.api.environment import Environment
-from configdb_sync.cli import execution
 from configdb_sync.cli.help import replace_parameter_names
 from configdb_sync.cli.output import show_error, show_escaped_lines, show_message, show_notes
 from configdb_sync.common.exit_codes import ExitCode
@@ -37,6 +36,8 @@ def show_rule_change(result: ChangeResult, *, dry_run: bool = False) -> ExitCode
 
 def show_change_and_sync(env: Environment, result: ChangeResult) -> ExitCode:
     """Print a change, without the values and warnings that the sync reports itself, and then sync."""
+    from configdb_sync.cli import execution  # Deferred: the commands of `config` never sync.
+
     if isinstance(result, RawResult):
         _show_documents(result, "changed", dry_run=False)
     show_escaped_lines([*_format_changed_rules(result, syncing=True), ""])

@@ -16,7 +16,8 @@ from configdb_sync.cli.output import show_note, show_notes, write_output_file
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.names import format_names
-from configdb_sync.status.export import EnvironmentSummary, StatusExport
+from configdb_sync.status.export import StatusExport
+from configdb_sync.status.representations import EnvironmentSummary
 
 
 class StatusOutput(msgspec.Struct):

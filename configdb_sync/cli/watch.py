@@ -89,7 +89,9 @@ _FINDINGS = Table(
 @with_session(*PLAN_SETTINGS, "wait", "time_limit", "keep_runs", "page_url", "manifests", needs_state=False)
 @with_service_options("watch", only_with="service", exclude="interval")
 @env_option(
-    "An environment to check; may be repeated.  [default: the setting env, else all]", required=False, multiple=True
+    "An environment to check; may be repeated.  [default: the setting env, else that of DIR, else all]",
+    required=False,
+    multiple=True,
 )
 @target_option(
     "--from",

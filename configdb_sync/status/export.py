@@ -14,19 +14,13 @@ from configdb_sync.status.documents import DocumentReader
 from configdb_sync.status.history import StatusHistory
 from configdb_sync.status.reader import StatusReader
 from configdb_sync.status.render.single_file import render_single_file
-from configdb_sync.status.representations import EnvironmentStatus
+from configdb_sync.status.representations import EnvironmentStatus, EnvironmentSummary
 from configdb_sync.store.runs import RUNNING
 from configdb_sync.tenants.parameters import NumberedPageQuery, PageLimits
 from configdb_sync.tenants.registry import Registry
 
 _NO_LIMIT = 1_000_000
 """The page size for all lists, because a file cannot have a second page."""
-
-
-class EnvironmentSummary(EnvironmentStatus, kw_only=True):
-    """The status of an environment, with the progress of its overridden keys. That is null if it has none."""
-
-    overridden_keys: KeyProgress | None
 
 
 @dataclass(frozen=True)

@@ -14,6 +14,7 @@ from msgspec import UNSET
 from configdb_sync.common.jsonvalues import ABSENT, Json
 from configdb_sync.common.masking import Masker
 from configdb_sync.configdb.addresses import Addresses
+from configdb_sync.overrides.progress import KeyProgress
 from configdb_sync.overrides.results import OverrideOutput
 from configdb_sync.overrides.states import State
 from configdb_sync.queries.explanation import Explanation
@@ -123,6 +124,12 @@ class EnvironmentStatus(Body, kw_only=True):
     last_run: RunItem | None
     links: EnvironmentLinks
     finding_count: Count
+
+
+class EnvironmentSummary(EnvironmentStatus, kw_only=True):
+    """The status of an environment, with the progress of its overridden keys. That is null if it has none."""
+
+    overridden_keys: KeyProgress | None
 
 
 class EnvironmentPage(Body, kw_only=True):

@@ -344,7 +344,7 @@ def test_other_rules_are_named_and_kept_and_differ_from_a_complete_file(cloud: C
     result = cloud.cli(*arguments, "--format", "json")
     assert (result.code, len(result.json["unmanaged"]), read_rules(cloud)) == (code, 3, rules)
     assert "lacks the rule on nova.port for role compute, set by the file 'b'" in result.err
-    assert "lacks the temporary rule on workers for node 1, set by alice" in result.err
+    assert "temporary rule on workers for node 1, the rule on nova.db_password for node 2, set by alice" in result.err
     assert "hunter2" not in result.out + result.err
 
 

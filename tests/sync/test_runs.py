@@ -224,7 +224,7 @@ class TestIdleSync:
     ) -> None:
         for node in range(4, 25):
             create_node_tree(nodes_dir, str(node), 5, **{f"extra{node % 5}": "a: 1\n"})
-        assert "24 of 24" in sync().err
+        assert "24 nodes" in sync().out
         result = sync()
         assert (result.code, result.err) == (ExitCode.OK, "")
         assert len(result.out.splitlines()) == 3

@@ -108,7 +108,9 @@ def test_status_exit_code_reflects_findings(synced_cli: CommandLine, nodes_dir: 
 def test_failing_environment_does_not_affect_others(synced_cli: CommandLine, nodes_dir: Path, tmp_path: Path) -> None:
     assert synced_cli("sync", "--env", 6, "--from", create_node_trees(tmp_path / "six", "7", env=6)).code == ExitCode.OK
     edit_node_file(nodes_dir)
-    first_environment, second_environment = run_watch(synced_cli, nodes_dir, code=ExitCode.PARTIAL)
+    first_environment, second_environment = run_watch(
+        synced_cli, nodes_dir, "--env", 5, "--env", 6, code=ExitCode.PARTIAL
+    )
     assert list_finding_labels(first_environment) == ["drifted 1"]
     assert list_finding_labels(second_environment) == ["node-failed 1", "node-failed 2", "node-failed 7"]
 
@@ -280,7 +282,7 @@ def test_apply_counts_the_problems_of_a_node_once(synced_cli: CommandLine, nodes
     assert synced_cli("override", "set", "use_syslog=false", "--node", 1).code == ExitCode.OK
     (nodes_dir / "node-2/etc/hiera/globals.yaml").write_text('a: "unclosed\n')
     result = synced_cli("watch", "--apply")
-    assert result.err.count("node 2: 1 problem") == 1
+    assert (result.out + result.err).count("node 2") == 1
     assert "node-failed: node 2" in result.out
 
 

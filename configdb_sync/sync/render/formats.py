@@ -46,6 +46,6 @@ def render_for_storage(report: Report) -> dict[str, Any]:
     """Return a report in all formats, for the run history."""
     return {
         "json": ReportOutput.from_report(report),
-        "text": list(render_report_text(report)),
+        "text": list(map(str, render_report_text(report))),
         "markdown": list(render_report_markdown(report)),
     }
