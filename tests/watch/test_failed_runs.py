@@ -23,7 +23,7 @@ def test_sync_in_which_every_node_fails_does_not_change_the_default_source(
     synced_cli: CommandLine, nodes_dir: Path, tmp_path: Path
 ) -> None:
     other_nodes_dir = create_node_trees(tmp_path / "other", "1", env=6)
-    assert synced_cli("sync", "--from", other_nodes_dir, "--keep-runs", 1).code == ExitCode.ENVIRONMENT
+    assert synced_cli("sync", "--env", 5, "--from", other_nodes_dir, "--keep-runs", 1).code == ExitCode.ENVIRONMENT
     assert list_outcomes(synced_cli) == ["ENVIRONMENT"]
     for command in ("plan", "sync"):
         result = synced_cli(command)
