@@ -111,7 +111,9 @@ def _render_nodes(
             lines = [
                 line for change in plan.changes for line in _render_document_change(change, upload_verb, write_verbs)
             ]
-            if lines := [*lines, *_render_own_notes(plan, shared_notes)]:
+            own_notes = (note for note in collect_notes(plan) if note not in shared_notes)
+            lines += [Note(f"  note: {sanitize_line(note)}") for note in own_notes]
+            if lines:
                 yield from ("", _format_node_heading(plan), *lines)
     yield from _render_unchanged_nodes([plan for plan in plans if _is_unchanged(plan, shared_notes)])
     yield from map(Note, _render_section("Notes:", append_node_ids(shared_notes)))
@@ -192,12 +194,6 @@ def _render_leaf_changes(changes: Sequence[LeafChange]) -> Iterator[str]:
         yield f"    {format_leaf_change(change)}"
     if len(changes) > MAX_CHANGES:
         yield f"    ... and {len(changes) - MAX_CHANGES} more"
-
-
-def _render_own_notes(plan: NodePlan, shared_notes: Collection[str]) -> Iterator[str]:
-    for note in collect_notes(plan):
-        if note not in shared_notes:
-            yield Note(f"  note: {sanitize_line(note)}")
 
 
 def _render_change_groups(groups: Iterable[ChangeGroup]) -> Iterator[str]:
