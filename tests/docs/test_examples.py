@@ -22,7 +22,8 @@ USER_TEXTS = ("*.md", "docs/**/*.md", "examples/*.yaml", "configdb_sync/**/*.py"
 # Lookups were recorded on a compute node. These keys are read by the task openstack-controller instead.
 CONTROLLER_KEYS = {"max_pool_size"}
 
-KEY = r"([a-z]\w*(?:\.\w+)*)"
+KEY = r"(?!\S+\.(?:conf|ini):)([a-z]\w*(?:\.\w+)*)"
+"""A key other than a service option, which no recorded node needs to have."""
 KEY_PATTERNS = (
     rf"configdb-sync (?!.*-r \{{?(?i:bookkeeping)).* (?:--key|-k) {KEY}",
     rf"--set {KEY}=",

@@ -305,7 +305,8 @@ def test_watch_names_the_edit_that_it_overwrites(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 40, node=2)
     cloud.sync()
     cloud.edit(2, "astute", "workers: 40", "workers: 77")
-    assert "node 2: astute.yaml: workers was edited on the node" in cloud.cli("watch", "--apply").err
+    message = "astute.yaml: workers was edited on the node while overridden; the edit is discarded (node 2)"
+    assert message in cloud.cli("watch", "--apply").err
 
 
 def test_file_of_a_new_data_source_is_only_drifted(cloud: Cloud) -> None:
