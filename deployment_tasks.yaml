@@ -72,7 +72,8 @@
   type: shell
   version: 2.1.0
   role: ['/.*/']
-  condition: "settings:configdb-sync.hiera_backend.value == true"
+  # With the embedded ConfigDB, the checkbox is hidden but keeps its value.
+  condition: "settings:configdb-sync.hiera_backend.value == true and settings:configdb-sync.configdb.value != 'embedded'"
   requires: [globals]
   required_for: [logging, deploy_end]
   cross-depends:

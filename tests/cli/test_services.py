@@ -376,7 +376,7 @@ def master(machine: FakeMachine, nailgun: Nailgun, monkeypatch: pytest.MonkeyPat
 
 
 def test_one_command_turns_the_status_page_on_and_off(master: FakeMachine, nailgun: Nailgun) -> None:
-    """F7."""
+    """F7: the operator edits no file, and the command rewrites none of the operator's."""
     settings_text = master.settings_file.read_text()
     output = run_admin("status-page")
     assert output.startswith("The status page is at https://10.20.0.2:8083/status\nSign in with your user")

@@ -118,7 +118,10 @@ def test_every_field_is_used_and_has_the_same_default_as_the_cli() -> None:
 def test_hiera_backend_tasks_run_only_if_the_setting_is_or_was_enabled() -> None:
     off_task, on_task = (task for task in TASKS if task["role"] != ["master"])
     assert FIELDS["hiera_backend"]["value"] is False
-    assert on_task["condition"] == "settings:configdb-sync.hiera_backend.value == true"
+    assert on_task["condition"].split(" and ") == [
+        "settings:configdb-sync.hiera_backend.value == true",
+        "settings:configdb-sync.configdb.value != 'embedded'",
+    ]
     expression = "$.get('configdb-sync').get('hiera_backend')"
     # The task also runs once after the backend was disabled, to remove it.
     assert off_task["condition"]["yaql_exp"] == f"{expression} or changed({expression})"
