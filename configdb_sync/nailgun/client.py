@@ -258,14 +258,25 @@ class NailgunClient:
     def list_undeployed_changes(self, env: int) -> tuple[UndeployedChange, ...]:
         """Return what was saved in Fuel but not deployed, and what Fuel might skip after ``run_tasks``."""
         nodes = self.list_nodes(env)
-        changes = list(self.get_cluster(env).changes)
+        ready_ids = {node.uid for node in nodes if node.online and node.status == READY}
+        if self.get_version().clears_changes:
+            changes = list(self.get_cluster(env).changes)
+        else:
+            changes = [UndeployedChange("attributes")] if self._has_undeployed_attributes(env, ready_ids) else []
         for node in nodes:
             flags = {"addition": node.pending_addition, "deletion": node.pending_deletion, "roles": node.pending_roles}
             changes += [UndeployedChange(name, node.uid) for name, is_pending in flags.items() if is_pending]
         if self._has_undeployed_networks(env):
             changes.append(UndeployedChange("networks"))
-        ready_ids = {node.uid for node in nodes if node.online and node.status == READY}
         return tuple(dict.fromkeys(changes or self._find_common_data_changes(env, ready_ids)))
+
+    def _has_undeployed_attributes(self, env: int, node_ids: set[str]) -> bool:
+        """Compare the environment's settings with those that Nailgun last sent to each of these nodes."""
+        current = self._get_cluster_resource(env, "attributes", model.digest_attribute_values)
+        return any(
+            self._get_required(f"/api/transactions/{transaction.id}/settings", model.digest_attribute_values) != current
+            for transaction in self._find_last_uploads(env, node_ids)
+        )
 
     def _has_undeployed_networks(self, env: int) -> bool:
         """Compare the network settings with those of the last deployment. Saving them adds nothing to ``changes``."""

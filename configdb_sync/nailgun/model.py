@@ -54,6 +54,11 @@ class NailgunVersion(msgspec.Struct, frozen=True):
         """
         return _RELEASES_AFTER_9_0.fullmatch(self.release) is not None
 
+    @property
+    def clears_changes(self) -> bool:
+        """Whether a deployment empties an environment's ``changes``. The graph sequences of Fuel 10 and 11 never do."""
+        return self.release.startswith("9.")
+
 
 @dataclass(frozen=True)
 class UndeployedChange:
@@ -280,6 +285,19 @@ def parse_network_settings(body: Json) -> str:
     return json.dumps([networks, settings.networking_parameters], sort_keys=True)
 
 
+def digest_attribute_values(body: Json) -> str:
+    """Return a digest of the values in an environment's attributes. Installing a plugin does not change it."""
+    values = {}
+    for name, section in convert_body(body, _AttributesBody, "the attribute list").editable.items():
+        attributes = convert_body(section, dict[str, Json], "a section of the attributes")
+        metadata = convert_body(attributes.get("metadata", {}), dict[str, Json], "a section's metadata")
+        if metadata.get("enabled") is not False:
+            if "versions" in metadata:
+                attributes = _find_chosen_attributes(convert_body(metadata, _PluginMetadata, "a plugin's metadata"))
+            values[name] = [metadata.get("chosen_id"), _get_values(attributes)]
+    return hash_value(values)
+
+
 def parse_common_data(body: Json) -> dict[str, str]:
     """Return the result of ``digest_unlisted_keys`` for the deployment data that a transaction used."""
     return digest_unlisted_keys(convert_body(body or {}, _DeploymentInfoBody, "the deployment data").common)
@@ -329,12 +347,15 @@ def parse_plugin_settings(body: Json, plugin: str) -> PluginSettings | None:
         return None
     metadata = convert_body(sections[plugin], _PluginSection, "the plugin's section").metadata
     attributes = _find_chosen_attributes(metadata)
-    values = {
+    return PluginSettings(metadata.enabled is True, _get_values(attributes), attributes.get("metadata", {}))
+
+
+def _get_values(attributes: Mapping[str, Json]) -> dict[str, Json]:
+    return {
         name: attribute["value"]
         for name, attribute in attributes.items()
         if name != "metadata" and isinstance(attribute, dict) and "value" in attribute
     }
-    return PluginSettings(metadata.enabled is True, values, attributes.get("metadata", {}))
 
 
 def parse_cluster_secret_fields(body: Json) -> frozenset[tuple[str, ...]]:

@@ -267,6 +267,19 @@ def test_changes_saved_in_fuel_are_listed_until_they_are_deployed(server: Nailgu
     ]
 
 
+@pytest.mark.parametrize("release", ["newton", "ocata"])
+def test_settings_are_compared_where_fuel_never_empties_its_list(server: Nailgun, client: NailgunClient) -> None:
+    server.engine.save_setting(TASK)
+    server.engine.deploy_changes()
+    assert server.cluster["changes"]
+    plugin = {"enabled": False, "chosen_id": 7, "versions": [{"metadata": {"plugin_id": 7}, "url": {"value": "a"}}]}
+    server.attributes["editable"]["newly-installed"] = {"metadata": plugin}
+    assert client.list_undeployed_changes(ENV) == ()
+    plugin["enabled"] = True
+    follow(client, client.run_tasks(ENV, ["2"], None))
+    assert client.list_undeployed_changes(ENV) == (UndeployedChange("attributes"),)
+
+
 def deploy_common_data(server: Nailgun) -> dict[str, Any]:
     """Give all nodes the same ``network_metadata``, deploy it, and return it for editing."""
     metadata = {"nodes": {"node-2": {"user_node_name": "old"}}}
@@ -418,6 +431,7 @@ def test_fake_stops_nodes_if_a_master_task_fails(server: Nailgun, client: Nailgu
 
 @ALL_RELEASES
 def test_fake_lets_a_forced_task_swallow_a_saved_setting(server: Nailgun, client: NailgunClient, release: str) -> None:
+    server.engine.deploy_changes()
     server.engine.save_setting(TASK)
     follow(client, client.run_tasks(ENV, ["2"], [TASK]))
     assert bool(client.list_undeployed_changes(ENV)) == (release != "9.0.1")

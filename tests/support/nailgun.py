@@ -52,6 +52,7 @@ _ROUTES = {
     r"/clusters/(?P<env>\d+)/plugin_links/?": ("GET", "POST"),
     r"/clusters/(?P<env>\d+)/plugin_links/(?P<id>\d+)/?": ("GET", "PUT", "PATCH", "DELETE"),
     r"/clusters/(?P<env>\d+)/roles/?": ("GET", "POST"),
+    r"/transactions/(?P<id>\d+)/settings/?": ("GET",),
     r"/nodes/?": ("GET", "PUT", "POST", "DELETE"),
     r"/nodes/agent/?": ("PUT",),
     r"/nodes/(?P<id>\d+)/?": ("GET", "PUT", "DELETE"),
@@ -113,13 +114,21 @@ class Nailgun:
     """A copy of ``networks`` from the start of the last deployment."""
     deployment_info: dict[int, dict[str, Any]] = field(default_factory=dict)
     """Copies of ``deployment`` by transaction ID. Each has only the nodes that took part."""
+    deployed_attributes: dict[int, Any] = field(default_factory=dict)
+    """Copies of ``attributes`` by transaction ID."""
     engine: TransactionEngine = field(init=False)
 
     def __post_init__(self) -> None:
         self.engine = TransactionEngine(self.version["release"], self.cluster, lambda: self.nodes)
         self.engine.on_deployment = self._record_deployment
+        self.engine.on_saved_setting = self._change_setting
+
+    def _change_setting(self) -> None:
+        section = self.attributes["editable"].setdefault("common", {})
+        section.setdefault("auth_key", {"type": "textarea", "value": ""})["value"] += "x"
 
     def _record_deployment(self, transaction: StoredTransaction) -> None:
+        self.deployed_attributes[transaction.fields["id"]] = copy.deepcopy(self.attributes)
         self.deployed_networks = copy.deepcopy(self.networks)
         node_ids = {"master", *(str(node["id"]) for node in transaction.nodes)}
         entries = [entry for entry in self.deployment if entry["uid"] in node_ids]
@@ -269,6 +278,7 @@ class Nailgun:
                 else _build_error(404, "Cluster does not have deployed configuration!")
             ),
             "deployment_info": lambda *_: _build_response(self.deployment_info.get(object_id or 0, {})),
+            "settings": lambda *_: _build_response(self.deployed_attributes.get(object_id or 0)),
             "releases": lambda *_: (
                 _build_response({"id": object_id, "version": self.release_version})
                 if object_id == self.cluster.get("release_id")

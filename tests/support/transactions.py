@@ -109,6 +109,7 @@ class TransactionEngine:
     action_errors: list[Exception] = field(default_factory=list)
     transactions: dict[int, StoredTransaction] = field(default_factory=dict)
     on_deployment: Callable[[StoredTransaction], object] = lambda _: None
+    on_saved_setting: Callable[[], object] = lambda: None
     _is_held: bool = False
     _last_id: int = 0
     # Nailgun's clock is unrelated to ours.
@@ -141,6 +142,7 @@ class TransactionEngine:
     def save_setting(self, *affected_tasks: str) -> None:
         """Save a setting in the UI, which makes these tasks due on all nodes."""
         self.cluster.setdefault("changes", []).append({"name": "attributes", "node_id": None})
+        self.on_saved_setting()
         self.due |= {(str(node["id"]), task) for node in self.get_nodes() for task in affected_tasks}
 
     def deploy_changes(self, *, force: bool = False) -> int:
@@ -486,7 +488,8 @@ class TransactionEngine:
             self._end(transaction, "error", message)
             return
         if transaction.is_legacy:
-            self.cluster["changes"] = []
+            if self.release.startswith("9."):  # Later masters deploy with a graph sequence, which leaves the list.
+                self.cluster["changes"] = []
             for node in transaction.nodes:
                 node |= {"pending_addition": False, "pending_roles": []}
         self._end(transaction, "ready", "Deployment is done. No changes." if transaction.is_legacy else None)
