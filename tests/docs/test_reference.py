@@ -86,4 +86,6 @@ def test_architecture_page_names_every_package() -> None:
 
 
 def test_documentation_stays_short() -> None:
-    assert sum(len(page.read_text(encoding="utf-8").split()) for page in PAGES) <= MAX_WORDS
+    """Code blocks do not count, so that the limit is never a reason to leave out an example or its output."""
+    text = "".join(page.read_text(encoding="utf-8") for page in PAGES)
+    assert len(re.sub(r"(?s)```.*?```", "", text).split()) <= MAX_WORDS
