@@ -51,7 +51,7 @@ COMMANDS: dict[str, tuple[str, ...]] = {
 }
 """The commands that work on an environment in ConfigDB, with their other required arguments."""
 EXEMPT_COMMANDS = {
-    *("admin load", "tenant move", "admin status-page"),  # They need a dump, a second tenant, or Nailgun.
+    *("admin load", "tenant move"),  # They need a dump, or a second tenant.
     *("status", "doctor", "tenant show", "watch"),  # They report problems, or work without ConfigDB.
 }
 ACCEPT_NEW_ENVIRONMENT = {"plan", "node restore", "sync", "admin hiera-backend remove"}
