@@ -167,9 +167,9 @@ def _format_notes(result: ApplyResult) -> Iterator[str]:
         yield f"The entry for {format_names(map(format_key, dict.fromkeys(result.expired_keys)))} has expired."
     if rules := result.undeclared:
         pronoun = "them" if rules[1:] else "it"
-        yield f"The file no longer declares {format_names(map(str, rules))}; --prune removes {pronoun}."
+        yield f"The file no longer declares {', '.join(map(str, rules))}; --prune removes {pronoun}."
     for manager in dict.fromkeys(map(describe_manager, result.unmanaged)):
-        names = format_names(str(rule) for rule in result.unmanaged if describe_manager(rule) == manager)
+        names = ", ".join(str(rule) for rule in result.unmanaged if describe_manager(rule) == manager)
         yield f"The file lacks {names}, set by {manager}."
     if names := format_names(f"{format_key([address.key])} {address.location}" for address in result.raw):
         yield f"The file cannot declare the raw override of {names}."

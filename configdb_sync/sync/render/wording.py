@@ -95,9 +95,15 @@ def format_problems(problems: Iterable[ConfigDBSyncError]) -> list[str]:
 
 def _format_cause(problems: Sequence[ConfigDBSyncError]) -> str:
     node_ids = list(dict.fromkeys(problem.node for problem in problems if problem.node))
-    files = [name for problem in problems if (name := problem.file or problem.data_source)]
+    files = [(problem.node or "", name) for problem in problems if (name := problem.file or problem.data_source)]
+    names = sorted({name for _, name in files})
     phrases = [format_node_ids(node_ids)] if node_ids else []
-    phrases += sorted(set(files)) if len(set(files)) <= _MAX_NAMED_FILES else [format_count(len(files), "file")]
+    if len(names) > _MAX_NAMED_FILES:
+        phrases.append(format_count(len(files), "file"))
+    elif len(set(files)) < len(names) * len(node_ids):  # Not every one of these nodes has the problem in every file.
+        phrases = group_by_line(files)
+    else:
+        phrases += names
     if len({(problem.message, problem.hint) for problem in problems}) > 1:
         phrases.append("for example")
     text = str(replace(problems[0], node=None, file=None, data_source=None))
