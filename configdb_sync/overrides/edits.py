@@ -8,7 +8,7 @@ from dataclasses import replace
 from configdb_sync.common.jsonvalues import is_json_equal
 from configdb_sync.common.names import format_names, suggest_names
 from configdb_sync.errors import SettingsError
-from configdb_sync.hiera.keys import KeyPath, format_key
+from configdb_sync.hiera.keys import KeyPath, format_key, get_option_title
 from configdb_sync.inventory.keys import is_overlapping
 from configdb_sync.overrides.rules import Rule, RuleSet, Scope
 from configdb_sync.overrides.validation import Proposal, RuleConflictError
@@ -64,4 +64,6 @@ def unset_rules(current: RuleSet, scopes: Collection[Scope], keys: Collection[Ke
                 f"there is no rule on {format_key(key)} for {format_names(map(str, scopes))}",
                 hint=f"{hint_prefix}`configdb-sync override list` shows rules and raw overrides",
             )
-    return [rule for rule in current.rules if rule.scope not in scopes or rule.key not in keys]
+    # On its own, the parameter `secret` would keep the option in Hiera, and so its value in the service's file.
+    unset_keys = {*keys, *((*key[:-1], "secret") for key in keys if get_option_title(key))}
+    return [rule for rule in current.rules if rule.scope not in scopes or rule.key not in unset_keys]

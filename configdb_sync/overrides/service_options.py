@@ -97,13 +97,15 @@ def find_missing_mapping(key: KeyPath, value: JsonOrAbsent) -> KeyPath | None:
 
 def find_likely_mistake(key: KeyPath, value: JsonOrAbsent) -> str | None:
     """Return a hint if a new key under ``configuration`` does not look like the option of a service."""
-    for path, _ in iter_option_leaves(key, value):
+    for path, leaf in iter_option_leaves(key, value):
         if len(path) != _PARAMETER_DEPTH or path[-1] not in OPTION_PARAMETERS:
             return SYNTAX_HINT
-        _, resource_type, title, _ = path
+        _, resource_type, title, parameter = path
         if resource_type in _KNOWN_TYPES:
-            if "/" not in title.strip("/"):
+            if "/" not in title.strip("/") or title.startswith(("[", "default/", "Default/")):
                 return SYNTAX_HINT
+            if parameter == "ensure" and leaf not in ("present", "absent"):
+                return "ensure must be present or absent"
             continue
         for spelling in (resource_type, f"{resource_type}_config"):
             if similar_types := get_close_matches(spelling, _KNOWN_TYPES, 1, _MIN_TYPO_SIMILARITY):

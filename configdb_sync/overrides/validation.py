@@ -17,7 +17,7 @@ from configdb_sync.configdb import typed
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera import path_template
 from configdb_sync.hiera.data_source_config import PLUGIN_ENTRIES_KEY
-from configdb_sync.hiera.keys import KeyPath, format_key
+from configdb_sync.hiera.keys import KeyPath, format_key, get_option_title
 from configdb_sync.inventory.keys import get_value, guess_option_key, is_overlapping, is_prefix, suggest_keys
 from configdb_sync.inventory.nodes import Inventory, Node, UnknownNodeError
 from configdb_sync.overrides import service_options
@@ -33,6 +33,7 @@ _YAML_STARTS = ("[", "{", '"', "'")
 _TYPE_NAMES = {bool: "boolean", int: "number", float: "number", str: "string", list: "list", dict: "mapping"}
 _MERGEABLE_TYPES = {LookupType.HASH: ("mapping",), LookupType.ARRAY: ("list", "string")}
 _MAX_REASON_LENGTH = 1000
+_OPTION_ADVICE = "for the option of a service, write FILE:SECTION/OPTION, like nova.conf:DEFAULT/debug; otherwise"
 _MAX_DEPTH = 100
 
 
@@ -159,6 +160,17 @@ def check_target(key: KeyPath, target: JsonOrAbsent) -> None:
         raise InvalidRuleError(
             f"ConfigDB cannot remove the top-level key {format_key(key)}", hint="set the key to null instead"
         )
+    if get_option_title(key) and target is ABSENT:
+        raise InvalidRuleError(
+            f"{format_key(key)} would be left without a value",
+            hint=f"to keep the option out of its file, set {format_key((*key[:-1], 'ensure'))}=absent",
+        )
+    items = target if isinstance(target, list) else [target]
+    if get_option_title(key) and any(isinstance(item, dict) for item in items):
+        raise InvalidRuleError(
+            f"the value of {format_key(key)} contains a mapping, but an option is text",
+            hint="""to write JSON to the file, put it in single quotes, as in "KEY='{\\"a\\": 1}'\"""",
+        )
     if path := service_options.find_missing_mapping(key, target):
         raise InvalidRuleError(
             f"{format_key(path)} must be a mapping, or Puppet's tasks fail", hint=service_options.SYNTAX_HINT
@@ -236,6 +248,9 @@ def validate_and_convert_value(
             if gap := next((gap for data in nodes for gap in data.find_unread_gaps({}, top_key)), None):
                 raise replace(error, message=f"{error.message}; however, {gap.description}") from None
             raise
+    is_respelled = isinstance(rule.value, float) and _format_scalar(rule.value, proposal.spelling) != dumps(rule.value)
+    if is_respelled and get_option_title(rule.key):
+        return replace(rule, value=proposal.spelling)  # In a service's file, the version 4.10 is not 4.1.
     if proposal.change_type:
         return rule
     if reader_map is not None and (not replaced_values or rule.value is None):
@@ -271,7 +286,8 @@ def _check_new_key(
     if (option := guess_option_key(rule.key)) in suggestions:
         # With `new_key`, the rule would be stored and deployed, but no service would get the option.
         raise UnknownKeyError(f"{format_key(rule.key)} looks like a service option", hint=f"did you mean {option}?")
-    raise UnknownKeyError(message, hint=f"did you mean {' or '.join(suggestions)}? {hint}" if suggestions else hint)
+    advice = f"did you mean {' or '.join(suggestions)}?" if suggestions else _OPTION_ADVICE
+    raise UnknownKeyError(message, hint=f"{advice} {hint}")
 
 
 def _check_mergeable(rule: Rule, roles: Collection[str], reader_map: ReaderMap) -> None:
@@ -328,7 +344,7 @@ def convert_value(key: KeyPath, value: Json, replaced_values: Sequence[Json], sp
     if type_names == {"string"} and isinstance(value, (bool, int, float)):
         return _format_scalar(value, spelling)
     if isinstance(value, str) and type_names == {_TYPE_NAMES[type(scalar := _parse_scalar(value))]}:
-        return scalar
+        return value if get_option_title(key) else scalar
     expected_type = " or ".join(sorted(type_names))
     raise TypeMismatchError(
         f"{format_key(key)} is a {expected_type}, but the new value is a {_TYPE_NAMES[type(value)]}",

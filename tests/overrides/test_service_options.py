@@ -40,6 +40,9 @@ def test_mistakes_are_rejected_and_only_doubtful_ones_can_be_forced(cloud: Cloud
         "nova_config.DEFAULT/debug.valeu": "nova.conf:DEFAULT/debug",
         "nova_config.DEFAULT/a.b.value": "quote",
         "nova_config.debug.value": "nova.conf:DEFAULT/debug",
+        "nova_config.[DEFAULT]/debug.value": "nova.conf:DEFAULT/debug",
+        "nova_config.default/debug.value": "nova.conf:DEFAULT/debug",
+        "nova_config.DEFAULT/debug.ensure": "present or absent",
         "nova_confg.DEFAULT/debug.value": "nova_config",
         "nova.DEFAULT/debug.value": "nova_config",
     }
@@ -48,7 +51,7 @@ def test_mistakes_are_rejected_and_only_doubtful_ones_can_be_forced(cloud: Cloud
             overrides.set(f"configuration.{key}", True, all_nodes=True)
         assert advice in caught.value.hint
         assert overrides.set(f"configuration.{key}", True, all_nodes=True, new_key=True, dry_run=True).change
-    with pytest.raises(UnknownKeyError):
+    with pytest.raises(InvalidRuleError, match="ensure=absent"):
         overrides.set("configuration.nova_config.DEFAULT/debug.value", REMOVE, all_nodes=True)
 
 
@@ -157,6 +160,7 @@ def test_guessed_key_gets_the_option_as_its_only_suggestion(cloud: Cloud) -> Non
     for prefix in ("nova.DEFAULT.", "nova.conf.DEFAULT.", "nova:DEFAULT/", "nova_config.DEFAULT/"):
         error = cloud.cli("override", "set", f"{prefix}cpu_allocation_ratio=4", "--all").err
         assert (OPTION in error, "--new-key" in error) == (True, False), prefix
+    assert "FILE:SECTION/OPTION" in cloud.cli("override", "set", "cpu_allocation_ratio=4", "--all").err
     cloud.rewrite(2, nova={"limits": {"a": 1}})
     cloud.sync()
     assert "--new-key" in cloud.cli("override", "set", "nova.limits.other=4", "--node", 2).err
@@ -171,3 +175,20 @@ def test_secret_option_in_the_short_form_is_masked(cloud: Cloud) -> None:
         text = cloud.cli(*command.split()).out
         assert (key in text, secret in text) == (True, False), command
     assert secret not in cloud.cli("override", "unset", f"{key}={secret}", "--all").err
+
+
+@pytest.mark.slow
+def test_option_gets_the_text_that_was_typed(cloud: Cloud) -> None:
+    for text in ('{"a": 1}', '[{"a": 1}]'):
+        assert "single quotes" in cloud.cli("override", "set", f"{OPTION}={text}", "--node", 2, "--new-key").err
+    for text, value in (("4.9", 4.9), ("4.10", "4.10"), ("""'{"a": 1}'""", '{"a": 1}')):
+        assert cloud.cli("override", "set", f"{OPTION}={text}", "--node", 2).code == 0
+        assert cloud.env.lookup(OPTION, node=2).value == value
+
+
+@pytest.mark.slow
+def test_unset_takes_the_secret_flag_along(cloud: Cloud) -> None:
+    cloud.env.overrides.set_many({OPTION: 4, f"{OPTION}.secret": True}, node=2)
+    cloud.env.overrides.unset(OPTION, node=2)
+    assert not cloud.env.find("nova.conf:*.secret").matches
+    assert "nova" not in cloud.env.overrides.export().text
