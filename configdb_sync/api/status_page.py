@@ -78,7 +78,10 @@ def enable_status_page(definitions: Mapping[str, ServiceDefinition], listen: str
 
 def disable_status_page(definitions: Mapping[str, ServiceDefinition]) -> PageSetup:
     """Undo ``enable_status_page``. What the settings file enables keeps running. Raises ``SettingsError``."""
-    setup = _update_links(open_service_session(), None)
+    session = open_service_session()
+    for name in _SERVICES:  # A mistake in the settings file must not leave the page running without its options.
+        definitions[name].parse_options(session.settings.services.get(name, {}))
+    setup = _update_links(session, None)
     write_page_services({})
     return replace(setup, updates=list(apply_services({name: definitions[name] for name in _SERVICES})))
 
@@ -117,7 +120,7 @@ def _check_settings(
     if get_page_url(session.settings) is None:
         raise SettingsError(
             "the page would have no fixed HTTPS address that other machines can reach",
-            hint="listen on another address, remove services.tenants from the settings file, or set page_url there",
+            hint="remove services.tenants from the settings file or set page_url there, and do not listen on loopback",
         )
 
 

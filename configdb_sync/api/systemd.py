@@ -14,10 +14,12 @@ from configdb_sync.api.session import Session, open_service_session
 from configdb_sync.common import formats
 from configdb_sync.common.private_files import write_file_atomically
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
+from configdb_sync.http.session import NO_RETRIES
 from configdb_sync.http.transport import TransferLimits
 from configdb_sync.keystone.login import read_login
 from configdb_sync.overrides.expiry import parse_duration
 from configdb_sync.plugin import sandbox, units
+from configdb_sync.plugin.fuel_settings import build_no_login_error
 from configdb_sync.plugin.units import DesiredUnitState, ServiceError, Systemd, UnitState, UnitStep
 from configdb_sync.settings.loader import ENABLED_KEY
 from configdb_sync.store.engine import parse_database_url
@@ -162,10 +164,24 @@ class _Service:
                 sandbox.check_path(name, Path(path), writable=False, root=SYSTEMD.root)
         for name, directory in _iter_output_directories(self.session, self.options):
             sandbox.check_path(name, directory, writable=True, root=SYSTEMD.root)
+        for name in _OUTPUT_FILE_OPTIONS:
+            if (path := self.options.get(name)) and Path(path).is_dir():
+                raise SettingsError(f"{name}: {path} is a directory", hint="name a file in it")
+        self._check_connections()
         for name, address in self.definition.check_startup(self.session, self.own_options).items():
             sandbox.check_address(f"services.{self.name}.{name}", address, SYSTEMD.get_main_pid(unit))
+
+    def _check_connections(self) -> None:
+        """Raise ``ConfigDBSyncError`` unless the service can use its database, ConfigDB and Keystone."""
+        session = self.session
+        session.open_database().close()
+        if "configdb" in self.options:
+            with session.open_client(policy=NO_RETRIES) as client:
+                client.list_environments()
         if self.options.get("auth") == "keystone":
-            read_login(self.session.environ, limits=_KEYSTONE_LIMITS).get_token()
+            if session.master.read_admin_address() and not session.settings.has_credentials:
+                raise build_no_login_error()
+            read_login(session.environ, limits=_KEYSTONE_LIMITS).get_token()
 
     def apply(self) -> ServiceUpdate:
         """Run the steps that make the unit match the settings. An error is returned in the result, not raised."""

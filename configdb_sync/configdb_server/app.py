@@ -228,6 +228,7 @@ def serve(settings: ServerSettings, announce: Callable[[str], None]) -> None:
 
     Raises what ``check_settings`` raises, and ``SettingsError`` if the address cannot be bound.
     """
+    # Deferred, as in check_settings.
     from configdb_sync.web.service import run_service
 
     listen, options = settings.listen, settings.transport

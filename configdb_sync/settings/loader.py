@@ -305,7 +305,12 @@ def _merge_login(layers: Sequence[SettingsLayer]) -> tuple[dict[str, str], dict[
 
 def _load_file(configured_path: Path | None) -> tuple[tuple[SettingsLayer, ...], Mapping[str, Mapping[str, Any]]]:
     """Return the settings file's layer, if there is a file, and its ``services`` section."""
-    path = configured_path or (DEFAULT_FILE if DEFAULT_FILE.exists() else None)
+    try:
+        path = configured_path or (DEFAULT_FILE if DEFAULT_FILE.exists() else None)
+    except PermissionError:
+        raise SettingsError(
+            f"this user cannot read {DEFAULT_FILE.parent}", hint="run as root, or pass your own file with --settings"
+        ) from None
     if path is None:
         return (), {}
     file_settings = _read_settings_file(path)

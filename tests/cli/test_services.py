@@ -10,6 +10,7 @@ import re
 import socket
 from collections.abc import Iterator
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -211,6 +212,7 @@ def test_fingerprints_of_a_newer_version_are_refused(machine: FakeMachine) -> No
         ("policy_file: ROOT/tmp/policy.yaml", "protects /tmp"),
         ("usage_log: ROOT/etc/usage.log", "protects /etc"),
         ("usage_log: ROOT/read-only/usage.log", "without root's privileges"),
+        ("usage_log: ROOT/bin", "is a directory"),
         ("usage_log: usage.log", "relative path"),
     ],
 )
@@ -225,6 +227,19 @@ def test_settings_that_cannot_work_leave_the_service_running(machine: FakeMachin
     for command in ("apply", "status"):
         assert reason in " ".join(run_services(command, ExitCode.PARTIAL).split())
     assert machine.pop_calls() == []
+
+
+@pytest.mark.parametrize("setting", ["configdb: http://127.0.0.1:9", "database: postgresql://lcm@127.0.0.1:9/lcm"])
+def test_service_is_not_started_without_its_data(machine: FakeMachine, setting: str) -> None:
+    machine.write_settings(f"{setting}\nservices: {{watch: {{enabled: true}}}}\n")
+    run_services("apply", ExitCode.PARTIAL)
+    assert machine.pop_calls() == []
+
+
+def test_user_who_cannot_read_the_settings_is_told_to_be_root(monkeypatch: pytest.MonkeyPatch) -> None:
+    # No mode keeps root out, and the tests may run as root.
+    monkeypatch.setattr("configdb_sync.settings.loader.DEFAULT_FILE", Mock(exists=Mock(side_effect=PermissionError)))
+    assert "run as root" in run_admin("status-page", code=ExitCode.USAGE)
 
 
 def test_port_in_use_is_accepted_only_if_the_service_itself_has_it(machine: FakeMachine) -> None:
@@ -393,6 +408,10 @@ def test_one_command_turns_the_status_page_on_and_off(master: FakeMachine, nailg
     assert master.pop_calls() == [f"restart {TENANTS}"]
     assert [link["url"] for link in nailgun.links] == ["https://10.20.0.2:18083/status/environments/5"]
 
+    master.settings_file.write_text(f"{settings_text}services: {{watch: {{intervall: 30m}}}}\n")
+    run_admin("status-page", "--remove", code=ExitCode.USAGE)
+    assert nailgun.links
+    master.settings_file.write_text(settings_text)
     run_admin("status-page", "--remove")
     assert master.pop_calls() == [f"{verb} {unit}" for unit in (TENANTS, TIMER) for verb in ("disable", "stop")]
     assert (nailgun.links, master.settings_file.read_text()) == ([], settings_text)

@@ -85,9 +85,9 @@ def test_systemd_accepts_the_timer(timer: str, tmp_path: Path) -> None:
     assert process.returncode == 0, process.stderr
 
 
-def test_watch_fails_if_it_could_not_check_anything() -> None:
+def test_watch_fails_if_it_could_not_check_everything() -> None:
     success_codes = set(map(int, dict(read_directives("watch"))["SuccessExitStatus"].split()))
-    assert success_codes == {ExitCode.PARTIAL, ExitCode.UNSAFE, ExitCode.BUSY, ExitCode.DRIFT}
+    assert success_codes == {ExitCode.UNSAFE, ExitCode.BUSY, ExitCode.DRIFT}
 
 
 TRANSITIONS = [
