@@ -97,6 +97,6 @@ def test_undo_syncs_only_if_it_can(cloud: Cloud) -> None:
 
 
 def test_shared_problem_says_which_node_has_it_in_which_file(large_cloud: Cloud) -> None:
-    for node_id, name in ((1, "nodes"), (2, "deleted_nodes"), (3, "nodes")):
+    for node_id, name in ((1, "globals"), (2, "astute"), (3, "globals")):
         large_cloud.path(node_id, name).write_text("a: [\n")
-    assert "nodes.yaml (nodes 1, 3), deleted_nodes.yaml (node 2)" in run(large_cloud, "sync")
+    assert "globals.yaml (nodes 1, 3), astute.yaml (node 2)" in run(large_cloud, "sync")

@@ -205,7 +205,7 @@ def test_deployment_finds_configdb_in_the_keystone_catalog_and_logs_in(
         enable_plugin(master, FILE, ENVIRONMENT, None, build_metadata(nailgun), **cloud.build_login())
         process = run_stage(master, "main", ENVIRONMENT)
         assert process.returncode == 2
-        assert "missing password" in process.stdout.splitlines()[-1]
+        assert "missing username and password" in process.stdout.splitlines()[-1]
         cloud.write_password("CANARY-wrong")
         process = run_stage(master, "main", ENVIRONMENT)
         assert process.returncode == 6

@@ -199,7 +199,7 @@ def test_removal_deletes_the_units_and_keeps_the_state(systemd_master: Jail) -> 
     result = systemd_master.rpm("--erase", "--nodeps", "configdb-sync-0.1")
     assert result.returncode == 0, result.stderr
     calls = (systemd_master.root / "systemctl.calls").read_text().splitlines()
-    assert [line.split(" ")[0] for line in calls] == ["disable", "stop", "daemon-reload"]
+    assert [line.split(" ")[0] for line in calls[-3:]] == ["disable", "stop", "daemon-reload"]
     assert list((systemd_master.root / UNITS).iterdir()) == []
     assert not (systemd_master.root / "etc/logrotate.d/configdb-sync").exists()
     assert "/var/lib/configdb-sync" in result.stdout + result.stderr

@@ -47,7 +47,7 @@ PUBLIC_COLUMNS = {
     "resource_definitions": "name",
     "run_nodes": "run node outcome",
     "run_reports": "run",
-    "runs": "id source author host kind stage outcome",
+    "runs": "id source author host kind stage outcome environment_name",
     "tracked_nodes": "node",
     "watch_rounds": "outcome",
     "withheld": "run author consumed_by",

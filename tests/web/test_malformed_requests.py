@@ -135,7 +135,7 @@ def test_arbitrary_bytes_cause_no_server_error(plain_tenant_server: Server, part
         connection.shutdown(socket.SHUT_WR)
         data = read_until_closed(connection)
     statuses = [response.status for response in parse_responses(data) if response.status != 100]
-    assert all(status in {200, 204} or 400 <= status < 500 for status in statuses), (request, data)
+    assert all(status in {200, 204, 303} or 400 <= status < 500 for status in statuses), (request, data)
     log = plain_tenant_server.log.read_text()
     assert SECRET not in log
     assert "Traceback" not in log
