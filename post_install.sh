@@ -6,6 +6,10 @@ for directory in /etc/configdb-sync /var/log/configdb-sync; do
     mkdir -p -m 0700 "$directory"
     if [ "$(stat -c %%u "$directory")" = 0 ] && [ "$(stat -L -c %%u "$directory")" = 0 ]; then
         chmod 0700 "$directory"
+        # An editor would create this file with mode 0644, which stops every command and deployment.
+        if [ "$directory" = /etc/configdb-sync ] && [ ! -e "$directory/settings.yaml" ]; then
+            (set -C && umask 077 && echo '# See `man configdb-sync`. Keep the mode 0600.' > "$directory/settings.yaml")
+        fi
     else
         echo "configdb-sync: $directory belongs to another user; remove it and reinstall the plugin"
     fi

@@ -12,6 +12,7 @@ from pathlib import Path
 import build_plugin
 import pytest
 
+from configdb_sync.settings.loader import read_settings
 from tests.plugin import jail as jails
 from tests.plugin.conftest import ROOT
 from tests.plugin.jail import Jail
@@ -91,6 +92,15 @@ def get_active_versions(jail: Jail) -> set[str]:
 
 def list_remaining_plugin_files(jail: Jail) -> list[str]:
     return [name for name in (*SHARED_FILES, *LINKS, "usr/bin/configdb-sync") if os.path.lexists(jail.root / name)]
+
+
+def test_settings_file_is_created_private_and_never_replaced(machine: Jail, build_rpm: RpmBuilder) -> None:
+    path = machine.root / "etc/configdb-sync/settings.yaml"
+    install_rpm(machine, build_rpm("0.1.0"))
+    assert read_settings({}, {}, path).services == {}
+    path.write_text("parallel: 3\n")
+    install_rpm(machine, build_rpm("0.2.0"))
+    assert read_settings({}, {}, path).parallel == 3
 
 
 def test_removing_the_active_version_activates_the_remaining_one(machine: Jail, build_rpm: RpmBuilder) -> None:
