@@ -5,7 +5,7 @@ Their options go into a file of their own, so the operator's settings file is ne
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
@@ -64,16 +64,15 @@ def enable_status_page(definitions: Mapping[str, ServiceDefinition], listen: str
     updates = list(apply_services(definitions))
     if any(update.error for update in updates if update.name == "tenants"):
         return PageSetup(updates)
-    options, url = session.settings.services["tenants"], get_page_url(session.settings)
-    address = parse_listen_address(options.get("admin", f"127.0.0.1:{DEFAULT_PORT}"))
-    token_file = Path(options.get("token_file", session.state.tenants_token_file))
-    return replace(
-        _update_links(session, url),
-        updates=updates,
-        url=f"{url}/status",
-        token_file=None if options.get("auth") == "keystone" else token_file,
-        firewall_command=None if address.is_loopback else find_command_to_open(address.port),
-    )
+    return replace(_publish_page(session), updates=updates)
+
+
+def relink_status_page(updates: Iterable[ServiceUpdate]) -> PageSetup:
+    """Update the links if ``apply_services`` has started, moved or stopped the page. Raises ``SettingsError``."""
+    session = open_service_session()
+    is_changed = any(update.name == "tenants" and update.steps and not update.error for update in updates)
+    can_link = session.master.read_admin_address() and session.settings.nailgun
+    return _publish_page(session) if is_changed and can_link else PageSetup()
 
 
 def disable_status_page(definitions: Mapping[str, ServiceDefinition]) -> PageSetup:
@@ -122,6 +121,22 @@ def _check_settings(
             "the page would have no fixed HTTPS address that other machines can reach",
             hint="remove services.tenants from the settings file or set page_url there, and do not listen on loopback",
         )
+
+
+def _publish_page(session: Session) -> PageSetup:
+    """Link the dashboards to the page, and return how to reach it. If browsers cannot, remove the links."""
+    options, url = session.settings.services.get("tenants", {}), get_page_url(session.settings)
+    setup = _update_links(session, url)
+    if url is None:
+        return setup
+    address = parse_listen_address(options["admin"]) if options.get("admin") else None
+    token_file = Path(options.get("token_file", session.state.tenants_token_file))
+    return replace(
+        setup,
+        url=f"{url}/status",
+        token_file=None if options.get("auth") == "keystone" else token_file,
+        firewall_command=None if address is None or address.is_loopback else find_command_to_open(address.port),
+    )
 
 
 def _update_links(session: Session, url: str | None) -> PageSetup:

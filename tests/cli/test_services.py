@@ -436,3 +436,16 @@ def test_page_that_did_not_start_is_neither_announced_nor_linked(master: FakeMac
     (master.directory / "broken" / TENANTS).touch()
     assert "https://" not in run_admin("status-page", code=ExitCode.PARTIAL)
     assert nailgun.links == []
+
+
+def test_link_follows_a_page_that_the_settings_file_moves_or_stops(master: FakeMachine, nailgun: Nailgun) -> None:
+    run_admin("status-page")
+    settings_text = master.settings_file.read_text()
+    master.settings_file.write_text(f"{settings_text}services: {{tenants: {{admin: '10.20.0.2:9083'}}}}\n")
+    assert "--dport 9083" in run_services("apply")
+    master.settings_file.write_text(f"{settings_text}services: {{tenants: {{admin: '10.20.0.2:443'}}}}\n")
+    run_services("apply", ExitCode.PARTIAL)
+    assert [link["url"] for link in nailgun.links] == ["https://10.20.0.2:9083/status/environments/5"]
+    master.settings_file.write_text(f"{settings_text}services: {{tenants: {{enabled: false}}}}\n")
+    assert "has no link" in run_services("apply")
+    assert nailgun.links == []

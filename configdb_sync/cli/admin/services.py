@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import replace
 
 import click
 
 from configdb_sync.api.serve import check_configdb_server
+from configdb_sync.api.status_page import PageSetup, relink_status_page
 from configdb_sync.api.systemd import ServiceUpdate, UnitStep, apply_services, get_service_statuses
 from configdb_sync.cli.help import CommandGroup
-from configdb_sync.cli.output import show_message
+from configdb_sync.cli.output import show_error, show_message
 from configdb_sync.cli.serve.configdb import serve_configdb
 from configdb_sync.cli.serve.tenants import check_tenants_options, serve_tenants
 from configdb_sync.cli.service_options import build_service_definition
@@ -49,10 +51,26 @@ def apply() -> ExitCode:
     Only services that differ from the settings file are changed. One whose new settings cannot work is left as it is.
     Environment variables are ignored, because the services do not inherit them.
     """
-    return show_updates(apply_services(SERVICE_DEFINITIONS))
+    updates = list(apply_services(SERVICE_DEFINITIONS))
+    return show_setup(replace(relink_status_page(updates), updates=updates))
 
 
-def show_updates(updates: Iterable[ServiceUpdate]) -> ExitCode:
+def show_setup(setup: PageSetup) -> ExitCode:
+    """Print what was done to the dashboards and the services, and what is left to do. Return the exit code."""
+    for environment_id in setup.environment_ids:
+        article = "a" if setup.url else "no"
+        show_message(f"The dashboard of environment {environment_id} has {article} link to the status page.")
+    exit_code = _show_updates(setup.updates)
+    if setup.link_error is not None:
+        show_error(f"the dashboard links were not updated: {setup.link_error}")
+        exit_code = ExitCode.PARTIAL
+    if setup.firewall_command is not None:
+        show_message("The master's firewall still blocks the page. To open it, run:")
+        click.echo(f"  {setup.firewall_command}")
+    return exit_code
+
+
+def _show_updates(updates: Iterable[ServiceUpdate]) -> ExitCode:
     """Print what was done to each service, and return the exit code."""
     exit_code = ExitCode.OK
     for update in updates:

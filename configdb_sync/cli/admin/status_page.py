@@ -5,9 +5,9 @@ from __future__ import annotations
 import click
 
 from configdb_sync.api.status_page import DEFAULT_PORT, PageSetup, disable_status_page, enable_status_page
-from configdb_sync.cli.admin.services import SERVICE_DEFINITIONS, show_updates
+from configdb_sync.cli.admin.services import SERVICE_DEFINITIONS, show_setup
 from configdb_sync.cli.help import command
-from configdb_sync.cli.output import show_error, show_message
+from configdb_sync.cli.output import show_message
 from configdb_sync.common.exit_codes import ExitCode
 
 
@@ -29,17 +29,9 @@ def status_page(*, listen: str | None, remove: bool) -> ExitCode:
     setup = disable_status_page(SERVICE_DEFINITIONS) if remove else enable_status_page(SERVICE_DEFINITIONS, listen)
     if setup.url is not None:
         _show_access(setup)
-    for environment_id in setup.environment_ids:
-        show_message(f"The dashboard of environment {environment_id} has {'no' if remove else 'a'} link to the page.")
-    exit_code = show_updates(setup.updates)
+    exit_code = show_setup(setup)
     if remove and (names := [update.name for update in setup.updates if update.is_enabled]):
         show_message(f"The settings file keeps {' and '.join(names)} turned on.")
-    if setup.link_error is not None:
-        show_error(f"the dashboard links were not updated: {setup.link_error}")
-        exit_code = ExitCode.PARTIAL
-    if setup.firewall_command is not None:
-        show_message("The master's firewall still blocks the page. To open it, run:")
-        click.echo(f"  {setup.firewall_command}")
     return exit_code
 
 
