@@ -6,6 +6,7 @@ therefore proves nothing, and systemd 219 cannot run a single command with a uni
 
 from __future__ import annotations
 
+import errno
 import os
 from contextlib import suppress
 from pathlib import Path
@@ -60,5 +61,9 @@ def check_address(setting: str, address: ListenAddress, running_pid: int | None)
     if running_pid is not None:
         with suppress(psutil.Error):
             own_ports = {connection.laddr.port for connection in psutil.Process(running_pid).net_connections("tcp")}
-    # Any free port shows whether the host is an address of this machine.
-    bind(ListenAddress(address.host, 0) if address.port in own_ports else address, setting).close()
+    try:
+        bind(address, setting).close()
+    except SettingsError as error:
+        is_in_use = isinstance(error.__cause__, OSError) and error.__cause__.errno == errno.EADDRINUSE
+        if not (is_in_use and address.port in own_ports):
+            raise

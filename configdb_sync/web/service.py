@@ -173,7 +173,7 @@ def run_service(
 
 
 def bind(listen: ListenAddress, flag: str) -> socket.socket:
-    """Return a non-blocking listener. ``[::]`` accepts IPv4 too. Raises ``SettingsError``."""
+    """Return a non-blocking listener. ``[::]`` accepts IPv4 too. Raises ``SettingsError`` from the ``OSError``."""
     is_ipv6 = ":" in listen.host
     family = socket.AF_INET6 if is_ipv6 else socket.AF_INET
     try:
@@ -184,7 +184,7 @@ def bind(listen: ListenAddress, flag: str) -> socket.socket:
         raise SettingsError(
             f"cannot listen on {listen.format()}: {error}",
             hint=f"set {flag} to an address of this machine, with a free port",
-        ) from None
+        ) from error
     listener.setblocking(False)
     return listener
 

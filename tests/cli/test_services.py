@@ -249,6 +249,9 @@ def test_port_in_use_is_accepted_only_if_the_service_itself_has_it(machine: Fake
         assert "cannot listen" in run_services("apply", ExitCode.PARTIAL)
         (machine.directory / "active" / CONFIGDB).touch()
         assert "restarted" in run_services("apply")
+        address = f"192.0.2.77:{port}"
+        machine.write_settings(f"services: {{configdb: {{enabled: true, listen: '{address}', behind_proxy: true}}}}\n")
+        assert address in run_services("apply", ExitCode.PARTIAL)
 
 
 def test_watch_that_fails_is_not_reported_as_running(machine: FakeMachine, monkeypatch: pytest.MonkeyPatch) -> None:
