@@ -29,6 +29,7 @@ from configdb_sync.inventory.storage import load_inventory
 from configdb_sync.nodes.node_files import escape_name
 from configdb_sync.plugin.fuel_settings import (
     PLUGIN_NAME,
+    REFUSED_LOGIN_ORIGIN,
     Master,
     PluginSection,
     add_client_login,
@@ -342,7 +343,7 @@ def _drop_nailgun_if_refused(settings: Settings, environment_id: int) -> Setting
                 client.get_cluster(environment_id)
     except AccessError as error:
         _LOG.warning("continuing without Nailgun: %s", error)
-        return replace(settings, nailgun=None)
+        return replace(settings, nailgun=None, origins={**settings.origins, "nailgun": REFUSED_LOGIN_ORIGIN})
     except ConfigDBSyncError as error:
         _LOG.info("cannot check the login, so the run will try again: %s", error)
     return settings

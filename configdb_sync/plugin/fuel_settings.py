@@ -27,9 +27,12 @@ from configdb_sync.settings.parsers import is_empty, parse_bool, parse_optional_
 PLUGIN_NAME = "configdb-sync"
 """The plugin's name, which is also the key of its settings."""
 
+_MASTER_CONFIG = "etc/fuel/astute.yaml"
 _PLUGINS_DIRECTORY = "var/www/nailgun/plugins"
 _ENVIRONMENT_KEYS = (PLUGIN_NAME, "master_ip", "plugins")
 
+REFUSED_LOGIN_ORIGIN = "not used: the login was refused"
+"""The origin of the ``nailgun`` setting in a stage that continues without Nailgun."""
 _NO_LOGIN_ORIGIN = "not used: no user to log in as"
 _MASTER_ORIGIN = "default on a Fuel master"
 _KEYSTONE_PORT, _NAILGUN_PORT = 5000, 8443
@@ -94,18 +97,16 @@ class Master:
     def find_hosts(self, nailgun_url: str | None) -> frozenset[str]:
         """Return the Fuel master's host names and addresses, from ``nailgun_url`` and its own configuration."""
         hosts = [get_host(nailgun_url or "")]
-        path = self.root / "etc/fuel/astute.yaml"
-        # Other machines do not have this file, and only root may read it.
         with suppress(SettingsError):
-            config = _read_yaml_keys(path, ("ADMIN_NETWORK", "HOSTNAME", "DNS_DOMAIN"))
-            if admin_ip := _get_mapping(path, config, "ADMIN_NETWORK").get("ipaddress"):
+            if admin_ip := self.read_admin_address():
+                config = _read_yaml_keys(self.root / _MASTER_CONFIG, ("HOSTNAME", "DNS_DOMAIN"))
                 hostname = config.get("HOSTNAME", "")
                 hosts += [admin_ip, hostname, f"{hostname}.{config.get('DNS_DOMAIN')}", "localhost", "127.0.0.1", "::1"]
         return frozenset(str(host).lower() for host in hosts if host)
 
     def read_admin_address(self) -> str | None:
         """Return the master's address on the admin network, or None if this is no master or the user is not root."""
-        path = self.root / "etc/fuel/astute.yaml"
+        path = self.root / _MASTER_CONFIG
         try:
             network = _get_mapping(path, _read_yaml_keys(path, ("ADMIN_NETWORK",)), "ADMIN_NETWORK")
             return parse_optional_setting(str(path), network, "ipaddress", parsers.parse_host)
@@ -457,9 +458,11 @@ def drop_nailgun_without_login(settings: Settings, layers: Sequence[SettingsLaye
 
 
 def build_no_nailgun_error(settings: Settings) -> SettingsError:
-    """Return the error that says why the settings have no Nailgun: its address is missing, or the login."""
+    """Return the error that says why the settings have no Nailgun: its address is missing, or a valid login."""
     if settings.origins.get("nailgun") == _NO_LOGIN_ORIGIN:
         return build_no_login_error()
+    if settings.origins.get("nailgun") == REFUSED_LOGIN_ORIGIN:
+        return SettingsError("the login to Nailgun was refused", hint="run `configdb-sync doctor`")
     return SettingsError("Nailgun is not configured", hint="set `nailgun` to https://<master>:8443")
 
 

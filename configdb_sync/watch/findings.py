@@ -9,7 +9,7 @@ from datetime import datetime, timedelta
 
 from configdb_sync.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.common.names import natural_sort_key, sanitize_line
-from configdb_sync.errors import BusError, ConfigDBError, ConfigDBSyncError, NailgunError, UnsafeError
+from configdb_sync.errors import AccessError, BusError, ConfigDBError, ConfigDBSyncError, NailgunError, UnsafeError
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.overrides.expiry import format_time
 from configdb_sync.overrides.progress import KeyState
@@ -78,7 +78,8 @@ def collect_run_findings(
 def build_error_finding(environment_id: int, error: ConfigDBSyncError) -> Finding:
     """Return the finding for an error that prevented planning."""
     kind = FindingKind.NOT_WATCHED
-    if isinstance(error, ConfigDBError) and not isinstance(error, DamagedRulesError):
+    # A refused login may be that to Nailgun, so it says nothing about ConfigDB.
+    if isinstance(error, ConfigDBError) and not isinstance(error, (AccessError, DamagedRulesError)):
         kind = FindingKind.CONFIGDB_UNAVAILABLE
     elif isinstance(error, (BusError, NailgunError)):
         kind = FindingKind.NODES_UNAVAILABLE

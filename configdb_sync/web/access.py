@@ -377,7 +377,9 @@ class KeystoneAccess:
             return forwarded_environs[0]
         if statuses and statuses[-1] == 401:
             raise self._build_unauthorized_error("the token is invalid or has expired")
-        raise http_error(503, "cannot validate the token because Keystone is unavailable", ("Retry-After", "5"))
+        # The middleware responds in the same way for both causes.
+        cause = "Keystone is unavailable, or refuses this service's own login; run `configdb-sync doctor` on the server"
+        raise http_error(503, f"cannot validate the token because {cause}", ("Retry-After", "5"))
 
     def _build_unauthorized_error(self, problem: str) -> HTTPError:
         challenge = ("WWW-Authenticate", f'Keystone uri="{self._auth_url}"')

@@ -111,9 +111,11 @@ def test_deployment_survives_an_outdated_password_and_a_hidden_mistake(
         assert cli(*sync, "--stage", "main").code == 0
         assert any("/nodes" in path and token for path, token in nailgun.requests)
         assert "invalid value for 'parallel'" in caplog.text
+        assert cli("override", "set", "debug=true", "--all", "--nailgun-ca", key_pair[0]).code == 0
         write_client_config(master_root, USER, "CANARY-outdated")
         assert cli(*sync, "--stage", "main").code == 0
         assert "continuing without Nailgun" in caplog.text
+        assert "the login to Nailgun was refused" in cli(*sync, "--stage", "post").out
         assert "CANARY" not in caplog.text
         result = cli(*sync)
     assert result.code != 0

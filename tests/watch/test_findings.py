@@ -10,7 +10,15 @@ from typing import Any
 import pytest
 
 from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.errors import AmbiguousError, BusError, ConfigDBSyncError, NodeError, UnavailableError, UnsafeError
+from configdb_sync.errors import (
+    AccessError,
+    AmbiguousError,
+    BusError,
+    ConfigDBSyncError,
+    NodeError,
+    UnavailableError,
+    UnsafeError,
+)
 from configdb_sync.overrides.node_data import RawAddress
 from configdb_sync.overrides.progress import KeyState
 from configdb_sync.overrides.states import State
@@ -175,6 +183,7 @@ def test_failed_and_missing_runs_become_findings() -> None:
     ("error", "kind", "code"),
     [
         (UnavailableError("down"), FindingKind.CONFIGDB_UNAVAILABLE, ExitCode.CONFIGDB),
+        (AccessError("Nailgun denied access"), FindingKind.NOT_WATCHED, ExitCode.ACCESS),
         (BusError("down"), FindingKind.NODES_UNAVAILABLE, ExitCode.NODES),
         (ConfigDBSyncError("unexpected"), FindingKind.NOT_WATCHED, ExitCode.PARTIAL),
     ],
