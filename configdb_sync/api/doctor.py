@@ -23,7 +23,6 @@ from configdb_sync.common.staging import list_abandoned_directories
 from configdb_sync.configdb.connect import CATALOG
 from configdb_sync.errors import BusError, ConfigDBSyncError, NodeError, StateError
 from configdb_sync.http import urls
-from configdb_sync.http.transport import TransferLimits
 from configdb_sync.keystone.login import read_login
 from configdb_sync.mcollective.broker import check_broker
 from configdb_sync.nailgun.connect import get_keystone_trust, get_nailgun_trust
@@ -40,7 +39,6 @@ _MAX_AGENT_TIMEOUT_SECONDS = 20.0
 _MAX_CLOCK_SKEW_SECONDS = 30.0
 _MAX_LISTED_NODES = 5
 _MAX_LISTED_REASONS = 3
-_KEYSTONE_LIMITS = TransferLimits(connect=5.0, read=20.0, total=30.0)
 _NO_REPLY_HINT = "check that the node is powered on, and that mcollective runs on it with the master's psk"
 _UNVERIFIED_NOTE = " (certificate not verified)"
 
@@ -193,7 +191,7 @@ def _check_keystone(session: Session) -> str | None:
     trust = session.get_default_trust(environ.get("OS_AUTH_URL", ""))
     if settings.nailgun is not None:
         trust = get_keystone_trust(get_nailgun_trust(settings.nailgun_ca), environ, settings.nailgun)
-    login = read_login(environ, default_ca=trust.file, ignore_hostname=trust.ignore_hostname, limits=_KEYSTONE_LIMITS)
+    login = read_login(environ, default_ca=trust.file, ignore_hostname=trust.ignore_hostname)
     login.get_token()
     return f"logged in at {login.display_url}{_UNVERIFIED_NOTE if login.cloud.insecure else ''}"
 

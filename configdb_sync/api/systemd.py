@@ -15,7 +15,6 @@ from configdb_sync.common import formats
 from configdb_sync.common.private_files import write_file_atomically
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.http.session import NO_RETRIES
-from configdb_sync.http.transport import TransferLimits
 from configdb_sync.keystone.login import read_login
 from configdb_sync.overrides.expiry import parse_duration
 from configdb_sync.plugin import sandbox, units
@@ -47,7 +46,6 @@ _INPUT_FILE_OPTIONS = (
     "configdb_ca",
 )
 _OUTPUT_FILE_OPTIONS = ("usage_log", "text_file")
-_KEYSTONE_LIMITS = TransferLimits(connect=5.0, read=20.0, total=30.0)
 
 StartupCheck = Callable[[Session, Mapping[str, Any]], Mapping[str, ListenAddress]]
 """Raises what a service would raise when it starts with these options. Returns its addresses, by option."""
@@ -181,7 +179,7 @@ class _Service:
         if self.options.get("auth") == "keystone":
             if session.master.read_admin_address() and not session.settings.has_credentials:
                 raise build_no_login_error()
-            read_login(session.environ, limits=_KEYSTONE_LIMITS).get_token()
+            read_login(session.environ).get_token()
 
     def apply(self) -> ServiceUpdate:
         """Run the steps that make the unit match the settings. An error is returned in the result, not raised."""

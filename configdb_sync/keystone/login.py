@@ -39,6 +39,7 @@ _LOGIN_HINT = "set credentials in OS_* variables, clouds.yaml, the settings file
 _AUTH_URL_HINT = "check OS_AUTH_URL; it should look like http://<master>:5000/v3 or https://<master>:8443/keystone/v3"
 _DOMAIN_HINT = f"on a Fuel master, set the domain field or OS_DEFAULT_DOMAIN_NAME to {clouds.MASTER_DOMAIN!r}"
 _CLIENT_HINT = f"unless you have configured a login, they come from {clouds.FUEL_CLIENT_FILE}"
+_DEFAULT_LIMITS = TransferLimits(connect=5.0, read=20.0, total=30.0)
 _SCOPE_OPTIONS = frozenset({"project_id", "project_name", "tenant_id"})
 _VERSION_SUFFIX = re.compile(r"/v\d+(\.\d+)?\Z")
 _GENERIC_401_MESSAGE = "the request you have made requires authentication"
@@ -170,7 +171,7 @@ class Login:
 def read_login(
     environ: Mapping[str, str],
     *,
-    limits: TransferLimits,
+    limits: TransferLimits = _DEFAULT_LIMITS,
     ca_file: Path | None = None,
     default_ca: Path | None = None,
     ignore_hostname: bool = False,
