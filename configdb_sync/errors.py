@@ -36,9 +36,9 @@ _LOCATION = re.compile(r"(?<!\S)(\w+:)?/\S+|\bnode[- ][0-9]+|\breq-[\w-]+")
 """A path, a URL, a node's name or a request's ID."""
 
 
-def identify_cause(message: str) -> str:
+def identify_cause(message: str, hint: str | None = None) -> str:
     """Return a text that is the same for messages that differ only in where the problem occurred."""
-    return _LOCATION.sub("", message)
+    return _LOCATION.sub("", f"{message} {hint}")
 
 
 def is_handling_full_disk() -> bool:
@@ -97,7 +97,7 @@ class ConfigDBSyncError(Exception):
     @property
     def cause_id(self) -> str:
         """A text that is the same wherever this problem occurs."""
-        return identify_cause(f"{self.message} {self.hint}")
+        return identify_cause(self.message, self.hint)
 
     def detach(self) -> Self:
         """Return a copy without the traceback and the cause. Store and re-raise only such copies (U13).

@@ -119,14 +119,16 @@ def test_run_page_shows_problems_and_withheld_changes() -> None:
     run = msgspec.structs.replace(
         RUN,
         fatal_error=msgspec.structs.replace(problem, message="connection lost"),
-        problems=[problem],
+        problems=[msgspec.structs.replace(problem, node=str(node_id)) for node_id in range(1, 91)],
         unsafe_changes=[UnsafeChangeItem("astute", "astute.yaml", ["a", "b"], 3, "1")],
         unsafe_digest="abc123",
         unattempted_nodes=["2", "3"],
     )
-    page = html.render("run.html", **html.build_base_context(NOW), view=run, environment=1, links=Links(), fqdns={})
+    page = html.render("run.html", **html.build_base_context(NOW), view=run, environment=1, links=Links())
     for text in ("connection lost", "disk is full", "free some space", "2 of 3 keys", "approve abc123", "2 nodes"):
         assert text in page
+    assert page.count("disk is full") == 1
+    assert "and 80 more" in page
 
 
 @pytest.mark.parametrize(

@@ -11,7 +11,8 @@ import hashlib
 import json
 import re
 import shlex
-from collections.abc import Collection, Sequence
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Sequence
 from datetime import UTC, datetime
 from functools import cache
 from pathlib import Path
@@ -23,10 +24,12 @@ from msgspec import UNSET
 
 from configdb_sync.common.names import format_names, parse_level_path, sanitize_line
 from configdb_sync.common.package import __version__
+from configdb_sync.errors import identify_cause
 from configdb_sync.overrides.states import State
 from configdb_sync.status.render.links import Links, Navigation, format_environment_title, quote_level
 from configdb_sync.status.representations import FileStates, MatrixColumn, MatrixView
 from configdb_sync.store.findings import FindingKind
+from configdb_sync.sync.render.outputs import ProblemOutput
 from configdb_sync.sync.render.wording import format_count, format_printable_key
 
 TEMPLATE_DIRECTORY = Path(__file__).parent / "templates"
@@ -166,6 +169,14 @@ def suggest_command(state: str, environment_id: int, node_ids: Sequence[str] = (
     return f"configdb-sync {_COMMANDS[state]} --env {environment_id}{selection}"
 
 
+def group_by_cause(problems: Iterable[ProblemOutput]) -> list[list[ProblemOutput]]:
+    """Group the problems that differ only in where they occurred (U14)."""
+    problems_by_cause = defaultdict(list)
+    for problem in problems:
+        problems_by_cause[identify_cause(problem.message, problem.hint)].append(problem)
+    return list(problems_by_cause.values())
+
+
 def get_status_css_class(status: str | None) -> str:
     """Return the CSS class for a status or for the outcome of a run."""
     if status in {"OK", "done"}:
@@ -193,6 +204,7 @@ def get_jinja_environment() -> Environment:
         "quote_level": quote_level,
         "parse_level": lambda path: dict(parse_level_path(path)),
         "names": format_names,
+        "by_cause": group_by_cause,
         "count_of": format_count,
         "breakable": allow_breaks_between_words,
         "wrappable": allow_breaks_in_long_runs,

@@ -219,8 +219,7 @@ def list_runs(request: Request[NumberedPageQuery]) -> ApiResponse:
 def show_run(request: Request[Query]) -> ApiResponse:
     """Render a run."""
     view = open_status_reader(request).get_run(request.environment, request.run)
-    fqdns = {node.node: node.fqdn for node in view.nodes}
-    return _render_page(request, "run.html", view, fqdns=fqdns)
+    return _render_page(request, "run.html", view)
 
 
 def list_overrides(request: Request[OverridesQuery]) -> ApiResponse:
