@@ -40,6 +40,7 @@ from configdb_sync.configdb import typed
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import KeyedOutput, KeyPath, format_key
 from configdb_sync.hiera.lookup import MergeStrategy
+from configdb_sync.hiera.option_files import FILE_NAMES
 from configdb_sync.inventory.keys import guess_option_key, parse_key
 from configdb_sync.queries.explanation import Explanation, OtherResult
 from configdb_sync.queries.search import KeyMatch
@@ -204,6 +205,8 @@ def find_keys(
 
 
 def _explain_missing_option(pattern: str) -> str:
+    if pattern in FILE_NAMES.values():
+        return f"To find the overridden options of that file, use the pattern '{pattern}:*'."
     option = (
         guess_option_key(parse_key(pattern)) or f"nova.conf:DEFAULT/{pattern if pattern.isidentifier() else 'debug'}"
     )
