@@ -17,6 +17,7 @@ from configdb_sync.sync.render.text import summarize_outcome
 from configdb_sync.sync.render.wording import (
     find_shared_notes,
     format_count,
+    format_node_ids,
     format_problems,
     format_warnings,
     group_by_line,
@@ -184,14 +185,13 @@ def _suggest_next_step(report: Report) -> str:
             f"changes were withheld as unsafe: review them with `configdb-sync plan --env {report.environment}`,"
             f" allow them with `configdb-sync approve {report.unsafe_digest}`, and deploy again"
         )
-    failed_ids_text = sanitize_line(
-        format_names(node.plan.node for node in report.nodes if node.problems), MAX_LINE_CHARS
-    )
+    failed_ids = [node.plan.node for node in report.nodes if node.problems]
+    failed_nodes = sanitize_line(format_node_ids(failed_ids), MAX_LINE_CHARS)
     advice = {
         ExitCode.ACCESS: "ConfigDB rejected the credentials: correct them in the plugin's settings, and deploy again",
         ExitCode.CONFIGDB: "ConfigDB is unreachable or returned an error: check that it is running, and deploy again",
         ExitCode.BUSY: "another run is active: wait until it finishes, and deploy again",
         ExitCode.OUT_OF_TIME: "the time limit was reached: the next attempt continues with the remaining nodes",
         ExitCode.CHANGED: "something changed after the plan was created: review the new plan with `configdb-sync plan`",
-    }.get(report.exit_code, f"nodes {failed_ids_text} have problems: fix the errors above, and deploy again")
+    }.get(report.exit_code, f"{failed_nodes} had problems: fix the errors above, and deploy again")
     return f"{advice} (full report: configdb-sync history show {report.run_id})"

@@ -345,7 +345,7 @@ class TestStages:
         (nodes_dir / "node-2/etc/hiera/globals.yaml").write_text("- no mapping\n")
         failed_result = sync("--stage", "main")
         assert failed_result.code == ExitCode.PARTIAL
-        assert failed_result.out.splitlines()[-1].startswith("failed: nodes 2 have problems")
+        assert failed_result.out.splitlines()[-1].startswith("failed: node 2 had problems")
         for options in (("--failure-policy", "configdb"), ("--failure-policy", "none")):
             warning_result = sync("--stage", "main", *options)
             assert warning_result.code == ExitCode.OK
