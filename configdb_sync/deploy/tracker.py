@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, TypeAlias
 import msgspec
 from msgspec.structs import replace
 
+from configdb_sync.common.interning import intern_value
 from configdb_sync.deploy import tracking
 from configdb_sync.deploy.journal import RolloutJournal
 from configdb_sync.deploy.planning import Batch
@@ -314,7 +315,8 @@ def _decode_nodes(bodies: Mapping[str, bytes]) -> dict[str, _TrackedNode]:
     nodes = {}
     for node_id, body in bodies.items():
         try:
-            nodes[node_id] = msgspec.json.decode(body, type=_TrackedNode)
+            node = msgspec.json.decode(body, type=_TrackedNode)
+            nodes[node_id] = replace(node, keys=tuple(map(intern_value, node.keys)), check=intern_value(node.check))
         except (msgspec.DecodeError, UnicodeDecodeError):
             _LOG.info("the tracked keys of node %s are damaged", node_id)
     return nodes

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping
 from typing import NamedTuple, Protocol
 
+from configdb_sync.common.interning import intern_value
 from configdb_sync.common.jsonvalues import hash_value, is_json_equal
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.inventory.keys import get_value
@@ -89,7 +90,7 @@ def observe_keys(
                 former_options=list_options(before, key),
             )
         )
-    return tuple(observations)
+    return tuple(map(intern_value, observations))
 
 
 def _find_differing_sources(documents: Documents, other_documents: Documents, key: KeyPath) -> frozenset[str]:
