@@ -128,8 +128,9 @@ def _measure_tuning_box(directory: Path, node_count: int, _rounds: int) -> Itera
             first_requests, idle_requests = _record_sync(first_log, *options), _record_sync(idle_log, *options)
         uploads = [(path, body) for method, path, body in first_requests if method == "PUT" and "/nodes/" in path]
         yield Measurement("requests to tuning-box, first sync", len(first_requests), "", maximum=2 * len(uploads) + 10)
-        document_paths = {path.partition("?")[0] for _, path, _ in idle_requests if "/nodes/" in path}
-        yield Measurement("requests to tuning-box, idle sync", len(idle_requests), "", maximum=len(document_paths) + 10)
+        # Each document is read once: those of the nodes, and the overrides at the root.
+        document_paths = {path.partition("?")[0] for _, path, _ in idle_requests if "/resources/" in path}
+        yield Measurement("requests to tuning-box, idle sync", len(idle_requests), "", maximum=len(document_paths) + 5)
 
         # The bare client creates the environment, and sends one PUT and one GET per document.
         minimal_requests: list[object] = [
