@@ -12,7 +12,7 @@ from collections.abc import Iterable, Mapping
 from functools import cache
 from typing import TypeAlias
 
-from configdb_sync.common.jsonvalues import Json, combine_digests, join_members
+from configdb_sync.common.jsonvalues import Json, combine_digests, dumps, join_members
 from configdb_sync.hiera.block_parser import (
     MAX_JSON_BYTES,
     Block,
@@ -62,9 +62,18 @@ class HieraDocument:
             self._digest = combine_digests((key, entry.digest) for key, entry in self._entries.items())
         return self._digest
 
-    def to_json_bytes(self) -> bytes:
-        """Return ``values`` as compact ASCII JSON in file order, like ``jsonvalues.dumps``."""
-        return join_members(entry.json_member for entry in self._entries.values()).encode("ascii")
+    def to_json_bytes(self, values: Mapping[str, Json] | None = None) -> bytes:
+        """Return the file's values, or an edited copy of them, as compact ASCII JSON like ``jsonvalues.dumps``.
+
+        The blocks that the copy shares with the file are not encoded again.
+        """
+        members = (
+            entry.json_member
+            if (entry := self._entries.get(key)) and entry.value is block
+            else f"{dumps(key)}:{dumps(block)}"
+            for key, block in (self.values if values is None else values).items()
+        )
+        return join_members(members).encode("ascii")
 
     def get_type_marks(self) -> Mapping[str, Json]:
         """Return ``{"key": KIND, "value": MARKS}`` for each top-level key with Ruby-only types (see ``type_marks``)."""

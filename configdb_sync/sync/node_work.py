@@ -251,12 +251,6 @@ def _collect_type_marks(work: DocumentWork, overridden_keys: Collection[str]) ->
 
 
 def encode_upload(work: DocumentWork) -> bytes:
-    """Return the values to upload as JSON, reusing the file's cached encoding if they are the file's values."""
+    """Return the values to upload as JSON."""
     values, document = work.decision.node_values.values, work.document
-    if (
-        document is not None
-        and list(values) == list(document.values)
-        and all(value is document.values[key] for key, value in values.items())
-    ):
-        return document.to_json_bytes()
-    return dumps(dict(values)).encode("ascii")
+    return dumps(dict(values)).encode("ascii") if document is None else document.to_json_bytes(values)

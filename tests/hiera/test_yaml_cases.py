@@ -301,3 +301,5 @@ def test_json_form_keeps_file_order() -> None:
     document = HieraReader().read(b"b: 1\na: {z: [1.0, ~], y: \xc3\xa9}\n")
     assert document.to_json_bytes() == b'{"b":1,"a":{"z":[1.0,null],"y":"\\u00e9"}}' == dumps(document.values).encode()
     assert json.loads(document.to_json_bytes()) == document.values
+    for edited in ({}, {"é": None, **document.values}, {"a": document.values["a"], "b": True}):
+        assert document.to_json_bytes(edited) == dumps(edited).encode()
