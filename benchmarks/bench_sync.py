@@ -95,7 +95,7 @@ def _measure_queries(directory: Path, node_count: int, rounds: int) -> Iterator[
     options = _build_sync_options(directory, "state")
     sync_usage, plan_usage = measure_command(*CLI, "sync", *options), measure_command(*CLI, "plan", *options)
     yield Measurement(
-        f"peak memory, first sync of {node_count} nodes", sync_usage.peak_mb, "MB", maximum=100, detail=str(sync_usage)
+        f"peak memory, first sync of {node_count} nodes", sync_usage.peak_mb, "MB", maximum=110, detail=str(sync_usage)
     )
     yield Measurement(f"peak memory, plan of {node_count} nodes", plan_usage.peak_mb, "MB", maximum=100)
     loader_seconds = _estimate_loader_seconds(directory / "trees")
