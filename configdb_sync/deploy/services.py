@@ -19,7 +19,7 @@ from configdb_sync.deploy.report import RETRY_HINT, RolloutFailedError, ServiceS
 from configdb_sync.errors import ConfigDBSyncError, NodeError
 from configdb_sync.hiera.option_files import OPTION_FILES
 from configdb_sync.nodes.services import NodeServices, RunningServices
-from configdb_sync.overrides.service_options import is_file_option
+from configdb_sync.overrides.service_options import FUEL_9_0_NAMES, is_file_option
 from configdb_sync.sync.render.wording import format_node_ids
 
 T = TypeVar("T")
@@ -77,7 +77,7 @@ class ServiceSupervisor:
             _unwrap(self.nodes.remove_resources(removals), "remove the service options")
 
     def reload_options(self, batch: Batch) -> dict[str, set[str]]:
-        """Restart the services that have not read their changed options. Raises ``RolloutFailedError``.
+        """Check the changed options, and restart the services that have not read them. Raises ``RolloutFailedError``.
 
         Fuel writes an option that no manifest manages after it has started the service, and restarts nothing.
         Returns, by node ID, the resource types whose options a program may still lack.
@@ -88,6 +88,7 @@ class ServiceSupervisor:
             if self.nodes is None:
                 unread_ids = node_ids
             else:
+                _check_written(self.nodes, batch, resource_type, node_ids)
                 # Controllers are restarted one by one, so that the others keep serving.
                 groups = [[node_id] for node_id in node_ids] if batch.is_control_plane else [node_ids]
                 unread_ids = [node_id for group in groups for node_id in self._reload(self.nodes, resource_type, group)]
@@ -144,6 +145,21 @@ class ServiceSupervisor:
             if not stopped or self.clock.monotonic() >= deadline:
                 return stopped
             waiting, previous = {node_id: waiting[node_id] for node_id in stopped}, current
+
+
+def _check_written(nodes: NodeServices, batch: Batch, resource_type: str, node_ids: list[str]) -> None:
+    """Raise ``RolloutFailedError`` if a file that a running program reads lacks one of the batch's options.
+
+    If Puppet rejects any entry under ``configuration``, it skips the others too, and the task still succeeds.
+    """
+    path, programs = OPTION_FILES[resource_type]
+    titles = {
+        node_id: {title for key in batch.keys[node_id] for name, title in key.options if name == resource_type}
+        for node_id, states in _unwrap(nodes.check_programs(node_ids, path, programs), f"check {path}").items()
+        if states
+    }
+    former_type = FUEL_9_0_NAMES.get(resource_type, resource_type)
+    _unwrap(nodes.check_options(resource_type, former_type, titles), f"confirm the options in {path}")
 
 
 def _compare(

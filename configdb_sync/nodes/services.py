@@ -47,6 +47,13 @@ class NodeServices:
         """Return, for each of the programs that runs, whether it started after a file last changed."""
         return self._run("programs", dict.fromkeys(node_ids, (path, *programs)), _parse_programs, self.timeout)
 
+    def check_options(
+        self, resource_type: str, former_type: str, titles: Mapping[str, Collection[str]]
+    ) -> dict[str, NodeError | None]:
+        """Check that a service's file has options as Hiera has them, under either type. ``titles`` is by node ID."""
+        arguments = {node_id: [resource_type, former_type, *names] for node_id, names in titles.items() if names}
+        return self._run("options", arguments, lambda _: None, max(self.timeout, _MIN_TIMEOUT_SECONDS))
+
     def restart(self, services: Mapping[str, Collection[str]]) -> dict[str, NodeError | None]:
         """Restart services, which are given by node ID."""
         return self._run("restart", services, lambda _: None, max(self.timeout, _MIN_TIMEOUT_SECONDS))

@@ -13,6 +13,7 @@ import yaml
 from werkzeug.wrappers import Request
 
 from configdb_sync.api import Environment, Report, RolloutReport, sources
+from configdb_sync.hiera.keys import OPTION_PARAMETERS
 from configdb_sync.sync.run_options import Stage
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
 from tests.support.command_line import CommandLine
@@ -151,14 +152,15 @@ class FuelCloud:
         data = astute | self.cloud.read(int(node_id), "globals") | self.cloud.read(int(node_id), "override/node")
         self.seen[node_id, task] = {key: data.get(key) for key in TASKS[task][2]}
         resources = data.get("configuration", {}).get("nova_config", {})
-        options = {title: parameters.get("value") for title, parameters in resources.items()}
+        options = node.hiera_options = {title: parameters.get("value") for title, parameters in resources.items()}
         if task == "top-role-compute":
             managed = {"DEFAULT/debug": data["debug"], MANAGED_OPTION: data["workers"]}
             node.write_options({title: options.get(title, value) for title, value in managed.items()})
             node.stop(NOVA)
         elif task == "enable_nova_compute_service":
             node.start(NOVA)
-        elif task == "create_resources":
+        elif task == "create_resources" and all(set(entry) <= {*OPTION_PARAMETERS} for entry in resources.values()):
+            # Puppet skips all of them if one is invalid, and still succeeds.
             node.write_options(options)
 
 

@@ -131,6 +131,17 @@ def test_option_that_a_larger_rule_drops_is_removed_and_one_that_moves_to_anothe
     assert fuel.read_nova(2).keys() & options == {"a/moved", "a/kept"}
 
 
+def test_option_that_puppet_skipped_in_a_successful_task_is_not_deployed(fuel: FuelCloud) -> None:
+    invalid_key = "configuration.nova_config.DEFAULT/a.valeu"
+    fuel.env.overrides.set_many({format_option_key(NEW_OPTION): 600, invalid_key: 1}, role="compute", new_key=True)
+    (error,) = fuel.env.deploy().errors
+    assert f"did not write {NEW_OPTION}" in error.message
+    assert (fuel.list_batches(), fuel.list_remaining()) == (["2"], ["2", "3"])
+    fuel.env.overrides.unset(invalid_key, role="compute")
+    fuel.deploy()
+    assert fuel.read_nova(2)[NEW_OPTION] == 600
+
+
 def test_resource_that_is_no_option_is_never_removed(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("configuration.package.htop.ensure", "present", node=2)
     fuel.deploy()

@@ -5,6 +5,7 @@ The processes and Puppet are real. The init systems are stubs that print what th
 
 from __future__ import annotations
 
+import json
 import os
 import secrets
 import shlex
@@ -66,10 +67,18 @@ INI_TYPE = """
 Puppet::Type.newtype(:example_config) do
   newparam(:name, :namevar => true)
   ensurable do
+    defaultto :present
     newvalue(:present) { raise 'not implemented' }
     newvalue(:absent) { File.write(ENV['INI_FILE'], resource.partition_lines[1].join) }
     def retrieve
       resource.partition_lines[0].empty? ? :absent : :present
+    end
+  end
+
+  newproperty(:value) do
+    munge { |value| value.to_s }
+    def retrieve
+      resource.partition_lines[0].join.split(' = ').last.to_s.strip
     end
   end
 
@@ -330,7 +339,7 @@ def test_services_are_restarted_in_order_until_one_fails(shell: RootedShell, pro
     assert log.read_text().splitlines() == ["restart|nova-api", "restart|a b; $(c)", "restart|broken"]
 
 
-# Removing options
+# Options
 
 
 @pytest.mark.parametrize(("exit_code", "is_success"), [(0, True), (2, True), (1, False), (4, False), (6, False)])
@@ -341,8 +350,8 @@ def test_only_puppets_exit_code_is_reported(shell: RootedShell, exit_code: int, 
     assert "CANARY" not in str(result)
 
 
-@pytest.mark.needs("puppet")
-def test_puppet_removes_exactly_the_named_options(shell: RootedShell) -> None:
+def set_up_puppet(shell: RootedShell) -> tuple[Path, Path]:
+    """Give the real Puppet the type ``example_config``. Return the paths of that type's file and of the log."""
     require_programs("ruby", "puppet")
     ini_file, log = shell.root / "example.conf", shell.root / "var/log/puppet.log"
     log.parent.mkdir(parents=True)
@@ -350,6 +359,38 @@ def test_puppet_removes_exactly_the_named_options(shell: RootedShell) -> None:
     directories = " ".join(f"--{name} {shell.root}/{name}" for name in ("confdir", "vardir", "logdir", "rundir"))
     shell.install("puppet", f'exec {shutil.which("puppet")} "$@" {directories}')
     shell.environ = {**os.environ, "PATH": f"{shell.root}/bin:{os.environ['PATH']}", "INI_FILE": str(ini_file)}
+    return ini_file, log
+
+
+@pytest.mark.needs("puppet")
+def test_puppet_compares_options_with_hiera_without_changing_or_revealing_them(shell: RootedShell) -> None:
+    ini_file, _ = set_up_puppet(shell)
+    ini_file.write_text(text := "[a]\nsame = 4\nit's$* = 4\nformer = 4\nother = CANARY-old\nunwanted = 1\n")
+    options = {
+        **{title: {"value": 4} for title in ("a/same", "a/it's$*")},
+        **{title: {"value": "CANARY-new"} for title in ("a/other", "a/missing")},
+        **{title: {"ensure": "absent"} for title in ("a/absent", "a/unwanted")},
+        "a/invalid": {"ensure": "CANARY"},
+    }
+    data = {"uid": NODE, "configuration": {"example_config": options, "example": {"a/former": {"value": 4}}}}
+    write_files(shell.root / "confdir", {"hiera.yaml": "version: 5", "data/common.yaml": json.dumps(data)})
+
+    def check(*titles: str) -> NodeError | None:
+        return shell.services.check_options("example_config", "example", {NODE: ["a/same", *titles]})[NODE]
+
+    assert check("a/it's$*", "a/absent", "a/former", "a/unset") is None
+    for title in ("a/other", "a/missing", "a/unwanted", "a/invalid"):
+        message = get_message(check(title))
+        assert ("rejects" if title == "a/invalid" else f"did not write {title}") in message
+        assert "CANARY" not in message
+    assert ini_file.read_text() == text
+    (shell.root / "confdir/data/common.yaml").unlink()
+    assert "cannot read Hiera" in get_message(check())
+
+
+@pytest.mark.needs("puppet")
+def test_puppet_removes_exactly_the_named_options(shell: RootedShell) -> None:
+    ini_file, log = set_up_puppet(shell)
     options = ["timeout", "it's", "ends\\", "a\\'b", "a\\\\b", '"${x}" $(y) `z`', "größe", "x': } fail('injected') #"]
     kept_lines = ["[other]", "timeout = 1", "[DEFAULT]", "debug = 1", "a\\b = 1"]
     ini_file.write_text("".join(f"{line}\n" for line in [*kept_lines, *(f"{option} = 1" for option in options)]))

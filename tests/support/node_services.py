@@ -22,6 +22,10 @@ _ticks = itertools.count(1)
 """Stands for both time and process IDs."""
 
 
+class ScriptError(Exception):
+    """A script prints this message, and exits with 1."""
+
+
 class Process(NamedTuple):
     """A daemon, and the options that it read when it started."""
 
@@ -35,12 +39,14 @@ class ServiceNode:
 
     Attributes:
         options: The lines of that file.
+        hiera_options: The options that Hiera had when the last task ran.
         unmanaged: The daemons that the init system does not know, like those that Pacemaker runs.
         crashing: The services that the init system keeps starting again.
     """
 
     processes: dict[str, Process] = field(default_factory=dict)
     options: dict[str, Any] = field(default_factory=dict)
+    hiera_options: dict[str, Any] = field(default_factory=dict)
     unmanaged: set[str] = field(default_factory=set)
     crashing: set[str] = field(default_factory=set)
     init_system: str = "upstart"
@@ -77,7 +83,11 @@ class ServiceNode:
                 for name in arguments[1:]
                 if name in self.processes
             ]
-        if script == "restart":
+        if script == "options":
+            for title in arguments[2:]:
+                if title in self.hiera_options and self.options.get(title) != self.hiera_options[title]:
+                    raise ScriptError(f"the tasks did not write {title}")
+        elif script == "restart":
             assert self.unmanaged.isdisjoint(arguments), "that would start a second copy"
             for name in arguments:
                 self.restart(name)
@@ -109,11 +119,14 @@ class ServiceBus(Rpc):
             script, *arguments = shlex.split(inputs["cmd"])[7:]  # timeout -k 5 60 sh -c TEXT
             if index == 0:
                 self.calls.append((script, sorted(requests)))
-            if self.nodes[node_id].is_reachable:
+            if not self.nodes[node_id].is_reachable:
+                yield NoReply(node_id, "the node is down")
+                continue
+            try:
                 stdout = "".join(f"{line}\n" for line in self.nodes[node_id].run(script, arguments))
                 yield Reply(node_id, {"stdout": stdout.encode(), "stderr": b"", "exit_code": 0})
-            else:
-                yield NoReply(node_id, "the node is down")
+            except ScriptError as error:
+                yield Reply(node_id, {"stdout": b"", "stderr": str(error).encode(), "exit_code": 1})
 
     def discover(self, *, timeout: float, expected: Collection[str] = ()) -> list[str]:
         raise NotImplementedError
