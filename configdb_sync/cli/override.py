@@ -159,7 +159,7 @@ def set_overrides(
     """Override keys.
 
     Give one of --node, --role and --all. A key is a.b.c, or FILE:SECTION/OPTION for an option of a service. A value
-    takes the type of the one it replaces. Write lists and mappings in YAML, such as [a, b].
+    takes the type of the one it replaces. Write lists in YAML, such as [a, b], but for an option as a,b.
     """
     arguments = [parse_non_secret_assignment(text, _USE_FILE_HINT) for text in assignments]
     values = [*arguments, *_read_secrets(files), *((key, ABSENT) for key in removals)]

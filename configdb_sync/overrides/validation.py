@@ -160,7 +160,7 @@ def check_target(key: KeyPath, target: JsonOrAbsent) -> None:
         raise InvalidRuleError(
             f"ConfigDB cannot remove the top-level key {format_key(key)}", hint="set the key to null instead"
         )
-    if get_option_title(key) and target is ABSENT:
+    if get_option_title(key) and (target is ABSENT or target is None):
         raise InvalidRuleError(
             f"{format_key(key)} would be left without a value",
             hint=f"to keep the option out of its file, set {format_key((*key[:-1], 'ensure'))}=absent",
@@ -253,6 +253,13 @@ def validate_and_convert_value(
         return replace(rule, value=proposal.spelling)  # In a service's file, the version 4.10 is not 4.1.
     if proposal.change_type:
         return rule
+    for path, leaf in service_options.iter_option_leaves(rule.key, rule.target):
+        # Most resource types silently write only the first item of a list.
+        if get_option_title(path) and (isinstance(leaf, list) or "\n" in str(leaf).strip()):
+            raise TypeMismatchError(
+                f"the value of {format_key(path)} must be one line of text",
+                hint="write a list as a,b; if the Puppet type repeats the option for each item, use `change_type`",
+            )
     if reader_map is not None and (not replaced_values or rule.value is None):
         _check_mergeable(rule, roles, reader_map)
     return replace(rule, value=convert_value(rule.key, rule.value, replaced_values, proposal.spelling))
