@@ -54,6 +54,7 @@ from configdb_sync.overrides.warnings import (
     find_gap_warnings,
     find_globals_input_warnings,
     find_interpolation_warnings,
+    find_logging_warnings,
     find_state_warnings,
 )
 from configdb_sync.readers.model import ReaderMap
@@ -380,6 +381,7 @@ class OverrideManager:
         value_changes: dict[tuple[object, ...], ValueChange] = {}
         warnings: dict[OverrideWarning, list[str]] = defaultdict(list)
         warnings |= {warning: [] for warning in find_interpolation_warnings([*rule_states, *raw_overrides.values()])}
+        warnings |= {warning: [] for warning in find_logging_warnings(rule_states, rule_set, masker)}
         for data, new_data in chain(first_node_data, node_data):
             rendering = render(new_data, rule_set.rules, self.now)
             self._check_changed_sources_writable(rendering)

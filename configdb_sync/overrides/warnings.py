@@ -9,8 +9,9 @@ from enum import StrEnum
 from itertools import product
 
 from configdb_sync.common.jsonvalues import ABSENT, Document, dumps_canonical, find_changed_paths, is_json_equal
+from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import LevelPath
-from configdb_sync.hiera.keys import KeyPath, format_key
+from configdb_sync.hiera.keys import KeyPath, format_key, get_option_title
 from configdb_sync.hiera.layers import BASE_SOURCES
 from configdb_sync.inventory.keys import get_value
 from configdb_sync.overrides.derived_values import DERIVED_KEYS, GLOBALS, find_stale_copies, is_read_by_globals_task
@@ -18,7 +19,7 @@ from configdb_sync.overrides.expiry import format_time
 from configdb_sync.overrides.ledger import ChangedList, CopiedValue, HeldBackValue, compute_digest
 from configdb_sync.overrides.node_data import Documents, NodeData, RawOverride
 from configdb_sync.overrides.rendering import Rendering, get_block_value
-from configdb_sync.overrides.rules import Rule, Scope
+from configdb_sync.overrides.rules import Rule, RuleSet, Scope
 from configdb_sync.overrides.states import State, compute_state, find_hidden_list_sources
 
 CHANGED_LIST_HINT = (
@@ -43,6 +44,7 @@ class WarningKind(StrEnum):
     ORPHANED = "orphaned"
     ROLE_MISMATCH = "role-mismatch"
     INTERPOLATED = "interpolated"
+    LOGGED_SECRET = "logged-secret"  # noqa: S105  # a name, not a secret
 
 
 @dataclass(frozen=True)
@@ -103,6 +105,16 @@ def find_interpolation_warnings(overrides: Iterable[Rule | RawOverride]) -> Iter
                 " with nothing; unless you intend that, choose another value"
             )
             yield OverrideWarning(WarningKind.INTERPOLATED, override.key, message)
+
+
+def find_logging_warnings(rules: Iterable[Rule], rule_set: RuleSet, masker: Masker) -> Iterator[OverrideWarning]:
+    """Yield a warning for each secret option that Puppet may log. Some types lack ``secret``, so it is not added."""
+    for rule in rules:
+        flag_key = (*rule.key[:-1], "secret")
+        is_secret_option = get_option_title(rule.key) and masker.is_secret(rule.key)
+        if is_secret_option and all(other.key != flag_key for other in rule_set.rules):
+            message = f"Puppet may log the value on the nodes, unless you also set {format_key(flag_key)}=true"
+            yield OverrideWarning(WarningKind.LOGGED_SECRET, rule.key, message)
 
 
 def find_expiry_warnings(
