@@ -119,7 +119,7 @@ def _check_settings(
     if get_page_url(session.settings) is None:
         raise SettingsError(
             "the page would have no fixed HTTPS address that other machines can reach",
-            hint="remove services.tenants from the settings file or set page_url there, and do not listen on loopback",
+            hint="avoid loopback and port 0; if the settings file has services.tenants, remove it or set page_url",
         )
 
 
