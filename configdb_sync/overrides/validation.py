@@ -255,7 +255,7 @@ def validate_and_convert_value(
         return rule
     for path, leaf in service_options.iter_option_leaves(rule.key, rule.target):
         # Most resource types silently write only the first item of a list.
-        if get_option_title(path) and (isinstance(leaf, list) or "\n" in str(leaf).strip()):
+        if get_option_title(path) and (leaf is None or isinstance(leaf, list) or "\n" in str(leaf).strip()):
             raise TypeMismatchError(
                 f"the value of {format_key(path)} must be one line of text",
                 hint="write a list as a,b; if the Puppet type repeats the option for each item, use `change_type`",
