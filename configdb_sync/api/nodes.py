@@ -14,6 +14,8 @@ from configdb_sync.api.sources import find_last_source, get_provider, list_nailg
 from configdb_sync.api.tracking import is_deleted_in_fuel
 from configdb_sync.common.names import format_names
 from configdb_sync.errors import SettingsError
+from configdb_sync.findings.lifecycle import record_deletion
+from configdb_sync.findings.store import FindingStore
 from configdb_sync.inventory.discovery import iter_environment_ids
 from configdb_sync.inventory.nodes import Inventory, Node, UnknownNodeError
 from configdb_sync.overrides import edits
@@ -21,7 +23,6 @@ from configdb_sync.overrides.manager import ChangeRequest, OverrideManager
 from configdb_sync.overrides.node_data import RawAddress
 from configdb_sync.overrides.results import ChangeResult, OverrideStatus
 from configdb_sync.overrides.rules import Scope
-from configdb_sync.store.findings import FindingStore
 from configdb_sync.sync.forget import ExistingNodes, ForgetResult, RemovedNodeCleaner
 
 
@@ -142,7 +143,7 @@ class EnvironmentNodes:
             result = cleaner.forget(names, remove_overrides=remove_overrides)
             is_complete = not names and len(result.forgotten_ids or ()) == len(result.nodes)
             if result.is_environment_gone and is_complete and is_deleted_in_fuel(self.session, self.environment_id):
-                FindingStore(database, self.session.clock).mark_deleted(self.environment_id, forget=True)
+                record_deletion(FindingStore(database, self.session.clock), self.environment_id, forget=True)
                 return replace(result, notes=(*result.notes, f"environment {self.environment_id} is forgotten"))
             return result
 

@@ -32,6 +32,8 @@ from configdb_sync.errors import (
     UnknownNameError,
     UnsafeError,
 )
+from configdb_sync.findings.model import FindingKind, StoredFinding
+from configdb_sync.findings.store import SKIPPED
 from configdb_sync.history.entries import ChangeDetails, ChangeEntry, Log, RunDetails
 from configdb_sync.history.undo import NoSuchEntryError, UndoConflictError
 from configdb_sync.inventory.nodes import AmbiguousNodeError, Node, UnknownNodeError
@@ -64,7 +66,6 @@ from configdb_sync.queries.results import Comparison, LookupResult, MissingKeyEr
 from configdb_sync.queries.stored_keys import StoredKey
 from configdb_sync.status.representations import EnvironmentSummary
 from configdb_sync.store.approvals import APPROVAL_LIFETIME_RUNS
-from configdb_sync.store.findings import SKIPPED, FindingKind, StoredFinding
 from configdb_sync.store.runs import RunNode, StoredRun
 from configdb_sync.sync.plan import Plan
 from configdb_sync.sync.report import Report

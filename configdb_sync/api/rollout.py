@@ -16,7 +16,6 @@ from configdb_sync.api.override_manager import open_manager
 from configdb_sync.api.readers import load_reader_map
 from configdb_sync.api.session import Session
 from configdb_sync.api.sources import get_provider
-from configdb_sync.api.tracking import resolve_findings
 from configdb_sync.common.clock import generate_run_id
 from configdb_sync.deploy.changes import ChangeFinder
 from configdb_sync.deploy.journal import RolloutJournal
@@ -28,6 +27,8 @@ from configdb_sync.deploy.services import ServiceSupervisor
 from configdb_sync.deploy.tracker import DeploymentTracker
 from configdb_sync.deploy.transactions import FuelTransactions
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
+from configdb_sync.findings.lifecycle import record_deployments
+from configdb_sync.findings.store import FindingStore
 from configdb_sync.inventory.nodes import select_nodes
 from configdb_sync.nailgun.client import NailgunClient
 from configdb_sync.plugin.fuel_settings import build_no_nailgun_error
@@ -166,7 +167,8 @@ class _Target:
         tracker, nailgun = self.finder.tracker, self.finder.nailgun
         assert nailgun is not None
         tracker.refresh(nailgun)
-        resolve_findings(self.session, tracker, tracker.summarize())
+        store = FindingStore(tracker.database, self.session.clock)
+        record_deployments(store, tracker.environment_id, tracker.summarize())
 
 
 @contextmanager

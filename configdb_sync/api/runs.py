@@ -18,6 +18,7 @@ from configdb_sync.api.tracking import SyncTracker, log_tracking_errors, refresh
 from configdb_sync.common.masking import is_secret_path
 from configdb_sync.deploy.tracker import DeploymentTracker
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
+from configdb_sync.findings.lifecycle import record_sync
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.nailgun.roster import Roster
 from configdb_sync.overrides.progress import DeploymentSummary
@@ -183,7 +184,14 @@ class SyncJob:
             environment_name=None if run.roster is None else run.roster.environment_name,
         )
         self._run_session = RunSession(
-            run, run_info, session.state.path, self.deadline, self._progress, settings.wait, settings.keep_runs
+            run,
+            run_info,
+            session.state.path,
+            self.deadline,
+            self._progress,
+            settings.wait,
+            settings.keep_runs,
+            on_finished=record_sync,
         )
         return self._run_session.sync()
 

@@ -16,9 +16,9 @@ from configdb_sync.errors import SettingsError
 from configdb_sync.keystone import clouds
 from configdb_sync.policy.enforcer import Policy
 from configdb_sync.policy.rules import build_default_rules
+from configdb_sync.status.gauges import render_gauges
 from configdb_sync.store.bootstrap import open_store
 from configdb_sync.store.database import Database
-from configdb_sync.store.gauges import render_gauges
 from configdb_sync.web.access import (
     Access,
     KeystoneAccess,

@@ -11,12 +11,12 @@ from configdb_sync.api.service import ServiceApi
 from configdb_sync.api.session import Session
 from configdb_sync.api.tracking import is_deleted_in_fuel, refresh_deployments
 from configdb_sync.errors import ConfigDBError, ConfigDBSyncError
+from configdb_sync.findings.store import FindingStore
 from configdb_sync.http.session import NO_RETRIES
 from configdb_sync.overrides.progress import DeploymentSummary, KeyProgress
 from configdb_sync.overrides.states import DeploymentState, State
 from configdb_sync.status.export import StatusExport, build_export
 from configdb_sync.status.history import StatusHistory
-from configdb_sync.store.findings import FindingStore
 from configdb_sync.store.runs import RunStore
 
 

@@ -11,10 +11,11 @@ from configdb_sync.api.session import Session
 from configdb_sync.deploy.tracker import Deployments, DeploymentTracker, find_first_usable_id
 from configdb_sync.deploy.tracking import add_sync
 from configdb_sync.errors import ConfigDBSyncError
-from configdb_sync.hiera.keys import KeyPath, format_key
+from configdb_sync.findings.lifecycle import record_deletion, record_deployments, record_existence
+from configdb_sync.findings.store import FindingStore
+from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.overrides.progress import DeploymentSummary, KeyCheck
 from configdb_sync.plugin.fuel_settings import build_no_nailgun_error
-from configdb_sync.store.findings import FindingKind, FindingStore
 from configdb_sync.sync.observations import NodeObservation
 from configdb_sync.sync.run_options import Stage
 
@@ -64,7 +65,7 @@ def refresh_deployments(session: Session, environment_id: int) -> DeploymentSumm
             tracker.mark_unknown()
             return tracker.summarize(error.message)
         summary = tracker.summarize()
-        resolve_findings(session, tracker, summary)
+        record_deployments(FindingStore(database, session.clock), environment_id, summary)
         return summary
 
 
@@ -81,19 +82,10 @@ def is_deleted_in_fuel(session: Session, environment_id: int) -> bool:
                 with nailgun:
                     is_deleted = nailgun.is_cluster_deleted(environment_id)
         if is_deleted and not was_deleted:
-            store.mark_deleted(environment_id)
+            record_deletion(store, environment_id)
         elif was_deleted and not is_deleted:
-            store.forget_environment(environment_id)
+            record_existence(store, environment_id)
         return is_deleted
-
-
-def resolve_findings(session: Session, tracker: DeploymentTracker, summary: DeploymentSummary) -> None:
-    """Close the watch's findings for the keys that no longer wait for a deployment."""
-    open_keys = {format_key(entry.key) for _, entry in summary.iter_keys() if entry.state.is_outstanding}
-    FindingStore(tracker.database, session.clock).resolve(
-        tracker.environment_id,
-        lambda finding: finding.kind is FindingKind.NOT_DEPLOYED and finding.key not in open_keys,
-    )
 
 
 @contextmanager

@@ -20,17 +20,17 @@ from configdb_sync.api.tracking import is_deleted_in_fuel, refresh_deployments
 from configdb_sync.common.clock import generate_run_id
 from configdb_sync.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
+from configdb_sync.findings.detection import get_findings_exit_code
+from configdb_sync.findings.notifications import update_notifications
+from configdb_sync.findings.store import FORGOTTEN, SKIPPED, FindingStore, WatchRound
 from configdb_sync.overrides.manager import OverrideManager
 from configdb_sync.overrides.warnings import WarningKind
 from configdb_sync.plugin.dashboard_link import get_page_url, update_link
+from configdb_sync.status.gauges import render_gauges
 from configdb_sync.store.database import Database
-from configdb_sync.store.findings import FORGOTTEN, FindingStore
-from configdb_sync.store.gauges import render_gauges
 from configdb_sync.store.runs import RunStore
 from configdb_sync.sync.report import ProgressListener, Report
 from configdb_sync.sync.run import Run
-from configdb_sync.watch.findings import get_findings_exit_code
-from configdb_sync.watch.notifications import update_notifications
 from configdb_sync.watch.round import Watch, WatchLimits, WatchResult
 
 _LOG = logging.getLogger(__name__)
@@ -144,10 +144,13 @@ class Watcher:
         checks = []
         with closing(self.session.open_database()) as database:
             store = FindingStore(database, self.session.clock)
-            for environment_id, watch_round in store.read_rounds().items():
+            rounds, now = store.read_rounds(), self.session.clock.now()
+            for environment_id in store.count_open().keys() - rounds.keys():  # A sync opens findings too.
+                rounds[environment_id] = WatchRound(environment_id, now, now, SKIPPED, "the watch has not run yet")
+            for environment_id, watch_round in sorted(rounds.items()):
                 if watch_round.outcome != FORGOTTEN and environment_id in (self.environment_ids or [environment_id]):
                     stored_findings = tuple(store.list_open(environment_id))
-                    exit_code = get_findings_exit_code(stored_finding.finding for stored_finding in stored_findings)
+                    exit_code = get_findings_exit_code(stored_findings)
                     checks.append(EnvironmentCheck(WatchResult(watch_round, stored_findings, exit_code)))
         return WatchReport(checks)
 

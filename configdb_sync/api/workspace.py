@@ -12,11 +12,11 @@ from configdb_sync.api.environment import Environment
 from configdb_sync.api.session import Session, open_session
 from configdb_sync.common.clock import Clock
 from configdb_sync.errors import SettingsError
+from configdb_sync.findings.store import FindingStore
 from configdb_sync.inventory.nodes import is_node_id
 from configdb_sync.settings import parsers
 from configdb_sync.settings.loader import MAX_ENVIRONMENT_ID, check_setting_names
 from configdb_sync.store.approvals import Approvals
-from configdb_sync.store.findings import FindingStore
 from configdb_sync.store.runs import RunStore
 
 if TYPE_CHECKING:

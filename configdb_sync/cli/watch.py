@@ -13,7 +13,7 @@ from typing import Any
 import click
 import msgspec
 
-from configdb_sync.api import SKIPPED, FindingKind, StoredFinding
+from configdb_sync.api import SKIPPED, StoredFinding
 from configdb_sync.api.session import Session
 from configdb_sync.api.watch import EnvironmentCheck, Watcher, WatchReport
 from configdb_sync.cli.help import add_options_to_suggestions, command, is_quiet, replace_parameter_names
@@ -30,17 +30,12 @@ from configdb_sync.sync.render.wording import format_count, group_by_line
 from configdb_sync.watch.round import WatchLimits
 
 
-class FindingRow(msgspec.Struct):
-    """An open finding. The node, data source, level and key are empty where they do not apply."""
+class FindingRow(StoredFinding, frozen=True, kw_only=True):
+    """An open finding. The node, data source, level and key are empty where they do not apply.
 
-    environment: int
-    kind: FindingKind
-    node: str
-    data_source: str
-    level: str
-    key: str
-    text: str
-    count: int
+    ``first_seen`` is the deprecated name of ``first_seen_at``.
+    """
+
     first_seen: datetime
 
 
@@ -209,19 +204,9 @@ def _build_watched_environment(check: EnvironmentCheck) -> WatchedEnvironment:
     )
 
 
-def _build_finding_row(stored_finding: StoredFinding) -> FindingRow:
-    finding = stored_finding.finding
-    return FindingRow(
-        environment=finding.environment,
-        kind=finding.kind,
-        node=finding.node,
-        data_source=finding.data_source,
-        level=finding.level,
-        key=finding.key,
-        text=finding.text,
-        count=finding.count,
-        first_seen=stored_finding.first_seen,
-    )
+def _build_finding_row(finding: StoredFinding) -> FindingRow:
+    """Return a finding in the form that scripts written for 0.1.0 can still read."""
+    return FindingRow(**msgspec.structs.asdict(finding) | finding.location, first_seen=finding.first_seen_at)
 
 
 def _format_environment(environment: WatchedEnvironment) -> Iterator[str]:
@@ -242,16 +227,16 @@ def _format_environment(environment: WatchedEnvironment) -> Iterator[str]:
     for group in groups.values():
         text = replace_parameter_names(add_options_to_suggestions(group[0].text, environment.environment))
         example_label = "for example, " if len({finding.text for finding in group}) > 1 else ""
-        since = format_time(min(finding.first_seen for finding in group))
+        since = format_time(min(finding.first_seen_at for finding in group))
         yield f"  {group[0].kind.value}: {_format_location(group)}{example_label}{text}; since {since}"
 
 
 def _format_location(findings: Sequence[FindingRow]) -> str:
     """Return a prefix such as "node 2 astute key debug: ", or "" if the findings are about the whole environment."""
-    node_ids = dict.fromkeys(finding.node for finding in findings)
+    node_ids = dict.fromkeys(finding.node for finding in findings if finding.node)
     names_by_label = {
         "nodes " if len(node_ids) > 1 else "node ": format_names(node_ids),
-        "": format_names(dict.fromkeys(finding.data_source for finding in findings)),
+        "": format_names(dict.fromkeys(finding.data_source for finding in findings if finding.data_source)),
         "at ": findings[0].level,
         "key ": findings[0].key,
     }

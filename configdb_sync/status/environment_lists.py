@@ -11,6 +11,7 @@ from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import parse_level_path
 from configdb_sync.configdb.addresses import Addresses
 from configdb_sync.configdb.model import OVERRIDES, OverrideSummary
+from configdb_sync.findings.model import StoredFinding
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.overrides.progress import KeyState
@@ -20,13 +21,11 @@ from configdb_sync.overrides.states import DeploymentState, State
 from configdb_sync.status.parameters import OverridesQuery
 from configdb_sync.status.queries import SourceOwner
 from configdb_sync.status.representations import (
-    FindingItem,
     NodeItem,
     OverrideChangeItem,
     OverrideItem,
     RemovedOverrideItem,
 )
-from configdb_sync.store.findings import StoredFinding
 from configdb_sync.store.sync_states import NodeRow
 
 
@@ -106,35 +105,12 @@ def build_change_items(history: Sequence[Change], masker: Masker) -> list[Overri
     return items
 
 
-def build_finding_items(
-    stored_findings: Iterable[StoredFinding],
-    changes_by_finding: Mapping[str, Sequence[str]],
-) -> list[FindingItem]:
-    """Return the representations of the findings, with the file differences from ``changes_by_finding``."""
-    return [
-        FindingItem(
-            kind=stored.finding.kind.value,
-            text=stored.finding.text,
-            node=stored.finding.node or None,
-            data_source=stored.finding.data_source or None,
-            level=stored.finding.level or None,
-            key=stored.finding.key or None,
-            count=stored.finding.count,
-            changes=list(changes_by_finding.get(stored.finding.id, ())),
-            first_seen_at=stored.first_seen,
-            last_seen_at=stored.last_seen,
-            resolved_at=stored.resolved_at,
-        )
-        for stored in stored_findings
-    ]
-
-
-def format_finding_marker(finding: FindingItem) -> str:
+def format_finding_marker(finding: StoredFinding) -> str:
     """Return the pagination marker that identifies a finding within its environment."""
     return format_marker([finding.kind, finding.node, finding.data_source, finding.level, finding.key])
 
 
-def filter_findings(findings: Iterable[FindingItem], text: str | None) -> list[FindingItem]:
+def filter_findings(findings: Iterable[StoredFinding], text: str | None) -> list[StoredFinding]:
     """Return the findings that contain ``text``, ignoring case."""
     return [
         finding

@@ -12,13 +12,13 @@ from dataclasses import dataclass
 from configdb_sync.common.clock import Clock
 from configdb_sync.configdb.model import OverrideSummary
 from configdb_sync.errors import ConfigDBSyncError, NotFoundError, UnsupportedError
+from configdb_sync.findings.model import FILE_KINDS, Finding, FindingKind
 from configdb_sync.overrides.progress import KeyState
 from configdb_sync.overrides.states import State
 from configdb_sync.overrides.storage import OverrideStorage
 from configdb_sync.status.documents import DocumentReader
 from configdb_sync.status.history import StatusHistory
 from configdb_sync.status.representations import FileStates
-from configdb_sync.store.findings import Finding, FindingKind
 from configdb_sync.store.runs import RUNNING
 from configdb_sync.store.sync_states import SyncMatrix, SyncState
 from configdb_sync.store.tracked_nodes import TrackedNodeStore
@@ -123,8 +123,8 @@ def compute_file_states(
     matrix: SyncMatrix, key_states: Iterable[KeyState] | None, findings: Iterable[Finding]
 ) -> dict[str, FileStates]:
     """Return the states of each node's files by node ID, given the states of the keys and the open findings."""
-    known_states: dict[tuple[str, str], set[State]] = defaultdict(set)
-    unchecked_ids = set()
+    known_states: dict[tuple[str | None, str | None], set[State]] = defaultdict(set)
+    unchecked_ids: set[str | None] = set()
     for key in key_states or ():
         if key.state is State.MISSING:
             unchecked_ids.add(key.node)
@@ -133,7 +133,7 @@ def compute_file_states(
     for finding in findings:
         if finding.kind is FindingKind.NODE_FAILED:
             unchecked_ids.add(finding.node)
-        elif finding.kind in {FindingKind.DRIFT, FindingKind.WITHHELD}:
+        elif finding.kind in FILE_KINDS - {FindingKind.PENDING}:
             known_states[finding.node, finding.data_source].add(State.DRIFTED)
         elif finding.is_pending_without_keys:
             known_states[finding.node, finding.data_source].add(State.PENDING)

@@ -20,6 +20,7 @@ from configdb_sync.common.clock import Clock, SystemClock
 from configdb_sync.configdb.addresses import Addresses
 from configdb_sync.configdb.model import DocumentAddress
 from configdb_sync.errors import ConfigDBSyncError, NotFoundError, SettingsError
+from configdb_sync.findings.store import FORGOTTEN, FindingStore
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.overrides.progress import KeyState
@@ -66,7 +67,6 @@ from configdb_sync.status.representations import (
     build_document_url,
     build_environment_url,
 )
-from configdb_sync.store.findings import FORGOTTEN, FindingStore
 from configdb_sync.store.records import load_fqdns
 from configdb_sync.store.runs import StoredRun
 from configdb_sync.store.sync_states import NodeRow, SyncMatrix
@@ -226,7 +226,7 @@ class StatusReader:
             statuses = self.require_document_reader().list_overrides(environment_id, expiring=None, node=node_id)
             overrides = [environment_lists.build_override_item(status, owners) for status in statuses if status.nodes]
             changes = self._list_node_changes(environment_id, node, file_items)
-        findings = [stored for stored in self._findings.list_open(environment_id) if stored.finding.node == node_id]
+        findings = [finding for finding in self._findings.list_open(environment_id) if finding.node == node_id]
         return NodeView(
             **msgspec.structs.asdict(environment_lists.build_node_item(stored_row, node)),
             environment=environment_id,
@@ -237,7 +237,7 @@ class StatusReader:
             files=file_items,
             overrides=overrides,
             removed=self._list_removed_overrides(files, node_id),
-            findings=environment_lists.build_finding_items(findings, {}),
+            findings=findings,
             changes=changes,
         )
 
@@ -347,9 +347,7 @@ class StatusReader:
         last_round = self._findings.read_rounds().get(environment_id)
         if not owners and last_round is None:
             self._check_environment_exists(environment_id)
-        changes = self._findings.read_changes(environment_id)
-        findings = environment_lists.build_finding_items(self._findings.list_open(environment_id), changes)
-        findings = environment_lists.filter_findings(findings, query.text)
+        findings = environment_lists.filter_findings(self._findings.list_open(environment_id), query.text)
         limit = self.limits.select_page_size(query.limit)
         page = _paginate(findings, query.marker, limit, environment_lists.format_finding_marker)
         since = self.clock.now() - _RESOLVED_FINDINGS_PERIOD
@@ -360,7 +358,7 @@ class StatusReader:
             last_round=None if last_round is None else representations.build_round_item(last_round),
             findings=list(page.items),
             findings_next=_build_next_url(f"{build_environment_url(environment_id)}/findings", query, page.marker),
-            resolved=environment_lists.build_finding_items(resolved_findings, changes),
+            resolved=resolved_findings,
         )
 
     def lookup(self, environment_id: int, query: LookupQuery) -> LookupView:
@@ -470,7 +468,7 @@ class StatusReader:
                 matrix, matrix_stamp
             )
         addresses = self.history.get_addresses(environment_id, get_client, matrix_stamp)
-        findings = [stored.finding for stored in self._findings.list_open(environment_id)]
+        findings = self._findings.list_open(environment_id)
         stamp = (matrix_stamp, owners, addresses.levels, progress.stamp, findings)
 
         def build() -> _EnvironmentFiles:

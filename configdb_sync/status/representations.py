@@ -14,12 +14,13 @@ from msgspec import UNSET
 from configdb_sync.common.jsonvalues import ABSENT, Json
 from configdb_sync.common.masking import Masker
 from configdb_sync.configdb.addresses import Addresses
+from configdb_sync.findings.model import StoredFinding
+from configdb_sync.findings.store import WatchRound
 from configdb_sync.overrides.progress import KeyProgress
 from configdb_sync.overrides.results import OverrideOutput
 from configdb_sync.overrides.states import State
 from configdb_sync.queries.explanation import Explanation
 from configdb_sync.status.queries import EnvironmentHoldings, SourceOwner, VersionChanges
-from configdb_sync.store.findings import WatchRound
 from configdb_sync.store.runs import RunNode, StoredRun
 from configdb_sync.store.sync_states import NodeRow, SyncState
 from configdb_sync.sync.effective_leaves import Leaf
@@ -227,22 +228,6 @@ class OverridePage(Body, kw_only=True):
     overrides_next: str | None
 
 
-class FindingItem(Body, kw_only=True):
-    """A problem that the watch command found. The changes show how a file differs, with secrets masked."""
-
-    kind: str
-    text: str
-    node: str | None
-    data_source: str | None
-    level: str | None
-    key: str | None
-    count: Count
-    changes: list[str]
-    first_seen_at: datetime
-    last_seen_at: datetime
-    resolved_at: datetime | None
-
-
 class WatchRoundItem(Body, kw_only=True):
     """One check of an environment by the watch command."""
 
@@ -258,9 +243,9 @@ class FindingPage(Body, kw_only=True):
     environment: Count
     count: Count
     last_round: WatchRoundItem | None
-    findings: list[FindingItem]
+    findings: list[StoredFinding]
     findings_next: str | None
-    resolved: list[FindingItem]
+    resolved: list[StoredFinding]
 
 
 class LookupView(Explanation, frozen=True, kw_only=True):
@@ -360,7 +345,7 @@ class NodeView(NodeItem, kw_only=True):
     files: list[NodeFileItem]
     overrides: list[OverrideItem]
     removed: list[RemovedOverrideItem]
-    findings: list[FindingItem]
+    findings: list[StoredFinding]
     changes: list[NodeChangeItem]
 
 

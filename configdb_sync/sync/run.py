@@ -29,7 +29,6 @@ from configdb_sync.overrides.states import digest_files
 from configdb_sync.overrides.warnings import OverrideWarning
 from configdb_sync.store.approvals import Approvals, UnsafeChange
 from configdb_sync.store.database import Database
-from configdb_sync.store.findings import FILE_KINDS, Finding, FindingKind, FindingStore
 from configdb_sync.store.lease import lock_environment
 from configdb_sync.store.records import RecordStore, load_fqdns
 from configdb_sync.store.runs import INTERRUPTED, Problem, RunInfo, RunJournal, RunStore
@@ -46,19 +45,9 @@ from configdb_sync.sync.planner import NodePlanner
 from configdb_sync.sync.remote_environment import RemoteEnvironment
 from configdb_sync.sync.render.formats import render_for_storage
 from configdb_sync.sync.report import NodeReport, NullListener, ProgressListener, Report, RunProgress
-from configdb_sync.sync.run_options import ChangeHandling, RunOptions, Stage
+from configdb_sync.sync.run_options import RunOptions
 
 T = TypeVar("T")
-_RESOLVED_BY_RUNS = frozenset(
-    {
-        FindingKind.PENDING,
-        FindingKind.NODE_FAILED,
-        FindingKind.NODE_WITHOUT_RUN,
-        FindingKind.RUN_FAILED,
-        FindingKind.RUN_MISSING,
-    }
-)
-"""A run resolves these kinds for each node that it brings in sync, and for the environment if all nodes are."""
 
 
 @dataclass(frozen=True)
@@ -96,11 +85,6 @@ class Run:
     def statuses(self) -> Mapping[str, str] | None:
         """Nailgun's status of each node before the run, by node ID (U14). None if Nailgun is not configured."""
         return None if self.roster is None else self.roster.statuses
-
-    def can_resolve_findings(self) -> bool:
-        """Return whether the run can close findings about nodes. Nailgun's data says nothing about their files."""
-        locations = RunStore(self.database, self.clock).list_sources(self.options.environment)
-        return self.source.supports_writes or set(locations) <= {self.nodes.location}
 
     def plan(self) -> Plan:
         """Return what a sync would do now, without changing anything (U20).
@@ -268,6 +252,7 @@ class RunSession:
     Attributes:
         wait_seconds: How long to wait for another run to release the lock.
         keep_runs: How many runs of the environment to keep in the history.
+        on_finished: Called with the report while the environment is still locked.
     """
 
     run: Run
@@ -277,6 +262,7 @@ class RunSession:
     progress: RunProgress
     wait_seconds: float = 240.0
     keep_runs: int = 50
+    on_finished: Callable[[Run, Report], None] = lambda _run, _report: None
 
     def sync(self) -> Report:
         """Execute and record the run.
@@ -306,8 +292,7 @@ class RunSession:
                 self._discard_run_record(journal)
                 return report
             self._update_approvals(report)
-            if self.run.options.node_changes is not ChangeHandling.KEEP:  # Such a run may leave nodes out of sync.
-                self._resolve_findings(report)
+            self.on_finished(self.run, report)
             self._record_finished_run(journal, report)
             return report
 
@@ -353,31 +338,6 @@ class RunSession:
         failed_documents = {(node.plan.node, problem.data_source) for node in report.nodes for problem in node.problems}
         approvals.consume(environment, report.run_id, frozenset(changed_documents - failed_documents))
         approvals.record_withheld(environment, report.run_id, report.unsafe_changes)
-
-    def _resolve_findings(self, report: Report) -> None:
-        """Close the findings of ``watch`` that this run has fixed."""
-        run = self.run
-        nodes = report.nodes if run.can_resolve_findings() else ()
-        synced = {
-            node.plan.node: node.plan.examined_sources
-            for node in nodes
-            if not node.problems and not node.plan.is_skipped
-        }
-        # The value of an expired rule stays in every file that this run left out.
-        is_complete = run.options.stage is not Stage.PRE and synced.keys() >= set(run.nodes.list_ids())
-
-        def is_fixed(finding: Finding) -> bool:
-            if finding.kind is FindingKind.OVERRIDE_EXPIRED:
-                return is_complete
-            if finding.kind in FILE_KINDS and finding.node:
-                return finding.data_source in synced.get(finding.node, ())
-            is_clean = finding.node in synced if finding.node else report.exit_code is ExitCode.OK
-            return is_clean and finding.kind in _RESOLVED_BY_RUNS
-
-        store = FindingStore(run.database, run.clock)
-        store.resolve(run.options.environment, is_fixed)
-        if synced and run.options.environment in store.list_deleted():  # It exists after all.
-            store.forget_environment(run.options.environment)
 
     def _is_invocation_error(self, exit_code: ExitCode) -> bool:
         """Return whether a manual run did nothing because of a wrong argument, such as a node, digest or environment.

@@ -12,7 +12,7 @@ import sqlalchemy as sa
 from msgspec import UNSET
 
 from configdb_sync.errors import ConfigDBSyncError, UnavailableError
-from configdb_sync.store.gauges import render_gauges
+from configdb_sync.status.gauges import render_gauges
 from configdb_sync.tenant_service import move_xml, representations
 from configdb_sync.tenant_service.messages import (
     encode_body,

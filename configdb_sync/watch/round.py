@@ -8,9 +8,9 @@ writes between the stages of a deployment.
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from typing import Any
 
@@ -18,26 +18,27 @@ from configdb_sync.common.clock import Clock
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.deploy.tracker import DeploymentTracker
 from configdb_sync.errors import ConfigDBSyncError
-from configdb_sync.overrides.manager import OverrideManager
-from configdb_sync.overrides.progress import DeploymentSummary, KeyCheck, KeyState
-from configdb_sync.store.database import Database
-from configdb_sync.store.findings import SKIPPED, Finding, FindingKind, FindingStore, StoredFinding, WatchRound
-from configdb_sync.store.lease import Lease
-from configdb_sync.store.runs import RUNNING, RunStore, StoredRun
-from configdb_sync.sync.plan import Plan
-from configdb_sync.sync.run import Run
-from configdb_sync.watch.deployment_findings import collect_deployment_findings
-from configdb_sync.watch.findings import (
+from configdb_sync.findings.detection import (
     FIXED_BY_SYNC_KINDS,
     build_error_finding,
-    build_recheck_filter,
+    collect_deployment_findings,
     collect_missing_node_findings,
     collect_plan_findings,
     collect_run_findings,
     get_findings_exit_code,
     is_unreadable,
 )
-from configdb_sync.watch.override_findings import OverrideFindings
+from configdb_sync.findings.lifecycle import can_judge_nodes, record_check
+from configdb_sync.findings.model import Finding, StoredFinding
+from configdb_sync.findings.overrides import OverrideFindings
+from configdb_sync.findings.store import SKIPPED, FindingStore, WatchRound
+from configdb_sync.overrides.manager import OverrideManager
+from configdb_sync.overrides.progress import DeploymentSummary, KeyCheck, KeyState
+from configdb_sync.store.database import Database
+from configdb_sync.store.lease import Lease
+from configdb_sync.store.runs import RUNNING, RunStore, StoredRun
+from configdb_sync.sync.plan import Plan
+from configdb_sync.sync.run import Run
 
 LEASE_NAME = "the watch"
 _LOG = logging.getLogger(__name__)
@@ -68,19 +69,18 @@ class WatchResult:
     @property
     def needs_sync(self) -> bool:
         """Whether something is waiting for a sync."""
-        return self.has_plan and any(entry.finding.kind in FIXED_BY_SYNC_KINDS for entry in self.findings)
+        return self.has_plan and any(finding.kind in FIXED_BY_SYNC_KINDS for finding in self.findings)
 
 
 @dataclass(frozen=True)
 class _PlanFindings:
-    """The findings of a plan with the counts for ``WatchRound``, or what prevented planning."""
+    """The findings of a plan and the overrides that it was checked against, or what prevented planning."""
 
     findings: list[Finding]
-    plan: Plan | None = None
-    counts: Mapping[str, Any] = field(default_factory=dict)
+    overrides: OverrideFindings | None = None
     failure: ConfigDBSyncError | None = None
     skip_reason: str | None = None
-    must_stay_open: Callable[[Finding], bool] = lambda _: False
+    has_judged_nodes: bool = False
 
 
 @dataclass(frozen=True)
@@ -125,25 +125,21 @@ class Watch:
 
         now = self.clock.now()
         sync_times = run_store.get_last_sync_times(environment_id)
-        nodes = () if plan_findings.plan is None else plan_findings.plan.nodes
+        overrides = plan_findings.overrides
+        nodes = () if overrides is None else overrides.plan.nodes
         node_sync_times = {
             node.node: sync_times.get(node.node) for node in nodes if not node.is_skipped and not is_unreadable(node)
         }
         run_findings = collect_run_findings(environment_id, last_run, node_sync_times, now, self.limits.max_run_age)
         deployment_findings = collect_deployment_findings(environment_id, self.refresh_deployments(environment_id))
         findings = [*plan_findings.findings, *run_findings, *deployment_findings]
-        was_rechecked = build_recheck_filter(plan_findings.plan)
-        self._store.save(
-            environment_id,
-            findings,
-            lambda finding: was_rechecked(finding) and not plan_findings.must_stay_open(finding),
-        )
+        record_check(self._store, environment_id, findings, overrides, has_judged_nodes=plan_findings.has_judged_nodes)
 
         exit_code = get_findings_exit_code(findings, plan_findings.failure)
         failure_text = "" if plan_findings.failure is None else findings[0].text
         watch_round = WatchRound(environment_id, started_at, now, exit_code.name, failure_text)
-        if plan_findings.plan is not None:
-            watch_round = replace(watch_round, last_completed=now, **plan_findings.counts)
+        if overrides is not None:
+            watch_round = replace(watch_round, last_completed=now, **self._count_nodes_and_overrides(overrides))
         return self._save_round(watch_round, exit_code)
 
     @property
@@ -163,10 +159,7 @@ class Watch:
                 findings = [*collect_plan_findings(plan, key_states), *overrides.collect()]
                 if run.roster is None:  # A node that Nailgun no longer lists was removed on purpose.
                     findings += collect_missing_node_findings(plan, can_forget=run.can_forget_nodes)
-                must_stay_open = overrides.must_stay_open if run.can_resolve_findings() else _needs_files
-                return _PlanFindings(
-                    findings, plan, self._count_nodes_and_overrides(overrides), must_stay_open=must_stay_open
-                )
+                return _PlanFindings(findings, overrides, has_judged_nodes=can_judge_nodes(run))
         except ConfigDBSyncError as error:
             failure = error.detach()
         except Exception as error:
@@ -203,7 +196,7 @@ class Watch:
         open_findings = tuple(self._store.list_open(watch_round.environment))
         return WatchResult(stored_round, open_findings, exit_code, has_plan=watch_round.last_completed is not None)
 
-    def _count_nodes_and_overrides(self, overrides: OverrideFindings) -> dict[str, int]:
+    def _count_nodes_and_overrides(self, overrides: OverrideFindings) -> dict[str, Any]:
         now = self.clock.now()
         active_rules = [rule for rule in overrides.rules if not rule.is_expired(now)]
         return {
@@ -219,8 +212,3 @@ def _describe_run(run: StoredRun) -> str:
 
 def _get_latest_run(run_store: RunStore, environment_id: int) -> StoredRun | None:
     return next(iter(run_store.list_recent(environment_id, 1)), None)
-
-
-def _needs_files(finding: Finding) -> bool:
-    """Return whether only the nodes' files can show that a finding is resolved."""
-    return finding.kind is not FindingKind.PENDING and (bool(finding.node) or bool(finding.key))

@@ -12,7 +12,7 @@ from werkzeug.wrappers import Response
 
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.deploy.tracker import DeploymentTracker
-from configdb_sync.store.gauges import render_gauges
+from configdb_sync.status.gauges import render_gauges
 from configdb_sync.store.tracked_nodes import TrackedNodeStore
 from configdb_sync.sync.stages import StageResult, format_stage_log
 from tests.deploy.conftest import FuelCloud

@@ -11,8 +11,8 @@ import pytest
 
 from configdb_sync.cli.main import cli
 from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.findings.model import FindingKind
 from configdb_sync.settings.loader import PARSERS, Settings
-from configdb_sync.store.findings import FindingKind
 from tests.support.fixtures import ROOT
 
 DOCS = ROOT / "docs"

@@ -27,6 +27,7 @@ from configdb_sync.configdb.dump import DumpEntry, Manifest
 from configdb_sync.configdb_server.schema import SCHEMA
 from configdb_sync.deploy.journal import JournalEntry
 from configdb_sync.deploy.tracker import _TrackedNode
+from configdb_sync.findings.store import _StoredChanges
 from configdb_sync.hiera.hierarchy import Hierarchy
 from configdb_sync.inventory.storage import _Index
 from configdb_sync.overrides.file import FileContent
@@ -34,7 +35,6 @@ from configdb_sync.overrides.ledger import Ledger
 from configdb_sync.overrides.rules import RuleSet
 from configdb_sync.store import keyring
 from configdb_sync.store.bootstrap import STORE_TABLES
-from configdb_sync.store.findings import _StoredChanges
 from configdb_sync.store.records import _StoredRecord
 from configdb_sync.sync.digest_records import DigestRecord
 from configdb_sync.sync.fingerprint import NodeFingerprint

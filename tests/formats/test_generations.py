@@ -11,10 +11,10 @@ from pathlib import Path
 
 import pytest
 
+from configdb_sync.findings.store import FindingStore
 from configdb_sync.store import schema
 from configdb_sync.store.bootstrap import open_store
 from configdb_sync.store.encryption import EncryptedBytes
-from configdb_sync.store.findings import FindingStore
 from tests.formats.frozen import attach_nodes, hash_files, list_generations, thaw
 from tests.formats.scenario import DAY_SECONDS, SECRET, Master, build_generation
 from tests.formats.shapes import ALL_FORMATS, describe_formats, find_unversioned_changes, read_frozen_formats
@@ -104,8 +104,8 @@ def test_history_tenants_and_files_are_readable(run: Master, generation: Path, t
     assert "node-1" in run("history show --format json", re.findall(r"req-[0-9a-f-]{36}", history)[-1]).out
     assert "olga" in run("history list --level nodes=1 -r plugins/backup").out
     with closing(open_store(f"sqlite:///{run.cli.state}/configdb-sync.sqlite")) as database:
-        assert "libvirt_type" in str(FindingStore(database, run.clock).read_changes(1))
-        assert FindingStore(database, run.clock).list_resolved_since(ManualClock().now())
+        resolved = FindingStore(database, run.clock).list_resolved_since(ManualClock().now())
+        assert "libvirt_type" in str([finding.changes for finding in resolved])
     assert "1 in sync" in run("tenant show acme").out
     assert "deleted" in run("tenant list --recoverable").out
     assert "move" in run("tenant audit").out

@@ -16,10 +16,10 @@ from configdb_sync.api.tracking import refresh_deployments
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.overrides.progress import KeyState
 from configdb_sync.overrides.states import State
+from configdb_sync.status.gauges import render_gauges
 from configdb_sync.status.history import StatusHistory
 from configdb_sync.status.parameters import MatrixQuery
 from configdb_sync.status.reader import StatusReader
-from configdb_sync.store.gauges import render_gauges
 from tests.hiera.ruby_oracle import RubyOracle
 from tests.overrides.model import Files
 from tests.support.cloud import Cloud

@@ -12,6 +12,8 @@ import pytest
 import sqlalchemy as sa
 
 from configdb_sync.common.clock import SystemClock
+from configdb_sync.findings.model import Finding, FindingKind
+from configdb_sync.findings.store import FindingStore
 from configdb_sync.overrides.states import State
 from configdb_sync.status import queries
 from configdb_sync.status.history import StatusHistory
@@ -19,7 +21,6 @@ from configdb_sync.status.parameters import MatrixQuery, SearchQuery
 from configdb_sync.status.reader import StatusReader
 from configdb_sync.store.bootstrap import open_store
 from configdb_sync.store.database import Database
-from configdb_sync.store.findings import Finding, FindingKind, FindingStore
 from configdb_sync.store.schema import NODES, OPEN_PROBLEMS, RECORDS, RUNS
 from configdb_sync.store.sync_states import read_matrix
 from configdb_sync.tenant_service.parameters import convert_query
@@ -131,7 +132,7 @@ def test_findings_are_counted_and_listed_after_they_are_resolved(reader: StatusR
     assert reader.list_findings(ENV, SearchQuery()).resolved == []
     (finding,) = replace(reader, clock=clock).list_findings(ENV, SearchQuery()).resolved
     assert finding.kind == "run-failed"
-    store.forget_environment(ENV)
+    store.resolve(ENV, lambda _: True)
 
 
 def test_findings_are_filtered_by_text(reader: StatusReader, database: Database) -> None:
@@ -139,4 +140,4 @@ def test_findings_are_filtered_by_text(reader: StatusReader, database: Database)
     store.save(ENV, [Finding(ENV, FindingKind.RUN_FAILED, "the bus is down")], lambda _: True)
     # An empty field must not be searched as the text "None".
     assert [reader.list_findings(ENV, SearchQuery(text=text)).count for text in ("BUS", "None")] == [1, 0]
-    store.forget_environment(ENV)
+    store.resolve(ENV, lambda _: True)

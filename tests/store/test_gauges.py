@@ -2,17 +2,18 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from datetime import timedelta
 
+import msgspec
 import pytest
 import sqlalchemy as sa
 from prometheus_client.parser import text_string_to_metric_families
 
 from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.findings.model import Finding, FindingKind
+from configdb_sync.findings.store import SKIPPED, FindingStore, WatchRound
+from configdb_sync.status.gauges import GAUGES, render_gauges
 from configdb_sync.store.database import Database
-from configdb_sync.store.findings import SKIPPED, Finding, FindingKind, FindingStore, WatchRound
-from configdb_sync.store.gauges import GAUGES, render_gauges
 from configdb_sync.store.runs import Problem, RunInfo, RunJournal, RunNode
 from configdb_sync.store.tenant_schema import HOLDINGS, TENANTS
 from tests.support.clocks import ManualClock
@@ -62,7 +63,7 @@ def test_round_and_open_findings_are_exported(
     now = clock.now()
     drift = Finding(5, FindingKind.DRIFT, "x", node="3", data_source="globals", count=4)
     open_findings = [
-        *(drift, replace(drift, node="4", count=1)),
+        *(drift, msgspec.structs.replace(drift, node="4", count=1)),
         Finding(5, FindingKind.OVERRIDE_WITHOUT_EFFECT, "x", key="a"),
         Finding(5, FindingKind.OVERRIDE_EXPIRED, "x", key="b"),
         Finding(5, FindingKind.NODE_FAILED, "x", node="9", count=7),

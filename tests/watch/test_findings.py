@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
@@ -19,24 +18,24 @@ from configdb_sync.errors import (
     UnavailableError,
     UnsafeError,
 )
+from configdb_sync.findings.detection import (
+    build_error_finding,
+    collect_plan_findings,
+    collect_run_findings,
+    get_findings_exit_code,
+)
+from configdb_sync.findings.lifecycle import build_recheck_filter
+from configdb_sync.findings.model import Finding, FindingKind
+from configdb_sync.findings.overrides import OverrideFindings
 from configdb_sync.overrides.node_data import RawAddress
 from configdb_sync.overrides.progress import KeyState
 from configdb_sync.overrides.states import State
 from configdb_sync.overrides.warnings import OverrideWarning, WarningKind
 from configdb_sync.store.approvals import UnsafeChange
-from configdb_sync.store.findings import Finding, FindingKind
 from configdb_sync.store.runs import StoredRun
 from configdb_sync.sync.decision import FileAction
 from configdb_sync.sync.diff import LeafChange
 from configdb_sync.sync.plan import Digests, DocumentChange, EnvironmentChange, NodePlan, Plan
-from configdb_sync.watch.findings import (
-    build_error_finding,
-    build_recheck_filter,
-    collect_plan_findings,
-    collect_run_findings,
-    get_findings_exit_code,
-)
-from configdb_sync.watch.override_findings import OverrideFindings
 
 NOW = datetime(2026, 11, 30, 12, tzinfo=UTC)
 MAX_RUN_AGE = timedelta(days=30)
@@ -75,7 +74,8 @@ def build_plan(*nodes: NodePlan, environment: EnvironmentChange = NO_CHANGE, **f
 def format_findings(findings: Sequence[Finding]) -> list[str]:
     """Format each finding as ``<kind> <node> <data source> <count>: <text>``."""
     return [
-        f"{finding.kind} {finding.node} {finding.data_source} {finding.count}: {finding.text}" for finding in findings
+        f"{finding.kind} {finding.node or ''} {finding.data_source or ''} {finding.count}: {finding.text}"
+        for finding in findings
     ]
 
 
@@ -105,7 +105,6 @@ def test_changed_document_has_one_finding_for_each_of_its_states() -> None:
     assert [len(finding.changes) for finding in findings] == [2, 0, 0, 1, 21]  # At most 20 lines, and "and N more".
     assert findings[3].changes[0].startswith("~ nova.debug: ")
     assert findings[4].changes[-1] == "and 980 more"
-    assert findings[0] == replace(findings[0], changes=()), "the changes do not count for equality"
     assert collect_plan_findings(build_plan(NodePlan("3"))) == []
 
 
@@ -158,7 +157,7 @@ def build_run(outcome: str, days_ago: float = 1) -> StoredRun:
 def format_run_findings(last_run: StoredRun | None, sync_times: dict[str, datetime] | None = None) -> list[str]:
     node_sync_times = {node: (sync_times or {}).get(node) for node in ("10", "2")}
     return [
-        f"{finding.kind} {finding.node} {finding.text}"
+        f"{finding.kind} {finding.node or ''} {finding.text}"
         for finding in collect_run_findings(5, last_run, node_sync_times, NOW, MAX_RUN_AGE)
     ]
 

@@ -13,9 +13,10 @@ from typing import Any
 import pytest
 import yaml
 
+from configdb_sync.findings.model import FindingKind
+from configdb_sync.findings.store import FindingStore, WatchRound
+from configdb_sync.status.gauges import GAUGES, render_gauges
 from configdb_sync.store.bootstrap import open_store
-from configdb_sync.store.findings import FindingKind, FindingStore, WatchRound
-from configdb_sync.store.gauges import GAUGES, render_gauges
 from tests.support.clocks import ManualClock
 
 ROOT = Path(__file__).resolve().parents[2]

@@ -3,17 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 from werkzeug.wrappers import Response
 
 from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.findings.model import Finding, FindingKind
+from configdb_sync.findings.notifications import format_notification
 from configdb_sync.nailgun.connect import connect
 from configdb_sync.plugin.dashboard_link import update_link
-from configdb_sync.store.findings import Finding, FindingKind
-from configdb_sync.watch.notifications import format_notification
 from tests.support.command_line import CommandLine
 from tests.support.nailgun import Nailgun, serve_with_login
 from tests.watch.conftest import create_matching_nailgun, edit_node_file

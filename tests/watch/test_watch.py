@@ -52,7 +52,7 @@ def test_manual_edit_is_found_and_resolved_by_the_next_sync(synced_cli: CommandL
     before = snapshot_contents(nodes_dir)
     (first_round,) = run_watch(synced_cli, nodes_dir, code=ExitCode.DRIFT)
     (second_round,) = run_watch(synced_cli, nodes_dir, code=ExitCode.DRIFT)
-    assert first_round["findings"] == second_round["findings"], "the finding keeps its first_seen"
+    assert first_round["findings"][0]["first_seen"] == second_round["findings"][0]["first_seen_at"]
     (finding,) = first_round["findings"]
     assert (finding["kind"], finding["node"], finding["data_source"], finding["count"]) == (
         "drifted",
@@ -309,3 +309,17 @@ def test_environments_and_sources_default_to_those_of_earlier_syncs(
     monkeypatch.setenv("CONFIGDB_SYNC_ENV", "6")
     assert list_outcomes() == {6: "OK"}
     assert list_outcomes("--service") == {5: "OK", 6: "OK"}
+
+
+@pytest.mark.slow
+def test_sync_opens_and_resolves_a_finding_without_the_watch(synced_cli: CommandLine, nodes_dir: Path) -> None:
+    path = nodes_dir / "node-1/etc/hiera/globals.yaml"
+    original = path.read_text()
+    path.write_text("other: true\n")
+    assert synced_cli("sync").code == ExitCode.UNSAFE
+    assert synced_cli("sync", "--node", 2).code == ExitCode.OK
+    (environment,) = synced_cli("watch", "--last", "-f", "json").json["environments"]
+    assert list_finding_labels(environment) == ["withheld 1"]
+    path.write_text(original)
+    assert synced_cli("sync", "--node", 1).code == ExitCode.OK
+    assert synced_cli("status", "--exit-code").code == ExitCode.OK

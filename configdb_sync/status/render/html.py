@@ -25,10 +25,10 @@ from msgspec import UNSET
 from configdb_sync.common.names import format_names, parse_level_path, sanitize_line
 from configdb_sync.common.package import __version__
 from configdb_sync.errors import identify_cause
+from configdb_sync.findings.model import NEXT_COMMANDS
 from configdb_sync.overrides.states import State
 from configdb_sync.status.render.links import Links, Navigation, format_environment_title, quote_level
 from configdb_sync.status.representations import FileStates, MatrixColumn, MatrixView
-from configdb_sync.store.findings import FindingKind
 from configdb_sync.sync.render.outputs import ProblemOutput
 from configdb_sync.sync.render.wording import format_count, format_printable_key
 
@@ -44,15 +44,7 @@ FILE_STATE_DESCRIPTIONS = {
     State.UNKNOWN: "The node or its overrides could not be checked yet.",
     State.CURRENT: "Nothing is known to need a sync or a deployment.",
 }
-_COMMANDS: dict[str, str] = {
-    State.PENDING: "sync",
-    State.SYNCED: "deploy",
-    State.DRIFTED: "node restore",
-    FindingKind.OVERRIDE_EXPIRED: "sync",
-    FindingKind.NOT_DEPLOYED: "deploy",
-    FindingKind.GLOBALS_STALE: "deploy",
-    FindingKind.WITHHELD: "plan",
-}
+_COMMANDS = {State.SYNCED.value: "deploy"} | {kind.value: command for kind, command in NEXT_COMMANDS.items()}
 """The next step, by state or kind of finding. The findings ``pending`` and ``drifted`` are named after their states."""
 _MAX_NODES_IN_COMMAND = 10
 _AT_PUNCTUATION = re.compile(r"(?<=[/.,;=>@])|(?=\\)")

@@ -9,12 +9,12 @@ from functools import cached_property
 from typing import NamedTuple
 
 from configdb_sync.common.names import LevelPath, format_level_path, format_names
+from configdb_sync.findings.model import Finding, FindingKind
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.overrides.node_data import RawAddress
 from configdb_sync.overrides.rules import Rule, Scope
 from configdb_sync.overrides.warnings import WarningKind
-from configdb_sync.store.findings import Finding, FindingKind
 from configdb_sync.sync.plan import NodePlan, Plan
 
 _PER_OVERRIDE_KINDS = {
@@ -37,10 +37,10 @@ class _OverrideId(NamedTuple):
     key: KeyPath
 
     @property
-    def finding_fields(self) -> tuple[str, str, str]:
+    def finding_fields(self) -> tuple[str | None, ...]:
         """The finding's ``data_source``, ``level`` and ``key``. A document belongs to its innermost level."""
         level = str(self.scope) if isinstance(self.scope, Scope) else format_level_path(self.scope[-1:])
-        return self.data_source or "", level, format_key(self.key)
+        return self.data_source, level or None, format_key(self.key) or None
 
     def may_reach(self, node: Node | None) -> bool:
         """Return whether the node is in the scope, or is unknown and might be."""
@@ -76,7 +76,7 @@ class OverrideFindings:
         return {node.node: nodes_by_id.get(node.node) for node in self.plan.nodes if node.is_skipped or node.problems}
 
     @cached_property
-    def _unverified_overrides(self) -> set[tuple[str, str, str]]:
+    def _unverified_overrides(self) -> set[tuple[str | None, ...]]:
         """The data source, level and key of each override that may apply to an unexamined node."""
         overrides = [_OverrideId(rule.data_source, rule.scope, rule.key) for rule in self.rules]
         overrides += [_OverrideId(source, levels, (key,)) for source, levels, key in self.raw]
@@ -131,7 +131,7 @@ class OverrideFindings:
         for node in self.plan.nodes:
             for warning in node.warnings:
                 if kind := _PER_NODE_KINDS.get(warning.kind):
-                    source, key = warning.data_source or "", format_key(warning.key)
+                    source, key = warning.data_source, format_key(warning.key) or None
                     yield Finding(self.plan.environment, kind, warning.message, node.node, source, key=key)
 
 

@@ -12,8 +12,9 @@ import sqlalchemy as sa
 
 from configdb_sync.common.clock import Clock
 from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.findings.model import FindingKind
+from configdb_sync.findings.store import DELETED, SKIPPED, FindingCounts, FindingStore, WatchRound
 from configdb_sync.store.database import Database
-from configdb_sync.store.findings import DELETED, SKIPPED, FindingCounts, FindingKind, FindingStore, WatchRound
 from configdb_sync.store.runs import RUNNING, RunStore
 from configdb_sync.store.tenant_schema import HOLDINGS, TENANTS
 from configdb_sync.store.tracked_nodes import DeploymentCounts, TrackedNodeStore
@@ -25,7 +26,7 @@ GAUGES = {
     "watch_timestamp_seconds": "End time of the last watch round",
     "watch_complete_timestamp_seconds": "End time of the last watch round that produced a plan",
     "watch_success": "Whether the last watch round checked the environment, or skipped it for an active run",
-    "findings": "Open findings of the watch",
+    "findings": "Open findings",
     "nodes": "Nodes in the last plan",
     "nodes_failed": "Nodes that could not be processed",
     "keys_drifted": "Keys that were changed on a node since its last sync",
@@ -86,10 +87,11 @@ def _iter_samples(database: Database, clock: Clock) -> Iterator[tuple[str, list[
         yield "keys_pending", labels, key_counts.pending
         for name, count in _iter_key_samples(key_counts):
             yield name, labels, count
+        counts_by_kind = counts_by_environment.get(environment_id, {})
         if environment_id in rounds_by_environment:
-            counts_by_kind = counts_by_environment.get(environment_id, {})
             for name, value in _iter_round_samples(rounds_by_environment[environment_id], counts_by_kind):
                 yield name, labels, value
+        if counts_by_kind or environment_id in rounds_by_environment:
             for kind in FindingKind:
                 yield "findings", [*labels, kind.value], counts_by_kind.get(kind, FindingCounts()).findings
 

@@ -1,15 +1,13 @@
-"""Storage for the findings of the watch, and for each environment's last watch round (U29).
+"""Storage for findings, and for each environment's last watch round (U29).
 
 The status page and the metrics read these. A finding keeps its ID, and so its history, when its text changes.
 """
 
 from __future__ import annotations
 
-import hashlib
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
-from enum import StrEnum
 from typing import Any, NamedTuple
 
 import msgspec
@@ -17,8 +15,9 @@ import sqlalchemy as sa
 from sqlalchemy import Connection
 
 from configdb_sync.common.clock import Clock
-from configdb_sync.common.jsonvalues import compress_json, decompress_json, dumps_canonical
+from configdb_sync.common.jsonvalues import compress_json, decompress_json
 from configdb_sync.common.names import natural_sort_key
+from configdb_sync.findings.model import Finding, FindingKind, StoredFinding
 from configdb_sync.store.database import Database
 from configdb_sync.store.schema import FINDING_CHANGES, FINDINGS, WATCH_ROUNDS
 
@@ -29,62 +28,6 @@ DELETED = "DELETED"
 FORGOTTEN = "FORGOTTEN"
 _RETENTION = timedelta(days=30)
 _BATCH_SIZE = 500
-
-
-class FindingKind(StrEnum):
-    """The kinds of problem that the watch reports."""
-
-    PENDING = "pending"
-    DRIFT = "drifted"
-    WITHHELD = "withheld"
-    NODE_FAILED = "node-failed"
-    NODE_WITHOUT_RUN = "node-without-run"
-    OVERRIDE_EXPIRED = "override-expired"
-    OVERRIDE_WITHOUT_EFFECT = "override-without-effect"
-    VALUE_HELD_BACK = "value-held-back"
-    GLOBALS_STALE = "globals-stale"
-    ROLE_MISMATCH = "role-mismatch"
-    NOT_DEPLOYED = "not-deployed"
-    RUN_FAILED = "run-failed"
-    RUN_MISSING = "run-missing"
-    CONFIGDB_UNAVAILABLE = "configdb-unavailable"
-    NODES_UNAVAILABLE = "nodes-unavailable"
-    ENVIRONMENT_DELETED = "environment-deleted"
-    NOT_WATCHED = "not-watched"
-
-
-FILE_KINDS = frozenset({FindingKind.PENDING, FindingKind.DRIFT, FindingKind.WITHHELD})
-"""The kinds that concern one file of a node."""
-
-
-@dataclass(frozen=True)
-class Finding:
-    """A problem in an environment. ``node``, ``data_source``, ``level`` and ``key`` are empty if they do not apply.
-
-    ``text`` is one line without secrets. ``count`` is the number of affected keys, problems or nodes. ``changes`` shows
-    how a file differs, with one line per key and secrets masked.
-    """
-
-    environment: int
-    kind: FindingKind
-    text: str
-    node: str = ""
-    data_source: str = ""
-    level: str = ""
-    key: str = ""
-    count: int = 1
-    changes: tuple[str, ...] = field(default=(), compare=False, repr=False)
-
-    @property
-    def is_pending_without_keys(self) -> bool:
-        """Whether something other than an override waits for a sync, such as a first upload. Only a plan shows that."""
-        return self.kind is FindingKind.PENDING and not self.count
-
-    @property
-    def id(self) -> str:
-        """A stable ID, computed from the kind and location of the finding."""
-        id_fields = [self.environment, self.kind.value, self.node, self.data_source, self.level, self.key]
-        return hashlib.sha256(dumps_canonical(id_fields).encode("ascii")).hexdigest()[:32]
 
 
 class _StoredChanges(msgspec.Struct):
@@ -98,17 +41,6 @@ class FindingCounts(NamedTuple):
 
     findings: int = 0
     total: int = 0
-
-
-@dataclass(frozen=True)
-class StoredFinding:
-    """A finding with its history. ``notification`` is the ID of its unread notification in the Fuel UI."""
-
-    finding: Finding
-    first_seen: datetime
-    last_seen: datetime
-    resolved_at: datetime | None = None
-    notification: int | None = None
 
 
 @dataclass(frozen=True)
@@ -138,16 +70,15 @@ class FindingStore:
     clock: Clock
 
     def save(self, environment_id: int, findings: Iterable[Finding], should_resolve: Callable[[Finding], bool]) -> None:
-        """Store a round's findings, and resolve each missing finding for which ``should_resolve`` returns true."""
+        """Open or update findings, and resolve each missing finding for which ``should_resolve`` returns true."""
         now = self.clock.now().timestamp()
         findings_by_id = {finding.id: finding for finding in findings}
 
         def save_and_resolve(connection: Connection) -> None:
             in_environment = FINDINGS.c.environment == environment_id
-            rows_by_id = {row.id: row for row in connection.execute(sa.select(FINDINGS).where(in_environment))}
+            rows_by_id = {row.id: row for row in connection.execute(_SELECT_FINDINGS.where(in_environment))}
             for finding_id, finding in findings_by_id.items():
-                values: dict[str, Any] = {name: getattr(finding, name) for name in _FINDING_COLUMNS}
-                values["last_seen"] = now
+                values = _finding_to_row(finding) | {"last_seen": now}
                 if finding_id not in rows_by_id:
                     connection.execute(sa.insert(FINDINGS).values(id=finding_id, first_seen=now, **values))
                     continue
@@ -164,35 +95,25 @@ class FindingStore:
             connection.execute(sa.delete(FINDINGS).where(in_environment, is_expired, FINDINGS.c.notification.is_(None)))
             _save_changes(connection, findings_by_id)
 
-        self.database.write(save_and_resolve)
+        # A sync and the watch may open the same finding at once.
+        self.database.write(save_and_resolve, retry_on_conflict=True)
 
     def resolve(self, environment_id: int, should_resolve: Callable[[Finding], bool]) -> None:
-        """Resolve the open findings for which ``should_resolve`` returns true."""
-        now = self.clock.now().timestamp()
-        finding_ids = [stored.finding.id for stored in self.list_open(environment_id) if should_resolve(stored.finding)]
-        if finding_ids:
-            self.database.write(lambda connection: _update_findings(connection, finding_ids, resolved_at=now))
+        """Resolve the open findings for which ``should_resolve`` returns true. Writes nothing if there are none."""
+        if any(map(should_resolve, self.list_open(environment_id))):
+            self.save(environment_id, (), should_resolve)
 
     def list_open(self, environment_id: int | None = None) -> list[StoredFinding]:
         """Return the open findings of one or all environments, sorted by environment, node and kind."""
-        query = sa.select(FINDINGS).where(FINDINGS.c.resolved_at.is_(None))
-        return self._fetch_findings(
-            query if environment_id is None else query.where(FINDINGS.c.environment == environment_id)
-        )
+        return self._fetch_findings(environment_id, FINDINGS.c.resolved_at.is_(None))
 
-    def read_changes(self, environment_id: int) -> dict[str, tuple[str, ...]]:
-        """Return the ``changes`` of an environment's findings, by finding ID."""
-        join = FINDING_CHANGES.join(FINDINGS, FINDINGS.c.id == FINDING_CHANGES.c.finding)
-        query = sa.select(FINDING_CHANGES).select_from(join).where(FINDINGS.c.environment == environment_id)
-        rows = self.database.read(lambda connection: connection.execute(query).all())
-        return {row.finding: msgspec.convert(decompress_json(row.body), _StoredChanges).changes for row in rows}
+    def list_unreported(self, environment_id: int) -> list[StoredFinding]:
+        """Return the open findings that have no notification in the Fuel UI yet."""
+        return self._fetch_findings(environment_id, FINDINGS.c.resolved_at.is_(None), FINDINGS.c.notification.is_(None))
 
     def list_resolved_since(self, since: datetime, environment_id: int | None = None) -> list[StoredFinding]:
         """Return the findings that were resolved at or after ``since``. They are kept for 30 days."""
-        query = sa.select(FINDINGS).where(FINDINGS.c.resolved_at >= since.timestamp())
-        return self._fetch_findings(
-            query if environment_id is None else query.where(FINDINGS.c.environment == environment_id)
-        )
+        return self._fetch_findings(environment_id, FINDINGS.c.resolved_at >= since.timestamp())
 
     def count_open(self) -> dict[int, dict[FindingKind, FindingCounts]]:
         """Return the number of open findings and the sum of their ``count``, by environment and kind."""
@@ -264,58 +185,53 @@ class FindingStore:
         rounds = self.read_rounds().values()
         return {entry.environment: entry.outcome for entry in rounds if entry.outcome in {DELETED, FORGOTTEN}}
 
-    def mark_deleted(self, environment_id: int, *, forget: bool = False) -> None:
-        """Replace the findings of an environment that Fuel no longer has with one that says so, or with none."""
-        now, command = self.clock.now(), f"configdb-sync node forget --env {environment_id} --remove"
-        finding = Finding(environment_id, FindingKind.ENVIRONMENT_DELETED, f"it was deleted in Fuel; run `{command}`")
-        self.save(environment_id, [] if forget else [finding], lambda _: True)
-        self.save_round(WatchRound(environment_id, now, now, FORGOTTEN if forget else DELETED, finding.text))
-
-    def forget_environment(self, environment_id: int) -> None:
-        """Resolve all findings of an environment, and delete its round."""
-        self.resolve(environment_id, lambda _: True)
+    def delete_round(self, environment_id: int) -> None:
+        """Delete an environment's last round."""
         in_environment = WATCH_ROUNDS.c.environment == environment_id
         self.database.write(lambda connection: connection.execute(sa.delete(WATCH_ROUNDS).where(in_environment)))
 
-    def _fetch_findings(self, query: sa.Select[Any]) -> list[StoredFinding]:
+    def _fetch_findings(self, environment_id: int | None, *conditions: sa.ColumnElement[bool]) -> list[StoredFinding]:
+        query = _SELECT_FINDINGS.where(*conditions)
+        if environment_id is not None:
+            query = query.where(FINDINGS.c.environment == environment_id)
         rows = self.database.read(lambda connection: connection.execute(query).all())
-        findings = [
-            StoredFinding(
-                _row_to_finding(row),
-                datetime.fromtimestamp(row.first_seen, UTC),
-                datetime.fromtimestamp(row.last_seen, UTC),
-                None if row.resolved_at is None else datetime.fromtimestamp(row.resolved_at, UTC),
-                row.notification,
-            )
-            for row in rows
-        ]
-        return sorted(findings, key=_finding_sort_key)
+        return sorted(map(_row_to_finding, rows), key=_finding_sort_key)
 
 
-_FINDING_COLUMNS = ("environment", "kind", "text", "node", "data_source", "level", "key", "count")
+_SELECT_FINDINGS = sa.select(FINDINGS, FINDING_CHANGES.c.body).outerjoin(
+    FINDING_CHANGES, FINDINGS.c.id == FINDING_CHANGES.c.finding
+)
 _ROUND_STATUS_COLUMNS = ("started", "finished", "outcome", "text")
 _ROUND_TIME_COLUMNS = frozenset({"started", "finished", "last_completed"})
 
 
-def _finding_sort_key(stored_finding: StoredFinding) -> tuple[Any, ...]:
-    finding = stored_finding.finding
-    return (
-        finding.environment,
-        natural_sort_key(finding.node),
-        finding.kind.value,
-        finding.data_source,
-        finding.level,
-        finding.key,
-    )
+def _finding_sort_key(finding: Finding) -> tuple[Any, ...]:
+    return (finding.environment, natural_sort_key(finding.node or ""), finding.kind.value, *finding.location.values())
 
 
 def _decode_round_column(name: str, value: Any) -> Any:
     return datetime.fromtimestamp(value, UTC) if name in _ROUND_TIME_COLUMNS and value is not None else value
 
 
-def _row_to_finding(row: sa.Row[Any]) -> Finding:
-    values = {name: getattr(row, name) for name in _FINDING_COLUMNS}
-    return Finding(**values | {"kind": FindingKind(row.kind)})
+def _finding_to_row(finding: Finding) -> dict[str, Any]:
+    return {name: getattr(finding, name) for name in ("environment", "kind", "text", "count")} | finding.location
+
+
+def _row_to_finding(row: Any) -> StoredFinding:
+    return StoredFinding(
+        environment=row.environment,
+        kind=FindingKind(row.kind),
+        text=row.text,
+        node=row.node or None,
+        data_source=row.data_source or None,
+        level=row.level or None,
+        key=row.key or None,
+        count=row.count,
+        changes=() if row.body is None else msgspec.convert(decompress_json(row.body), _StoredChanges).changes,
+        first_seen_at=datetime.fromtimestamp(row.first_seen, UTC),
+        last_seen_at=datetime.fromtimestamp(row.last_seen, UTC),
+        resolved_at=None if row.resolved_at is None else datetime.fromtimestamp(row.resolved_at, UTC),
+    )
 
 
 def _save_changes(connection: Connection, findings_by_id: Mapping[str, Finding]) -> None:

@@ -3,31 +3,26 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime, timedelta
 
 from configdb_sync.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.common.names import natural_sort_key, sanitize_line
 from configdb_sync.errors import AccessError, BusError, ConfigDBError, ConfigDBSyncError, NailgunError, UnsafeError
+from configdb_sync.findings.model import Finding, FindingKind
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.overrides.expiry import format_time
-from configdb_sync.overrides.progress import KeyState
+from configdb_sync.overrides.progress import DeploymentSummary, KeyState
 from configdb_sync.overrides.rules import DamagedRulesError
 from configdb_sync.overrides.states import State
-from configdb_sync.store.findings import Finding, FindingKind
 from configdb_sync.store.runs import RUNNING, StoredRun
 from configdb_sync.sync.diff import LeafChange
 from configdb_sync.sync.plan import NodePlan, Plan
-from configdb_sync.sync.render.wording import format_leaf_change
+from configdb_sync.sync.render.wording import format_leaf_change, format_node_ids
 
-PLAN_FAILURE_KINDS = frozenset(
-    {FindingKind.CONFIGDB_UNAVAILABLE, FindingKind.NODES_UNAVAILABLE, FindingKind.NOT_WATCHED}
-)
-"""The findings that explain why no plan could be computed."""
 FIXED_BY_SYNC_KINDS = frozenset({FindingKind.PENDING, FindingKind.OVERRIDE_EXPIRED})
 """The findings that ``apply`` syncs for. An idle sync would only hide a failed run, and drift needs a decision."""
-_RUN_KINDS = frozenset({FindingKind.RUN_FAILED, FindingKind.RUN_MISSING})
 _MAX_LISTED_NAMES = 5
 _MAX_NAME_LENGTH = 60
 _MAX_CHANGE_LINES = 20
@@ -36,8 +31,20 @@ _MAX_TEXT_LENGTH = 500
 
 
 def collect_plan_findings(plan: Plan, key_states: Iterable[KeyState] = ()) -> list[Finding]:
-    """Return the pending and drifted files, and a plan's failures. ``override_findings`` handles its warnings."""
-    return [*_find_pending(plan, key_states), *_find_drifted(plan), *_find_withheld_and_failed(plan)]
+    """Return the pending and drifted files, and a plan's failures. ``overrides`` handles its warnings."""
+    undecided = find_undecided(plan.environment, plan.nodes)
+    return [*_find_pending(plan, key_states), *_find_drifted(plan), *undecided, *_find_failed(plan)]
+
+
+def find_undecided(environment_id: int, node_plans: Iterable[NodePlan]) -> Iterator[Finding]:
+    """Yield a finding for each file that a sync leaves for an operator to decide. The watch and a sync both do this."""
+    for node_plan in node_plans:
+        for change in node_plan.unsafe_changes:
+            text = f"{change.reason}: waiting for approval"
+            key_count = max(1, len(change.removed_keys))
+            yield Finding(
+                environment_id, FindingKind.WITHHELD, text, node_plan.node, change.data_source, count=key_count
+            )
 
 
 def collect_missing_node_findings(plan: Plan, *, can_forget: bool) -> list[Finding]:
@@ -86,26 +93,15 @@ def build_error_finding(environment_id: int, error: ConfigDBSyncError) -> Findin
     return Finding(environment_id, kind, sanitize_line(str(error), _MAX_TEXT_LENGTH))
 
 
-def build_recheck_filter(plan: Plan | None) -> Callable[[Finding], bool]:
-    """Return a predicate for the findings that a round has checked again. Only these may be resolved.
-
-    ``plan`` is None if planning failed.
-    """
-    nodes = () if plan is None else plan.nodes
-    unread_node_ids = {node.node for node in nodes if node.is_skipped or is_unreadable(node)}
-    failed_documents = {(node.node, error.data_source) for node in nodes for error in node.problems}
-
-    def was_rechecked(finding: Finding) -> bool:
-        if finding.kind in PLAN_FAILURE_KINDS or finding.kind in _RUN_KINDS:
-            return True
-        # A plan says nothing about deployments. Their findings are resolved when Nailgun's history is read.
-        if plan is None or finding.kind is FindingKind.NOT_DEPLOYED:
-            return False
-        if finding.kind in {FindingKind.DRIFT, FindingKind.WITHHELD} or finding.is_pending_without_keys:
-            return finding.node not in unread_node_ids and (finding.node, finding.data_source) not in failed_documents
-        return True
-
-    return was_rechecked
+def collect_deployment_findings(environment_id: int, summary: DeploymentSummary) -> list[Finding]:
+    """Return one finding for each key that is known to wait for a deployment, however many nodes have it."""
+    findings = []
+    for key, entries in summary.group_waiting().items():
+        name = format_key(key)
+        subject = f"the reverted value of {name}" if all(entry.is_removed for entry in entries.values()) else name
+        text = f"{format_node_ids(list(entries))}: {subject} is synced but not deployed"
+        findings.append(Finding(environment_id, FindingKind.NOT_DEPLOYED, text, key=name, count=len(entries)))
+    return findings
 
 
 def get_findings_exit_code(findings: Iterable[Finding], failure: ConfigDBSyncError | None = None) -> ExitCode:
@@ -161,15 +157,9 @@ def _format_changes(leaves: Sequence[LeafChange]) -> tuple[str, ...]:
     return (*lines, f"and {len(leaves) - len(lines)} more") if len(leaves) > len(lines) else lines
 
 
-def _find_withheld_and_failed(plan: Plan) -> Iterator[Finding]:
-    """Yield a finding for each withheld change, and one for each node with other errors."""
+def _find_failed(plan: Plan) -> Iterator[Finding]:
+    """Yield a finding for each node that has errors other than withheld changes."""
     for node_plan in plan.nodes:
-        for change in node_plan.unsafe_changes:
-            text = f"{change.reason}: waiting for approval"
-            key_count = max(1, len(change.removed_keys))
-            yield Finding(
-                plan.environment, FindingKind.WITHHELD, text, node_plan.node, change.data_source, count=key_count
-            )
         problems = [error for error in node_plan.problems if not isinstance(error, UnsafeError)]
         if problems:
             suffix = f" (and {len(problems) - 1} more)" if len(problems) > 1 else ""

@@ -1,0 +1,127 @@
+"""What each event does to an environment's findings: a sync, a check, a deployment and a deletion (U29).
+
+Nothing else opens or resolves a finding. An event resolves only what it has examined, so a sync of one node says
+nothing about the others. The functions that take a store or a run raise ``StateError``.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+
+from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.findings.detection import find_undecided, is_unreadable
+from configdb_sync.findings.model import FILE_KINDS, Finding, FindingKind
+from configdb_sync.findings.overrides import OverrideFindings
+from configdb_sync.findings.store import DELETED, FORGOTTEN, FindingStore, WatchRound
+from configdb_sync.hiera.keys import format_key
+from configdb_sync.overrides.progress import DeploymentSummary
+from configdb_sync.store.runs import RunStore
+from configdb_sync.sync.plan import Plan
+from configdb_sync.sync.report import Report
+from configdb_sync.sync.run import Run
+from configdb_sync.sync.run_options import ChangeHandling, Stage
+
+_PLAN_FAILURE_KINDS = frozenset(
+    {FindingKind.CONFIGDB_UNAVAILABLE, FindingKind.NODES_UNAVAILABLE, FindingKind.NOT_WATCHED}
+)
+"""The findings that explain why no plan could be computed."""
+_RUN_KINDS = frozenset({FindingKind.RUN_FAILED, FindingKind.RUN_MISSING})
+_RESOLVED_BY_SYNCS = _RUN_KINDS | {FindingKind.PENDING, FindingKind.NODE_FAILED, FindingKind.NODE_WITHOUT_RUN}
+"""A sync resolves these kinds for each node that it brings in sync, and for the environment if all nodes are."""
+
+
+def record_sync(run: Run, report: Report) -> None:
+    """Open findings for what a finished sync has left undecided, and resolve those that it has fixed."""
+    if run.options.node_changes is ChangeHandling.KEEP:  # Such a run may leave nodes out of sync.
+        return
+    nodes = report.nodes if can_judge_nodes(run) else ()
+    synced = {
+        node.plan.node: node.plan.examined_sources for node in nodes if not node.problems and not node.plan.is_skipped
+    }
+    # The value of an expired rule stays in every file that this run left out.
+    is_complete = run.options.stage is not Stage.PRE and synced.keys() >= set(run.nodes.list_ids())
+
+    def is_fixed(finding: Finding) -> bool:
+        if finding.kind is FindingKind.OVERRIDE_EXPIRED:
+            return is_complete
+        if finding.kind in FILE_KINDS and finding.node:
+            return finding.data_source in synced.get(finding.node, ())
+        is_clean = finding.node in synced if finding.node else report.exit_code is ExitCode.OK
+        return is_clean and finding.kind in _RESOLVED_BY_SYNCS
+
+    store = FindingStore(run.database, run.clock)
+    if synced:
+        record_existence(store, report.environment)
+    store.save(report.environment, find_undecided(report.environment, (node.plan for node in nodes)), is_fixed)
+
+
+def record_check(
+    store: FindingStore,
+    environment_id: int,
+    findings: Iterable[Finding],
+    overrides: OverrideFindings | None,
+    *,
+    has_judged_nodes: bool,
+) -> None:
+    """Open the findings of a watch round, and resolve those that it has looked for and no longer found.
+
+    ``overrides`` has the round's plan, and is None if planning failed. For ``has_judged_nodes``, see
+    ``can_judge_nodes``.
+    """
+    was_rechecked = build_recheck_filter(None if overrides is None else overrides.plan)
+    must_stay_open = overrides.must_stay_open if overrides is not None and has_judged_nodes else _needs_files
+    store.save(environment_id, findings, lambda finding: was_rechecked(finding) and not must_stay_open(finding))
+
+
+def record_deployments(store: FindingStore, environment_id: int, summary: DeploymentSummary) -> None:
+    """Resolve the findings for the keys that no longer wait for a deployment."""
+    open_keys = {format_key(entry.key) for _, entry in summary.iter_keys() if entry.state.is_outstanding}
+    store.resolve(
+        environment_id, lambda finding: finding.kind is FindingKind.NOT_DEPLOYED and finding.key not in open_keys
+    )
+
+
+def record_deletion(store: FindingStore, environment_id: int, *, forget: bool = False) -> None:
+    """Replace the findings of an environment that Fuel no longer has with one that says so, or with none."""
+    now, command = store.clock.now(), f"configdb-sync node forget --env {environment_id} --remove"
+    finding = Finding(environment_id, FindingKind.ENVIRONMENT_DELETED, f"it was deleted in Fuel; run `{command}`")
+    store.save(environment_id, [] if forget else [finding], lambda _: True)
+    store.save_round(WatchRound(environment_id, now, now, FORGOTTEN if forget else DELETED, finding.text))
+
+
+def record_existence(store: FindingStore, environment_id: int) -> None:
+    """Undo ``record_deletion`` for an environment that exists after all."""
+    if environment_id in store.list_deleted():
+        store.resolve(environment_id, lambda _: True)
+        store.delete_round(environment_id)
+
+
+def can_judge_nodes(run: Run) -> bool:
+    """Return whether a run can settle findings about nodes. Nailgun's data says nothing about their files."""
+    locations = RunStore(run.database, run.clock).list_sources(run.options.environment)
+    return run.source.supports_writes or set(locations) <= {run.nodes.location}
+
+
+def build_recheck_filter(plan: Plan | None) -> Callable[[Finding], bool]:
+    """Return a predicate for the findings that a round has checked again. ``plan`` is None if planning failed."""
+    nodes = () if plan is None else plan.nodes
+    unread_node_ids = {node.node for node in nodes if node.is_skipped or is_unreadable(node)}
+    failed_documents = {(node.node, error.data_source) for node in nodes for error in node.problems}
+
+    def was_rechecked(finding: Finding) -> bool:
+        if finding.kind in _PLAN_FAILURE_KINDS or finding.kind in _RUN_KINDS:
+            return True
+        # A plan says nothing about deployments. Their findings are resolved when Nailgun's history is read.
+        if plan is None or finding.kind is FindingKind.NOT_DEPLOYED:
+            return False
+        # ConfigDB shows which overridden keys are pending, even for a node that cannot be read.
+        if finding.kind in FILE_KINDS - {FindingKind.PENDING} or finding.is_pending_without_keys:
+            return finding.node not in unread_node_ids and (finding.node, finding.data_source) not in failed_documents
+        return True
+
+    return was_rechecked
+
+
+def _needs_files(finding: Finding) -> bool:
+    """Return whether only the nodes' files can show that a finding is resolved."""
+    return finding.kind is not FindingKind.PENDING and (bool(finding.node) or bool(finding.key))
