@@ -5,7 +5,7 @@ Each operation imports its implementation when it is called, so that a lookup do
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -126,6 +126,7 @@ class Environment:
         role: Names | None = None,
         accept: Side | None = None,
         node_changes: Literal["upload", "keep", "undo"] = "upload",
+        within: Collection[str] | None = None,
         digest: str | None = None,
         stage: Stage | None = None,
         run_id: str | None = None,
@@ -137,6 +138,7 @@ class Environment:
 
         In addition to the arguments of ``plan``:
 
+        - ``within``: sync no nodes but those with these IDs. Unlike with ``node``, they may be offline or gone.
         - ``digest``: apply exactly the plan with this digest, or nothing.
         - ``stage``: run as this stage of a deployment (F5). In a batch of ``deploy``, it syncs only that batch.
         - ``run_id``: an ID that no earlier run had. By default a new one is generated.
@@ -151,7 +153,9 @@ class Environment:
 
         session = replace(self.session, run_id=run_id or generate_run_id())
         options = runs.build_run_options(session.settings, self.id, accept=accept, node_changes=node_changes)
-        options = replace(options, plan_digest=digest, stage=stage)
+        options = replace(
+            options, plan_digest=digest, stage=stage, within=None if within is None else frozenset(within)
+        )
         selection, source = parse_selection(node, role), self._get_source_or_last_used()
         job = runs.SyncJob(session, options)
         with supervise(job):

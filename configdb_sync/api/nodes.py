@@ -14,7 +14,7 @@ from configdb_sync.api.sources import find_last_source, get_provider, list_nailg
 from configdb_sync.api.tracking import is_deleted_in_fuel
 from configdb_sync.common.names import format_names
 from configdb_sync.errors import SettingsError
-from configdb_sync.findings.lifecycle import record_deletion
+from configdb_sync.findings.lifecycle import record_deletion, record_forgotten_nodes
 from configdb_sync.findings.store import FindingStore
 from configdb_sync.inventory.discovery import iter_environment_ids
 from configdb_sync.inventory.nodes import Inventory, Node, UnknownNodeError
@@ -141,9 +141,11 @@ class EnvironmentNodes:
             if not remove:
                 return cleaner.find(names)
             result = cleaner.forget(names, remove_overrides=remove_overrides)
+            findings = FindingStore(database, self.session.clock)
+            record_forgotten_nodes(findings, self.environment_id, result.forgotten_ids or ())
             is_complete = not names and len(result.forgotten_ids or ()) == len(result.nodes)
             if result.is_environment_gone and is_complete and is_deleted_in_fuel(self.session, self.environment_id):
-                record_deletion(FindingStore(database, self.session.clock), self.environment_id, forget=True)
+                record_deletion(findings, self.environment_id, forget=True)
                 return replace(result, notes=(*result.notes, f"environment {self.environment_id} is forgotten"))
             return result
 

@@ -88,7 +88,7 @@ class Watcher:
     Attributes:
         environment_ids: The environments to check. By default, all that are in ConfigDB or had a run.
         source: As for ``Workspace.environment``. An environment that was never synced is read over MCollective.
-        apply: Sync each environment that has pending files or the values of expired overrides. Changes that
+        apply: Sync the nodes that have pending files or the values of expired overrides. Changes that
             were made on a node are not uploaded (U36).
         notify: Post new findings to the Fuel UI, if Nailgun is configured.
         create_listener: Returns the progress listener for one plan or sync.
@@ -165,19 +165,20 @@ class Watcher:
         if not (self.apply and watch_result.needs_sync):
             return EnvironmentCheck(watch_result)
         try:
-            report = self._sync(environment_id)
+            # If no finding names a node, it is the environment itself that lacks something.
+            report = self._sync(environment_id, watch_result.pending_ids or None)
         except ConfigDBSyncError as error:
             return EnvironmentCheck(watch.check(environment_id), sync_error=error)
         return EnvironmentCheck(watch.check(environment_id), sync_report=report)
 
-    def _sync(self, environment_id: int) -> Report:
+    def _sync(self, environment_id: int, node_ids: set[str] | None) -> Report:
         source = self._get_source(environment_id)
         env = Environment(environment_id, self.session.for_environment(environment_id), source)
         run_id = generate_run_id()
         self.on_run_id(run_id)
         try:
             with self.create_listener() as listener:
-                report = env.sync(node_changes="keep", run_id=run_id, listener=listener)
+                report = env.sync(node_changes="keep", within=node_ids, run_id=run_id, listener=listener)
             return replace(report, default_source=str(source)) if self.source is None else report
         finally:
             self.on_run_id(self.session.run_id)

@@ -6,7 +6,7 @@ import os
 import sys
 import threading
 import traceback
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal, Self
@@ -142,7 +142,8 @@ def sync(
     node: Sequence[str] | None = None,
     role: Sequence[str] | None = None,
     accept: Side | None = None,
-    node_changes: Literal["upload", "undo"] = "upload",
+    node_changes: Literal["upload", "keep", "undo"] = "upload",
+    within: Collection[str] | None = None,
     digest: str | None = None,
 ) -> ExitCode:
     """Sync under a watchdog, and print the report or the stage's log.
@@ -177,6 +178,7 @@ def sync(
             role=role,
             accept=accept,
             node_changes=node_changes,
+            within=within,
             digest=digest,
             stage=None if task is None else task.stage,
             run_id=env.session.run_id,

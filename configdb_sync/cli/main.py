@@ -26,7 +26,7 @@ COMMANDS: CommandTable = {
         "approve": ("runs.approve", "Approve unsafe changes by their digest."),
     },
     "Monitor": {
-        "status": ("status.status", "Show the status and the last run of environments."),
+        "status": ("status.status", "Show the status of environments and their nodes."),
         "watch": ("watch.watch", "Check for drift and other problems."),
         "doctor": ("doctor.doctor", "Show all settings and test every connection."),
     },

@@ -10,7 +10,7 @@ READ_SETTINGS = (*CONNECTION_SETTINGS, "levels", "data_sources")
 RULE_SETTINGS = (*READ_SETTINGS, "tenant", "wait", *READER_SETTINGS)
 SYNC_ONLY_SETTINGS = ("writable", "parallel", "unsafe_share", "time_limit", "keep_runs", *BUS_SETTINGS)
 
-sync_option = click.option("--sync", is_flag=True, help="Then sync the whole environment.")
+sync_option = click.option("--sync", is_flag=True, help="Then sync the nodes that the change concerns.")
 dry_run_option = click.option("--dry-run", is_flag=True, help="Show what would change, and change nothing.")
 new_key_option = click.option("--new-key", is_flag=True, help="Accept a key that none of the nodes has or reads.")
 new_node_option = click.option(

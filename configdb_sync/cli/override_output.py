@@ -35,7 +35,7 @@ def show_rule_change(result: ChangeResult, *, dry_run: bool = False) -> ExitCode
 
 
 def show_change_and_sync(env: Environment, result: ChangeResult) -> ExitCode:
-    """Print a change, without the values and warnings that the sync reports itself, and then sync."""
+    """Print a change, without the values and warnings that the sync reports itself, and then sync its nodes."""
     from configdb_sync.cli import execution  # Deferred: the commands of `config` never sync.
 
     if isinstance(result, RawResult):
@@ -43,7 +43,9 @@ def show_change_and_sync(env: Environment, result: ChangeResult) -> ExitCode:
     show_escaped_lines([*_format_changed_rules(result, syncing=True), ""])
     exit_code = show_errors_or_next_step(result) if result.errors else ExitCode.OK
     try:
-        return execution.sync(env, execution.ResultWriter(brief=True)) or exit_code
+        # Whoever changes an override has not seen the edits on the nodes, and so cannot accept them (U36).
+        writer = execution.ResultWriter(brief=True)
+        return execution.sync(env, writer, node_changes="keep", within=result.concerned_ids) or exit_code
     finally:
         show_escaped_lines(_format_warnings(result, _WARNINGS_OF_SYNC))
 

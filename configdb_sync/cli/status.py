@@ -1,7 +1,8 @@
-"""``configdb-sync status``: the status and the last run of environments (S1-S8, U14)."""
+"""``configdb-sync status``: the status of environments and their nodes (S1-S8, U14)."""
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
 
@@ -11,13 +12,15 @@ import msgspec
 from configdb_sync.api.session import Session
 from configdb_sync.api.status import export_status
 from configdb_sync.cli.help import command
+from configdb_sync.cli.history_output import SHORT_RUN_ID_LENGTH
 from configdb_sync.cli.options import CONNECTION_SETTINGS, READER_SETTINGS, env_option, file_option, with_session
 from configdb_sync.cli.output import show_note, show_notes, write_output_file
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.names import format_names
 from configdb_sync.status.export import StatusExport
-from configdb_sync.status.representations import EnvironmentSummary
+from configdb_sync.status.representations import EnvironmentStatus, EnvironmentSummary
+from configdb_sync.sync.render.wording import format_node_ids
 
 
 class StatusOutput(msgspec.Struct):
@@ -31,32 +34,34 @@ def _format_key_count(state: str, row: EnvironmentSummary) -> str:
     return "unknown" if count is None else str(count)
 
 
+def _format_node_count(state: str, row: EnvironmentSummary) -> str:
+    return str(len(getattr(row.nodes, state)) or "")
+
+
 _KEY_COLUMNS = {f"overridden_keys.{state}": state for state in ("pending", "synced", "deployed")}
+_NODE_COLUMNS = {f"nodes.{state}": state for state in ("failed", "drifted", "edited")}
 _ENVIRONMENTS = Table(
     "environments",
     EnvironmentSummary,
     (
-        *("environment", "status", "last_run.started_at", "last_run.outcome", "last_run.node_count"),
-        *("last_run.failed_node_count", "finding_count", *_KEY_COLUMNS, "status_details"),
+        *("environment", "status", "nodes.count", *_NODE_COLUMNS, "finding_count", *_KEY_COLUMNS),
+        "last_run.started_at",
     ),
-    truncate=("status_details",),
     formatters={
         "status": lambda row: row.status or "unknown",
-        "last_run.failed_node_count": lambda row: str(row.last_run.failed_node_count or "") if row.last_run else "",
-        "status_details": lambda row: "" if row.status == "ACTIVE" else row.status_details or "",
+        **{column: partial(_format_node_count, state) for column, state in _NODE_COLUMNS.items()},
         **{column: partial(_format_key_count, state) for column, state in _KEY_COLUMNS.items()},
     },
     headings={
         "environment": "env",
+        "nodes.count": "nodes",
         "last_run.started_at": "last run",
-        "last_run.outcome": "exit",  # Short, so that the usual row fits into 80 columns.
-        "last_run.node_count": "nodes",
-        "last_run.failed_node_count": "failed",
         "finding_count": "findings",
-        "status_details": "details",
+        **_NODE_COLUMNS,
         **_KEY_COLUMNS,
+        "overridden_keys.synced": "not deployed",
     },
-    omit_if_empty=("last_run.failed_node_count", *_KEY_COLUMNS, "status_details"),
+    omit_if_empty=(*_NODE_COLUMNS, *_KEY_COLUMNS),
 )
 
 
@@ -76,19 +81,38 @@ def status(
     exit_code: bool,
     output: TableOutput,
 ) -> ExitCode:
-    """Show the status and the last run of environments.
+    """Show the status of environments and their nodes.
 
-    Also shows the number of open findings, which `configdb-sync watch --last` lists, and how many overridden keys
-    are pending, synced and deployed. A key counts once per node.
+    Counts all nodes, those that have failed or drifted, and those from which a sync has recently uploaded an edit. Also
+    shows the number of open findings, which `configdb-sync watch --last` lists, and how many overridden keys are
+    pending, not deployed yet, and deployed. A key counts once per node.
     """
     export = export_status(session, environment or session.settings.env, with_html=html_file is not None)
     output.show(StatusOutput(export.summaries), empty_message="No environment has a status yet.")
+    for summary in export.environments:
+        show_notes(f"Environment {summary.environment}: {note}" for note in _explain_nodes(summary))
     _explain_missing_status(export)
     _explain_undeployed_keys(export)
     if html_file is not None and export.html is not None:
         write_output_file(html_file, export.html, "--html")
         show_note(f"Wrote {html_file}.")
     return export.exit_code if exit_code else ExitCode.OK
+
+
+def _explain_nodes(environment: EnvironmentStatus) -> Iterator[str]:
+    """Yield what is behind an environment's row, starting with the failures."""
+    environment_id = environment.environment
+    if environment.status in {"ERROR", "DELETED"}:
+        yield f"{environment.status_details}."
+    if environment.has_failed_run and environment.last_run is not None:
+        run = environment.last_run
+        command = f"configdb-sync history show {run.id[:SHORT_RUN_ID_LENGTH]} --env {environment_id}"
+        yield f"the last run ended with {run.outcome}. Run `{command}`."
+    if node_ids := environment.nodes.edited:
+        yield (
+            f"in the last seven days, a sync uploaded edits from {format_node_ids(node_ids)}."
+            f" `configdb-sync node restore --env {environment_id} --dry-run` shows those that can be undone."
+        )
 
 
 def _explain_undeployed_keys(export: StatusExport) -> None:

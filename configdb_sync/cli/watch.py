@@ -94,7 +94,7 @@ _FINDINGS = Table(
     metavar="mcollective|DIR|nailgun",
     help="Where to read the nodes, as for `plan`.  [default: the source of the last sync, else mcollective]",
 )
-@click.option("--apply", is_flag=True, help="Sync the environments that have pending files.")
+@click.option("--apply", is_flag=True, help="Sync the nodes that have pending files.")
 @click.option("--interval", metavar="DURATION", help="Check again after this time, such as 15m, until stopped.")
 @click.option("--jitter", metavar="DURATION", help="Wait a random time, up to this long, before each check.")
 @click.option(

@@ -20,6 +20,7 @@ from configdb_sync.store.runs import RUNNING, StoredRun
 from configdb_sync.sync.diff import LeafChange
 from configdb_sync.sync.plan import NodePlan, Plan
 from configdb_sync.sync.render.wording import format_leaf_change, format_node_ids
+from configdb_sync.sync.report import NodeReport
 
 FIXED_BY_SYNC_KINDS = frozenset({FindingKind.PENDING, FindingKind.OVERRIDE_EXPIRED})
 """The findings that ``apply`` syncs for. An idle sync would only hide a failed run, and drift needs a decision."""
@@ -146,10 +147,27 @@ def _find_drifted(plan: Plan) -> Iterator[Finding]:
     """Yield a finding for each file that was changed on its node."""
     for node, change in plan.iter_changes():
         if leaves := change.node_changes:
-            paths = sorted({leaf.path for leaf in leaves})
-            text = f"changed on the node: {abbreviate_names(map(format_key, paths))}"
-            file, lines = (node.node, change.data_source), _format_changes(leaves)
-            yield Finding(plan.environment, FindingKind.DRIFT, text, *file, count=len(paths), changes=lines)
+            yield _describe_edits(plan.environment, FindingKind.DRIFT, (node.node, change.data_source), leaves)
+
+
+def find_uploaded_edits(environment_id: int, nodes: Iterable[NodeReport]) -> Iterator[Finding]:
+    """Yield a finding for each file whose changes on the node a sync has uploaded (U36)."""
+    for node in nodes:
+        for change in node.plan.changes:
+            # An edit of an overridden key is discarded, and so is not among the uploaded values.
+            edited_paths = {leaf.path for leaf in change.node_changes}
+            leaves = [leaf for leaf in change.value_changes if leaf.path in edited_paths]
+            if leaves and change.data_source in node.uploaded_sources:
+                file = (node.plan.node, change.data_source)
+                yield _describe_edits(environment_id, FindingKind.EDIT_UPLOADED, file, leaves)
+
+
+def _describe_edits(
+    environment_id: int, kind: FindingKind, file: tuple[str, str], leaves: Sequence[LeafChange]
+) -> Finding:
+    paths = sorted({leaf.path for leaf in leaves})
+    text = f"changed on the node: {abbreviate_names(map(format_key, paths))}"
+    return Finding(environment_id, kind, text, *file, count=len(paths), changes=_format_changes(leaves))
 
 
 def _format_changes(leaves: Sequence[LeafChange]) -> tuple[str, ...]:
@@ -158,13 +176,16 @@ def _format_changes(leaves: Sequence[LeafChange]) -> tuple[str, ...]:
 
 
 def _find_failed(plan: Plan) -> Iterator[Finding]:
-    """Yield a finding for each node that has errors other than withheld changes."""
+    """Yield a finding for each file, or whole node, that has errors other than withheld changes."""
     for node_plan in plan.nodes:
-        problems = [error for error in node_plan.problems if not isinstance(error, UnsafeError)]
-        if problems:
+        problems_by_source = defaultdict(list)
+        for error in node_plan.problems:
+            if not isinstance(error, UnsafeError):
+                problems_by_source[error.data_source].append(error)
+        for source, problems in problems_by_source.items():
             suffix = f" (and {len(problems) - 1} more)" if len(problems) > 1 else ""
             text = sanitize_line(str(replace(problems[0], node=None)), _MAX_TEXT_LENGTH) + suffix
-            yield Finding(plan.environment, FindingKind.NODE_FAILED, text, node_plan.node, count=len(problems))
+            yield Finding(plan.environment, FindingKind.NODE_FAILED, text, node_plan.node, source, count=len(problems))
 
 
 def is_unreadable(plan: NodePlan) -> bool:

@@ -6,10 +6,10 @@ nothing about the others. The functions that take a store or a run raise ``State
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 
 from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.findings.detection import find_undecided, is_unreadable
+from configdb_sync.findings.detection import find_undecided, find_uploaded_edits, is_unreadable
 from configdb_sync.findings.model import FILE_KINDS, Finding, FindingKind
 from configdb_sync.findings.overrides import OverrideFindings
 from configdb_sync.findings.store import DELETED, FORGOTTEN, FindingStore, WatchRound
@@ -17,42 +17,51 @@ from configdb_sync.hiera.keys import format_key
 from configdb_sync.overrides.progress import DeploymentSummary
 from configdb_sync.store.runs import RunStore
 from configdb_sync.sync.plan import Plan
-from configdb_sync.sync.report import Report
+from configdb_sync.sync.report import NodeReport, Report
 from configdb_sync.sync.run import Run
-from configdb_sync.sync.run_options import ChangeHandling, Stage
+from configdb_sync.sync.run_options import ChangeHandling, RunOptions, Stage
 
 _PLAN_FAILURE_KINDS = frozenset(
     {FindingKind.CONFIGDB_UNAVAILABLE, FindingKind.NODES_UNAVAILABLE, FindingKind.NOT_WATCHED}
 )
 """The findings that explain why no plan could be computed."""
 _RUN_KINDS = frozenset({FindingKind.RUN_FAILED, FindingKind.RUN_MISSING})
-_RESOLVED_BY_SYNCS = _RUN_KINDS | {FindingKind.PENDING, FindingKind.NODE_FAILED, FindingKind.NODE_WITHOUT_RUN}
-"""A sync resolves these kinds for each node that it brings in sync, and for the environment if all nodes are."""
 
 
 def record_sync(run: Run, report: Report) -> None:
     """Open findings for what a finished sync has left undecided, and resolve those that it has fixed."""
-    if run.options.node_changes is ChangeHandling.KEEP:  # Such a run may leave nodes out of sync.
-        return
-    nodes = report.nodes if can_judge_nodes(run) else ()
-    synced = {
-        node.plan.node: node.plan.examined_sources for node in nodes if not node.problems and not node.plan.is_skipped
-    }
+    environment_id, options = report.environment, run.options
+    nodes = {node.plan.node: node for node in report.nodes if not node.plan.is_skipped} if can_judge_nodes(run) else {}
+    synced_ids = {node_id for node_id, node in nodes.items() if not node.problems}
     # The value of an expired rule stays in every file that this run left out.
-    is_complete = run.options.stage is not Stage.PRE and synced.keys() >= set(run.nodes.list_ids())
+    is_complete = options.stage is not Stage.PRE and synced_ids >= set(run.nodes.list_ids())
 
     def is_fixed(finding: Finding) -> bool:
+        if finding.node:
+            return finding.node in nodes and _is_fixed_on_node(finding, nodes[finding.node], options)
         if finding.kind is FindingKind.OVERRIDE_EXPIRED:
             return is_complete
-        if finding.kind in FILE_KINDS and finding.node:
-            return finding.data_source in synced.get(finding.node, ())
-        is_clean = finding.node in synced if finding.node else report.exit_code is ExitCode.OK
-        return is_clean and finding.kind in _RESOLVED_BY_SYNCS
+        if finding.kind in {FindingKind.PENDING, FindingKind.RUN_MISSING}:
+            return report.exit_code is ExitCode.OK and not options.is_narrowed
+        return finding.kind is FindingKind.RUN_FAILED and report.exit_code is ExitCode.OK
 
     store = FindingStore(run.database, run.clock)
-    if synced:
-        record_existence(store, report.environment)
-    store.save(report.environment, find_undecided(report.environment, (node.plan for node in nodes)), is_fixed)
+    if synced_ids:
+        record_existence(store, environment_id)
+    undecided = find_undecided(environment_id, (node.plan for node in nodes.values()))
+    store.save(environment_id, [*undecided, *find_uploaded_edits(environment_id, nodes.values())], is_fixed)
+
+
+def _is_fixed_on_node(finding: Finding, node: NodeReport, options: RunOptions) -> bool:
+    """Return whether a sync of a node has fixed one of its findings."""
+    failed_sources = {problem.data_source for problem in node.problems}
+    has_failed = bool(failed_sources & {None, finding.data_source})
+    is_file_synced = finding.data_source in node.plan.examined_sources and not has_failed
+    if finding.kind in {FindingKind.NODE_FAILED, FindingKind.NODE_WITHOUT_RUN}:
+        return is_file_synced or not node.problems
+    if options.node_changes is ChangeHandling.KEEP:  # Such a run writes overrides, and decides nothing else.
+        return finding.kind is FindingKind.PENDING and is_file_synced and not node.pending_keys
+    return finding.kind in FILE_KINDS and is_file_synced
 
 
 def record_check(
@@ -79,6 +88,11 @@ def record_deployments(store: FindingStore, environment_id: int, summary: Deploy
     store.resolve(
         environment_id, lambda finding: finding.kind is FindingKind.NOT_DEPLOYED and finding.key not in open_keys
     )
+
+
+def record_forgotten_nodes(store: FindingStore, environment_id: int, node_ids: Collection[str]) -> None:
+    """Resolve the findings of nodes whose data was deleted."""
+    store.resolve(environment_id, lambda finding: finding.node in node_ids)
 
 
 def record_deletion(store: FindingStore, environment_id: int, *, forget: bool = False) -> None:

@@ -16,6 +16,7 @@ class FindingKind(StrEnum):
 
     PENDING = "pending"
     DRIFT = "drifted"
+    EDIT_UPLOADED = "edit-uploaded"
     WITHHELD = "withheld"
     NODE_FAILED = "node-failed"
     NODE_WITHOUT_RUN = "node-without-run"
@@ -35,9 +36,12 @@ class FindingKind(StrEnum):
 
 FILE_KINDS = frozenset({FindingKind.PENDING, FindingKind.DRIFT, FindingKind.WITHHELD})
 """The kinds that concern one file of a node. Such a finding stays open until that file has been examined again."""
+EVENT_KINDS = frozenset({FindingKind.EDIT_UPLOADED})
+"""The kinds that only record what has happened. They are stored as resolved, so they raise no alert."""
 HEADLINES = {
     FindingKind.PENDING: "changes are waiting for a sync",
     FindingKind.DRIFT: "files were changed on nodes",
+    FindingKind.EDIT_UPLOADED: "edits from nodes were uploaded",
     FindingKind.WITHHELD: "changes are waiting for approval",
     FindingKind.NODE_FAILED: "nodes cannot be synced",
     FindingKind.NODE_WITHOUT_RUN: "nodes have not been synced recently",

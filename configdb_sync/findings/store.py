@@ -17,7 +17,7 @@ from sqlalchemy import Connection
 from configdb_sync.common.clock import Clock
 from configdb_sync.common.jsonvalues import compress_json, decompress_json
 from configdb_sync.common.names import natural_sort_key
-from configdb_sync.findings.model import Finding, FindingKind, StoredFinding
+from configdb_sync.findings.model import EVENT_KINDS, Finding, FindingKind, StoredFinding
 from configdb_sync.store.database import Database
 from configdb_sync.store.schema import FINDING_CHANGES, FINDINGS, WATCH_ROUNDS
 
@@ -78,12 +78,13 @@ class FindingStore:
             in_environment = FINDINGS.c.environment == environment_id
             rows_by_id = {row.id: row for row in connection.execute(_SELECT_FINDINGS.where(in_environment))}
             for finding_id, finding in findings_by_id.items():
-                values = _finding_to_row(finding) | {"last_seen": now}
+                resolved_at = now if finding.kind in EVENT_KINDS else None
+                values = _finding_to_row(finding) | {"last_seen": now, "resolved_at": resolved_at}
                 if finding_id not in rows_by_id:
                     connection.execute(sa.insert(FINDINGS).values(id=finding_id, first_seen=now, **values))
                     continue
                 if rows_by_id[finding_id].resolved_at is not None:
-                    values |= {"first_seen": now, "resolved_at": None}
+                    values["first_seen"] = now
                 connection.execute(sa.update(FINDINGS).where(FINDINGS.c.id == finding_id).values(values))
             resolved_ids = [
                 row.id
@@ -111,9 +112,12 @@ class FindingStore:
         """Return the open findings that have no notification in the Fuel UI yet."""
         return self._fetch_findings(environment_id, FINDINGS.c.resolved_at.is_(None), FINDINGS.c.notification.is_(None))
 
-    def list_resolved_since(self, since: datetime, environment_id: int | None = None) -> list[StoredFinding]:
+    def list_resolved_since(
+        self, since: datetime, environment_id: int | None = None, kind: FindingKind | None = None
+    ) -> list[StoredFinding]:
         """Return the findings that were resolved at or after ``since``. They are kept for 30 days."""
-        return self._fetch_findings(environment_id, FINDINGS.c.resolved_at >= since.timestamp())
+        has_kind = sa.true() if kind is None else FINDINGS.c.kind == kind
+        return self._fetch_findings(environment_id, FINDINGS.c.resolved_at >= since.timestamp(), has_kind)
 
     def count_open(self) -> dict[int, dict[FindingKind, FindingCounts]]:
         """Return the number of open findings and the sum of their ``count``, by environment and kind."""

@@ -253,6 +253,7 @@ class OverrideManager:
             ]
             result = self.preview(new_rule_set, {*requested_rules, *change.added}, ((data, data) for data in node_data))
             result = replace(result, change=change if is_changed else None, replaced_damaged=is_damaged)
+            result = replace(result, node_ids=frozenset(node.id for node in nodes))
             result = self._add_readers(result, [data.node for data in node_data])
             if dry_run:
                 return result

@@ -280,6 +280,7 @@ class RawDocuments:
             result.warnings,
             result.masker,
             covered=result.covered,
+            node_ids=frozenset(node.id for node in nodes),
             documents=tuple(document_edits),
             notes=tuple(notes),
         )

@@ -178,6 +178,7 @@ class ChangeResult:
         readers: For each rule that is set or removed, the tasks that may read its key, by ID of the nodes that it
             affects (U33). Empty without manifests.
         can_deploy: Whether the change affects any node, and there is a Nailgun that can deploy it.
+        node_ids: The known nodes that the change applies to.
     """
 
     change: Change | None
@@ -190,6 +191,16 @@ class ChangeResult:
     covered: Mapping[Rule, Rule] = field(default_factory=dict)
     readers: Mapping[Rule, Mapping[str, tuple[str, ...]]] = field(default_factory=dict)
     can_deploy: bool = False
+    node_ids: frozenset[str] = frozenset()
+
+    @property
+    def concerned_ids(self) -> frozenset[str] | None:
+        """The IDs of the nodes to sync for this change, including new ones that it names. None means all nodes."""
+        rules = [status.override for status in self.statuses if isinstance(status.override, Rule)]
+        rules += self.change.removed if self.change else ()
+        if any(rule.scope.kind == "all" for rule in rules):
+            return None
+        return self.node_ids.union(rule.scope.name for rule in rules if rule.scope.kind == "node")
 
 
 @dataclass(frozen=True, kw_only=True)

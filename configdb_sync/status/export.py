@@ -15,7 +15,6 @@ from configdb_sync.status.history import StatusHistory
 from configdb_sync.status.reader import StatusReader
 from configdb_sync.status.render.single_file import render_single_file
 from configdb_sync.status.representations import EnvironmentStatus, EnvironmentSummary
-from configdb_sync.store.runs import RUNNING
 from configdb_sync.tenants.parameters import NumberedPageQuery, PageLimits
 from configdb_sync.tenants.registry import Registry
 
@@ -54,9 +53,8 @@ class StatusExport:
 
 
 def _has_failed(environment: EnvironmentStatus) -> bool:
-    last_run = environment.last_run
-    has_failed_run = last_run is not None and last_run.outcome not in {ExitCode.OK.name, RUNNING}
-    return environment.status != "DELETED" and (has_failed_run or environment.status == "ERROR")
+    has_error = environment.status == "ERROR" or bool(environment.nodes.failed)
+    return environment.status != "DELETED" and (environment.has_failed_run or has_error)
 
 
 def build_export(
@@ -71,7 +69,9 @@ def build_export(
 
     Raises ``SettingsError`` if the environment has no status.
     """
-    reader = StatusReader(registry, history, documents, limits=PageLimits(max_page_size=_NO_LIMIT), always_wait=True)
+    reader = StatusReader(
+        registry, history, documents, limits=PageLimits(max_page_size=_NO_LIMIT), clock=history.clock, always_wait=True
+    )
     environments = reader.list_environments(NumberedPageQuery(limit=_NO_LIMIT)).environments
     if environment_id is not None:
         environments = [environment for environment in environments if environment.environment == environment_id]

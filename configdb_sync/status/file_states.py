@@ -124,16 +124,14 @@ def compute_file_states(
 ) -> dict[str, FileStates]:
     """Return the states of each node's files by node ID, given the states of the keys and the open findings."""
     known_states: dict[tuple[str | None, str | None], set[State]] = defaultdict(set)
-    unchecked_ids: set[str | None] = set()
+    unchecked_ids = set()
     for key in key_states or ():
         if key.state is State.MISSING:
             unchecked_ids.add(key.node)
         for source in key.data_sources:
             known_states[key.node, source].add(key.state)
     for finding in findings:
-        if finding.kind is FindingKind.NODE_FAILED:
-            unchecked_ids.add(finding.node)
-        elif finding.kind in FILE_KINDS - {FindingKind.PENDING}:
+        if finding.kind in FILE_KINDS - {FindingKind.PENDING}:
             known_states[finding.node, finding.data_source].add(State.DRIFTED)
         elif finding.is_pending_without_keys:
             known_states[finding.node, finding.data_source].add(State.PENDING)

@@ -14,8 +14,11 @@ from configdb_sync.common.clock import Clock
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.findings.model import FindingKind
 from configdb_sync.findings.store import DELETED, SKIPPED, FindingCounts, FindingStore, WatchRound
+from configdb_sync.status.overview import summarize_nodes
+from configdb_sync.status.queries import collect_watch_problems
 from configdb_sync.store.database import Database
 from configdb_sync.store.runs import RUNNING, RunStore
+from configdb_sync.store.sync_states import read_matrix
 from configdb_sync.store.tenant_schema import HOLDINGS, TENANTS
 from configdb_sync.store.tracked_nodes import DeploymentCounts, TrackedNodeStore
 
@@ -27,8 +30,8 @@ GAUGES = {
     "watch_complete_timestamp_seconds": "End time of the last watch round that produced a plan",
     "watch_success": "Whether the last watch round checked the environment, or skipped it for an active run",
     "findings": "Open findings",
-    "nodes": "Nodes in the last plan",
-    "nodes_failed": "Nodes that could not be processed",
+    "nodes": "Nodes of the environment",
+    "nodes_failed": "Nodes on which their last sync or check failed",
     "keys_drifted": "Keys that were changed on a node since its last sync",
     "overrides": "Active rules and raw overrides",
     "overrides_without_effect": "Rules that fail to reach a node in their scope, and raw overrides that reach none",
@@ -83,6 +86,11 @@ def _iter_samples(database: Database, clock: Clock) -> Iterator[tuple[str, list[
             yield "last_run_timestamp_seconds", labels, last_run.started.timestamp()
             yield "last_run_success", labels, float(last_run.outcome == ExitCode.OK.name)
             yield "last_run_nodes_failed", labels, run_store.count_failed_nodes([last_run.id]).get(last_run.id, 0)
+        findings = finding_store.list_open(environment_id)
+        matrix = read_matrix(database, run_store, environment_id, (), collect_watch_problems(findings))
+        nodes = summarize_nodes(matrix, findings)
+        yield "nodes", labels, nodes.count
+        yield "nodes_failed", labels, len(nodes.failed)
         key_counts = TrackedNodeStore(database, environment_id).count_keys()
         yield "keys_pending", labels, key_counts.pending
         for name, count in _iter_key_samples(key_counts):
@@ -116,12 +124,10 @@ def _iter_round_samples(
     if watch_round.last_completed is None:
         return
     yield "watch_complete_timestamp_seconds", watch_round.last_completed.timestamp()
-    yield "nodes", watch_round.nodes or 0
     yield "overrides", watch_round.overrides or 0
     yield "overrides_expiring", watch_round.expiring or 0
     no_findings = FindingCounts()
     yield "keys_drifted", counts_by_kind.get(FindingKind.DRIFT, no_findings).total
-    yield "nodes_failed", counts_by_kind.get(FindingKind.NODE_FAILED, no_findings).findings
     yield "overrides_without_effect", counts_by_kind.get(FindingKind.OVERRIDE_WITHOUT_EFFECT, no_findings).findings
     yield "overrides_expired", counts_by_kind.get(FindingKind.OVERRIDE_EXPIRED, no_findings).findings
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 
 import sqlalchemy as sa
@@ -13,8 +13,10 @@ from configdb_sync.common.masking import Masker
 from configdb_sync.configdb.changes import list_versions, read_version
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import DocumentAddress, DocumentVersion
+from configdb_sync.findings.model import Finding, FindingKind
 from configdb_sync.status.history import StatusHistory
 from configdb_sync.store import tenant_schema
+from configdb_sync.store.runs import Problem
 from configdb_sync.store.sync_states import NodeRow, SyncMatrix, SyncState, read_matrix, read_matrix_version
 from configdb_sync.sync.diff import LeafChange, diff_documents
 from configdb_sync.tenants.queries import Page, build_page
@@ -104,20 +106,30 @@ def read_owners(connection: Connection, environment_id: int) -> dict[str, Source
 
 
 def read_node_matrix(
-    history: StatusHistory, data_sources: Collection[str], environment_id: int
+    history: StatusHistory, data_sources: Collection[str], environment_id: int, findings: Sequence[Finding]
 ) -> tuple[SyncMatrix, object]:
     """Return the state of each node and data source, and a stamp that changes whenever the matrix may have changed.
 
-    The columns are ``data_sources`` and all others that a run has recorded.
+    The columns are ``data_sources`` and all others that a run has recorded. ``findings`` are the open ones.
     """
-    cache_stamp = read_matrix_version(history.database, history.runs, environment_id)
+    watch_problems = collect_watch_problems(findings)
+    cache_stamp = (read_matrix_version(history.database, history.runs, environment_id), watch_problems)
     source_names = tuple(sorted(data_sources))
     matrix = history.cache.get_or_compute(
         ("matrix", environment_id, source_names),
         cache_stamp,
-        lambda: read_matrix(history.database, history.runs, environment_id, source_names),
+        lambda: read_matrix(history.database, history.runs, environment_id, source_names, watch_problems),
     )
     return matrix, cache_stamp
+
+
+def collect_watch_problems(findings: Iterable[Finding]) -> dict[str, list[Problem]]:
+    """Return the failures among open findings, by node ID."""
+    problems = defaultdict(list)
+    for finding in findings:
+        if finding.kind is FindingKind.NODE_FAILED and finding.node:
+            problems[finding.node].append(Problem(finding.data_source, finding.text))
+    return dict(problems)
 
 
 def filter_rows(rows: Sequence[NodeRow], node_text: str | None, status: str | None) -> Sequence[NodeRow]:

@@ -10,7 +10,6 @@ import contextlib
 import re
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
-from datetime import timedelta
 from itertools import islice
 from typing import TypeVar
 
@@ -20,6 +19,7 @@ from configdb_sync.common.clock import Clock, SystemClock
 from configdb_sync.configdb.addresses import Addresses
 from configdb_sync.configdb.model import DocumentAddress
 from configdb_sync.errors import ConfigDBSyncError, NotFoundError, SettingsError
+from configdb_sync.findings.model import Finding
 from configdb_sync.findings.store import FORGOTTEN, FindingStore
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.inventory.nodes import Node
@@ -29,7 +29,7 @@ from configdb_sync.overrides.states import State
 from configdb_sync.overrides.storage import OverrideStorage
 from configdb_sync.queries.results import SearchResult
 from configdb_sync.queries.search import KeyMatch, parse_pattern
-from configdb_sync.status import environment_lists, queries, representations
+from configdb_sync.status import environment_lists, overview, queries, representations
 from configdb_sync.status.documents import DocumentReader
 from configdb_sync.status.errors import StatusNotFoundError
 from configdb_sync.status.file_states import OverrideProgress, ProgressReader, compute_file_states, count_file_states
@@ -81,7 +81,6 @@ from configdb_sync.tenants.status_chain import DriverChain
 from configdb_sync.tenants.urls import build_next_url
 
 _VERSIONS_PER_PAGE = 10
-_RESOLVED_FINDINGS_PERIOD = timedelta(days=7)
 _MAX_FOUND_NODES = 100
 _RUN_ID_LENGTH = len("req-00000000-0000-0000-0000-000000000000")
 _VERSION_NUMBER = re.compile("[0-9]{1,18}")
@@ -116,6 +115,8 @@ class _EnvironmentFiles:
     overridden_ids: set[str]
     document_counts: dict[str, int]
     state_counts: dict[str, int]
+    node_states: dict[str, set[State]]
+    node_state_counts: dict[str, int]
     key_states: Sequence[KeyState] | None
     stamp: object
 
@@ -145,17 +146,11 @@ class StatusReader:
         limit = self.limits.select_page_size(query.limit)
         page = self.registry.read(lambda connection: queries.list_environments(connection, query.marker, limit))
         last_runs = self._read_last_runs([environment.environment_id for environment in page.items])
-        finding_counts = {
-            environment_id: sum(count for count, _ in counts_by_kind.values())
-            for environment_id, counts_by_kind in self._findings.count_open().items()
-        }
         deleted = self._findings.list_deleted()
         environments = [
-            representations.build_environment_status(
+            self._build_environment_status(
                 environment,
-                self.history.runs.get_environment_name(environment.environment_id),
                 last_runs.get(environment.environment_id),
-                finding_counts.get(environment.environment_id, 0),
                 is_deleted=environment.environment_id in deleted,
             )
             for environment in page.items
@@ -163,6 +158,28 @@ class StatusReader:
         ]
         return EnvironmentPage(
             environments=environments, environments_next=build_next_url("/environments", page.marker, limit=limit)
+        )
+
+    def _build_environment_status(
+        self, environment: queries.EnvironmentHoldings, last_run: RunItem | None, *, is_deleted: bool
+    ) -> representations.EnvironmentStatus:
+        environment_id = environment.environment_id
+        findings = self._findings.list_open(environment_id)
+        edits = overview.list_uploaded_edits(self._findings, environment_id)
+        _, matrix, stamp = self._read_matrix(environment_id, findings)
+        nodes = self.history.cache.get_or_compute(
+            ("summary", environment_id),
+            (stamp, findings, edits),
+            lambda: overview.summarize_nodes(matrix, findings, edits),
+        )
+        return representations.build_environment_status(
+            environment,
+            self.history.runs.get_environment_name(environment_id),
+            last_run,
+            len(findings),
+            nodes=nodes,
+            failure_details=overview.describe_failures(matrix),
+            is_deleted=is_deleted,
         )
 
     def get_matrix(self, environment_id: int, query: MatrixQuery) -> MatrixResult:
@@ -175,7 +192,7 @@ class StatusReader:
             rows = [
                 row
                 for row in queries.filter_rows(files.matrix.rows, query.node, query.status)
-                if query.state is None or any(query.state in states for states in files.states_by_node[row.node])
+                if query.state is None or query.state in files.node_states[row.node]
             ]
             rows.sort(key=lambda row: _rank_node_by_urgency(row, files))
             page = _paginate(rows, query.marker, limit, lambda row: row.node)
@@ -187,11 +204,14 @@ class StatusReader:
         nodes, next_marker = self.history.cache.get_or_compute(
             ("nodes", environment_id, limit, query), files.stamp, build_page_rows
         )
+        edited_ids = {edit.node for edit in overview.list_uploaded_edits(self._findings, environment_id)}
         view = MatrixView(
             environment=environment_id,
             node_count=len(files.matrix.rows),
             document_counts=files.document_counts,
             state_counts=files.state_counts,
+            node_state_counts=files.node_state_counts,
+            edited_nodes=[row.node for row in files.matrix.rows if row.node in edited_ids],
             last_run=self._read_last_runs([environment_id]).get(environment_id),
             data_sources=[
                 representations.build_matrix_column(name, files.owners.get(name)) for name in files.matrix.data_sources
@@ -201,9 +221,9 @@ class StatusReader:
         )
         return MatrixResult(view, is_fresh, (files.stamp, limit, query))
 
-    def count_file_states(self, environment_id: int) -> dict[str, int]:
-        """Return the number of an environment's files in each state, as the matrix has them."""
-        return self._read_files(environment_id).state_counts
+    def count_node_states(self, environment_id: int) -> dict[str, int]:
+        """Return the number of an environment's nodes in each state, as the matrix has them."""
+        return self._read_files(environment_id).node_state_counts
 
     def get_node(self, environment_id: int, node_id: str) -> NodeView:
         """Return a node with its files, overrides, findings and recent changes."""
@@ -227,6 +247,7 @@ class StatusReader:
             overrides = [environment_lists.build_override_item(status, owners) for status in statuses if status.nodes]
             changes = self._list_node_changes(environment_id, node, file_items)
         findings = [finding for finding in self._findings.list_open(environment_id) if finding.node == node_id]
+        edits = overview.list_uploaded_edits(self._findings, environment_id)
         return NodeView(
             **msgspec.structs.asdict(environment_lists.build_node_item(stored_row, node)),
             environment=environment_id,
@@ -238,6 +259,7 @@ class StatusReader:
             overrides=overrides,
             removed=self._list_removed_overrides(files, node_id),
             findings=findings,
+            uploaded_edits=[edit for edit in edits if edit.node == node_id],
             changes=changes,
         )
 
@@ -350,7 +372,7 @@ class StatusReader:
         findings = environment_lists.filter_findings(self._findings.list_open(environment_id), query.text)
         limit = self.limits.select_page_size(query.limit)
         page = _paginate(findings, query.marker, limit, environment_lists.format_finding_marker)
-        since = self.clock.now() - _RESOLVED_FINDINGS_PERIOD
+        since = self.clock.now() - overview.RECENT_PERIOD
         resolved_findings = self._findings.list_resolved_since(since, environment_id)
         return FindingPage(
             environment=environment_id,
@@ -451,16 +473,21 @@ class StatusReader:
         details = "; ".join(problem.message for problem in problems if problem.data_source in {None, view.name})
         return msgspec.structs.replace(view, status="ERROR" if details else "ACTIVE", status_details=details or None)
 
-    def _read_matrix(self, environment_id: int) -> tuple[dict[str, SourceOwner], SyncMatrix, object]:
-        """Return the owners by data source, the matrix, and its stamp."""
+    def _read_matrix(
+        self, environment_id: int, findings: Sequence[Finding] | None = None
+    ) -> tuple[dict[str, SourceOwner], SyncMatrix, object]:
+        """Return the owners by data source, the matrix, and its stamp. ``findings`` are the open ones, if known."""
+        if findings is None:
+            findings = self._findings.list_open(environment_id)
         owners = self.read_owners(environment_id)
-        matrix, stamp = queries.read_node_matrix(self.history, owners, environment_id)
+        matrix, stamp = queries.read_node_matrix(self.history, owners, environment_id, findings)
         if not matrix.data_sources and matrix.latest_run is None:
             self._check_environment_exists(environment_id)
         return owners, matrix, stamp
 
     def _read_files(self, environment_id: int, *, wait: bool = False) -> _EnvironmentFiles:
-        owners, matrix, matrix_stamp = self._read_matrix(environment_id)
+        findings = self._findings.list_open(environment_id)
+        owners, matrix, matrix_stamp = self._read_matrix(environment_id, findings)
         get_client, progress = None, OverrideProgress()
         if self.documents is not None:
             get_client = self.documents.get_client
@@ -468,11 +495,11 @@ class StatusReader:
                 matrix, matrix_stamp
             )
         addresses = self.history.get_addresses(environment_id, get_client, matrix_stamp)
-        findings = self._findings.list_open(environment_id)
         stamp = (matrix_stamp, owners, addresses.levels, progress.stamp, findings)
 
         def build() -> _EnvironmentFiles:
             states_by_node = compute_file_states(matrix, progress.key_states, findings)
+            node_states = {row.node: overview.compute_node_states(row, states_by_node[row.node]) for row in matrix.rows}
             nodes: dict[str, Node] = {}
             if progress.stamp is not None:  # Otherwise ConfigDB is unavailable, and the matrix must do without it.
                 with contextlib.suppress(ConfigDBSyncError):
@@ -486,6 +513,8 @@ class StatusReader:
                 environment_lists.find_overridden_ids(matrix.rows, progress.summaries, addresses),
                 representations.count_documents(matrix.rows),
                 count_file_states(states_by_node.values()),
+                node_states,
+                overview.count_node_states(node_states.values()),
                 progress.key_states,
                 stamp,
             )
@@ -571,9 +600,8 @@ class StatusReader:
 
 def _rank_node_by_urgency(row: NodeRow, files: _EnvironmentFiles) -> tuple[bool, ...]:
     """Return a sort key that puts failed nodes first, then those with something outstanding, then overridden ones."""
-    states = set().union(*files.states_by_node[row.node])
+    states = files.node_states[row.node]
     return (
-        not (row.failed or row.problems),
         *(state not in states for state in (State.FAILED, State.PENDING, State.DRIFTED, State.SYNCED)),
         row.node not in files.overridden_ids,
     )

@@ -11,6 +11,7 @@ from typing import Literal
 import msgspec
 from msgspec import UNSET
 
+from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.jsonvalues import ABSENT, Json
 from configdb_sync.common.masking import Masker
 from configdb_sync.configdb.addresses import Addresses
@@ -21,7 +22,7 @@ from configdb_sync.overrides.results import OverrideOutput
 from configdb_sync.overrides.states import State
 from configdb_sync.queries.explanation import Explanation
 from configdb_sync.status.queries import EnvironmentHoldings, SourceOwner, VersionChanges
-from configdb_sync.store.runs import RunNode, StoredRun
+from configdb_sync.store.runs import RUNNING, RunNode, StoredRun
 from configdb_sync.store.sync_states import NodeRow, SyncState
 from configdb_sync.sync.effective_leaves import Leaf
 from configdb_sync.sync.render.outputs import ProblemOutput, ReportOutput, UnsafeChangeOutput
@@ -113,6 +114,18 @@ class EnvironmentLinks(Body, kw_only=True):
     findings: str
 
 
+class NodeSummary(Body, kw_only=True):
+    """The number of an environment's nodes, and the IDs of those that need attention.
+
+    The edited nodes are those from which a sync has uploaded an edit in the last seven days.
+    """
+
+    count: Count
+    failed: list[str]
+    drifted: list[str]
+    edited: list[str]
+
+
 class EnvironmentStatus(Body, kw_only=True):
     """The status of an environment, with its name in the Fuel UI, its last run and the number of open findings."""
 
@@ -125,6 +138,12 @@ class EnvironmentStatus(Body, kw_only=True):
     last_run: RunItem | None
     links: EnvironmentLinks
     finding_count: Count
+    nodes: NodeSummary
+
+    @property
+    def has_failed_run(self) -> bool:
+        """Whether the last run has failed or died."""
+        return self.last_run is not None and self.last_run.outcome not in {ExitCode.OK.name, RUNNING}
 
 
 class EnvironmentSummary(EnvironmentStatus, kw_only=True):
@@ -183,6 +202,8 @@ class MatrixView(Body, kw_only=True):
     node_count: Count
     document_counts: dict[str, Count]
     state_counts: dict[str, Count]
+    node_state_counts: dict[str, Count]
+    edited_nodes: list[str]
     last_run: RunItem | None
     data_sources: list[MatrixColumn]
     nodes: list[MatrixRow]
@@ -346,6 +367,7 @@ class NodeView(NodeItem, kw_only=True):
     overrides: list[OverrideItem]
     removed: list[RemovedOverrideItem]
     findings: list[StoredFinding]
+    uploaded_edits: list[StoredFinding]
     changes: list[NodeChangeItem]
 
 
@@ -386,16 +408,21 @@ def build_environment_status(
     last_run: RunItem | None,
     finding_count: int,
     *,
+    nodes: NodeSummary,
+    failure_details: str | None,
     is_deleted: bool,
 ) -> EnvironmentStatus:
-    """Return the status of an environment."""
+    """Return the status of an environment. ``failure_details`` describes its failed nodes, if there are any."""
     environment_id, counts = environment.environment_id, environment.counts
     url = build_environment_url(environment_id)
+    status, details = format_status(counts.status), counts.details or "no node files synced"
+    if failure_details and status != "BUILD":  # The registry knows only what syncs have found.
+        status, details = "ERROR", failure_details
     return EnvironmentStatus(
         environment=environment_id,
         name=name,
-        status="DELETED" if is_deleted else format_status(counts.status),
-        status_details="deleted in Fuel" if is_deleted else counts.details or "no node files synced",
+        status="DELETED" if is_deleted else status,
+        status_details="deleted in Fuel" if is_deleted else details,
         data_source_count=counts.size,
         tenants=[
             TenantShare(
@@ -412,6 +439,7 @@ def build_environment_status(
             matrix=f"{url}/matrix", runs=f"{url}/runs", overrides=f"{url}/overrides", findings=f"{url}/findings"
         ),
         finding_count=finding_count,
+        nodes=nodes,
     )
 
 

@@ -140,11 +140,19 @@ def read_matrix(
     run_store: RunStore,
     environment_id: int,
     data_sources: Collection[str],
+    watch_problems: Mapping[str, Sequence[Problem]] | None = None,
 ) -> SyncMatrix:
-    """Return an environment's matrix for ``data_sources`` and all others that have records."""
+    """Return an environment's matrix for ``data_sources`` and all others that have records.
+
+    ``watch_problems`` are the failures that the watch has found, by node ID. They count like those of a sync.
+    """
     fqdns, documents, problems = database.read(
         lambda connection: _read_fqdns_sources_and_problems(connection, environment_id)
     )
+    for node_id, node_problems in (watch_problems or {}).items():
+        fqdns.setdefault(node_id, None)
+        failed_sources = {problem.data_source for problem in problems.setdefault(node_id, [])}
+        problems[node_id] += [problem for problem in node_problems if problem.data_source not in failed_sources]
     inputs = MatrixInput(fqdns, documents, problems, _list_last_runs_of_nodes(run_store, environment_id, set(fqdns)))
     return build_matrix(environment_id, inputs, data_sources)
 

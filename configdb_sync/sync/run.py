@@ -17,6 +17,7 @@ from configdb_sync.common.clock import Clock
 from configdb_sync.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.common.jsonvalues import Document
 from configdb_sync.common.masking import Masker
+from configdb_sync.common.names import natural_sort_key
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.errors import BusyError, ConfigDBError, ConfigDBSyncError, NodeError, OutOfTimeError
 from configdb_sync.inventory.nodes import Node, select_nodes
@@ -178,12 +179,14 @@ class Run:
         }
         context.records.save_fingerprints(fingerprints)
         context.records.save_fqdns({plan.node: plan.fqdn for plan in plans if plan.fqdn})
+        if options.within is not None:  # These are only reported. It takes a full sync to mark a node as missing.
+            progress.missing_ids = tuple(sorted(options.within.difference(node_ids), key=natural_sort_key))
         failpoints.hit("run-done")
         return progress.build_report()
 
     def _collect_found_ids(self, plans: list[NodePlan], node_ids: list[str]) -> set[str] | None:
         """Return the IDs of all nodes that the source has, or None if the run looked only for some."""
-        return None if self.options.nodes else set(node_ids) - {plan.node for plan in plans if plan.is_silent}
+        return None if self.options.is_narrowed else set(node_ids) - {plan.node for plan in plans if plan.is_silent}
 
     def _find_missing_ids(self, context: RunContext, plans: list[NodePlan], node_ids: list[str]) -> tuple[str, ...]:
         """Return the IDs of the nodes that were synced before but were not found now."""
@@ -209,6 +212,8 @@ class Run:
         """Load the environment. Return the run's context and the selected ``node_ids`` in their original order."""
         options = self.options
         selected_ids = {node.id for node in select_nodes([*map(Node, node_ids)], options.nodes)}
+        if options.within is not None:
+            selected_ids &= options.within
         node_ids = [node_id for node_id in node_ids if node_id in selected_ids]
         remote = RemoteEnvironment(self.client, options, self.owners, self.masker.secret_fields)
         remote.load()
@@ -316,7 +321,7 @@ class RunSession:
             yield self.deadline.with_guard(lease.check)
 
     def _open_journal(self) -> RunJournal:
-        return RunJournal(self.run.database, self.info, self.run.clock, all_nodes=not self.run.options.nodes)
+        return RunJournal(self.run.database, self.info, self.run.clock, all_nodes=not self.run.options.is_narrowed)
 
     def _load_approved_changes(self, deadline: Deadline) -> frozenset[UnsafeChange]:
         """Return the approved unsafe changes. A digest that no run has reported yet is matched against a new plan."""

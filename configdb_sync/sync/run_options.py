@@ -45,6 +45,7 @@ class RunOptions:
     Attributes:
         environment: The environment's ID, which the facts of each node must confirm (U4).
         nodes: The IDs of the nodes to process. Empty means all.
+        within: If set, leave out all nodes with other IDs. Unlike ``nodes``, these may be offline or gone.
         levels: The hierarchy as (level name, template) pairs, from the outermost level to the node's.
         data_sources: Entries to add to the default list of data sources (U7).
         parallel: The number of nodes to process at once.
@@ -64,11 +65,17 @@ class RunOptions:
     unsafe_share: float = 0.5
     plan_digest: str | None = None
     stage: Stage | None = None
+    within: frozenset[str] | None = None
 
     def check(self) -> None:
         """Raise ``SettingsError`` for invalid options, which would otherwise be reported once for each node."""
         check_entries(self.data_sources)
         self.addresses.validate()
+
+    @property
+    def is_narrowed(self) -> bool:
+        """Whether the run looks only at some of the nodes."""
+        return bool(self.nodes) or self.within is not None
 
     @property
     def ambiguity_winner(self) -> Accept:

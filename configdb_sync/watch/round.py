@@ -29,7 +29,7 @@ from configdb_sync.findings.detection import (
     is_unreadable,
 )
 from configdb_sync.findings.lifecycle import can_judge_nodes, record_check
-from configdb_sync.findings.model import Finding, StoredFinding
+from configdb_sync.findings.model import Finding, FindingKind, StoredFinding
 from configdb_sync.findings.overrides import OverrideFindings
 from configdb_sync.findings.store import SKIPPED, FindingStore, WatchRound
 from configdb_sync.overrides.manager import OverrideManager
@@ -70,6 +70,11 @@ class WatchResult:
     def needs_sync(self) -> bool:
         """Whether something is waiting for a sync."""
         return self.has_plan and any(finding.kind in FIXED_BY_SYNC_KINDS for finding in self.findings)
+
+    @property
+    def pending_ids(self) -> set[str]:
+        """The IDs of the nodes with files that are waiting for a sync."""
+        return {finding.node for finding in self.findings if finding.kind is FindingKind.PENDING and finding.node}
 
 
 @dataclass(frozen=True)

@@ -11,18 +11,16 @@ from typing import Any
 from prometheus_client.parser import text_string_to_metric_families
 
 from configdb_sync.api.override_manager import open_manager
-from configdb_sync.api.service import ServiceApi
 from configdb_sync.api.tracking import refresh_deployments
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.overrides.progress import KeyState
 from configdb_sync.overrides.states import State
 from configdb_sync.status.gauges import render_gauges
-from configdb_sync.status.history import StatusHistory
 from configdb_sync.status.parameters import MatrixQuery
-from configdb_sync.status.reader import StatusReader
 from tests.hiera.ruby_oracle import RubyOracle
 from tests.overrides.model import Files
 from tests.support.cloud import Cloud
+from tests.support.overview import open_status_reader
 
 File = tuple[str, str]
 """A node ID and a data source."""
@@ -51,10 +49,7 @@ class Outputs:
 
     def read_page(self) -> dict[File, Sequence[State]]:
         """Return the states of the files on the status page, and check its counts."""
-        session = self.cloud.env.session
-        with closing(session.open_registry()) as registry, session.open_client() as client:
-            history = StatusHistory(registry.database, session.clock, session.settings.levels)
-            reader = StatusReader(registry, history, ServiceApi(session, lambda: client), clock=session.clock)
+        with open_status_reader(self.cloud) as reader:
             view = reader.get_matrix(self.cloud.environment_id, MatrixQuery()).view
         files: dict[File, Sequence[State]] = {
             (row.node, column.name): states

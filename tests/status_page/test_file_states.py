@@ -114,7 +114,7 @@ def test_files_of_a_missing_node_are_not_current(cloud: WatchedCloud) -> None:
     shutil.rmtree(cloud.nodes / "node-3")
     cloud.run("sync")
     cloud.run("override", "set", "max_overflow=40", "--role", "compute")
-    assert cloud.reader.count_file_states(1)["pending"] == 1
+    assert cloud.reader.count_node_states(1)["pending"] == 1
     assert cloud.list_unfinished_files().get("3/globals") == "unknown"
 
 
@@ -157,7 +157,7 @@ def test_watch_reveals_drifted_and_unreadable_files(cloud: WatchedCloud) -> None
     cloud.run("override", "set", "max_overflow=40", "--node", 2)
     cloud.run("watch", "--no-notify")
     states = cloud.list_unfinished_files()
-    assert [states[f"{node}/globals"] for node in "123"] == ["unknown", "pending", "drifted"]
+    assert [states[f"{node}/globals"] for node in "123"] == ["failed", "pending", "drifted"]
     assert "3/astute" not in states
     assert cloud.render_file().count(">1 drifted<") == 2, "a pending override is no drift"
 
@@ -176,7 +176,7 @@ def test_files_are_unknown_until_the_overrides_have_been_read(
         return list_key_states(api, environment_id)
 
     monkeypatch.setattr(ServiceApi, "list_key_states", fail_and_then_block)
-    assert cloud.reader.count_file_states(1)["current"] == 0
+    assert cloud.reader.count_node_states(1)["current"] == 0
     monkeypatch.setattr(file_states, "MAX_AWAITED_NODES", 2)
     try:
         assert set(cloud.list_unfinished_files().values()) == {"unknown"}

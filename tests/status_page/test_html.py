@@ -160,7 +160,7 @@ def test_standalone_file_shows_no_relative_times() -> None:
     text = macros.last_run(RUN, None, FileLinks())
     assert "11:58:00" in text
     assert "ago" not in text
-    assert "(" not in text
+    assert "(on 1 node)" in text
 
 
 def test_cached_matrix_cells_link_to_the_level_of_their_row() -> None:

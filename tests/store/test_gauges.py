@@ -50,6 +50,8 @@ def test_environment_without_a_watch_round_has_only_run_gauges(store_database: D
     assert read_samples(store_database, clock) == {}
     record_run(store_database, clock, "req-1", "PARTIAL")
     assert read_samples(store_database, clock) == {
+        "5 nodes": 1,
+        "5 nodes_failed": 1,
         "5 last_run_timestamp_seconds": clock.now().timestamp(),
         "5 last_run_success": 0,
         "5 last_run_nodes_failed": 1,
@@ -74,7 +76,7 @@ def test_round_and_open_findings_are_exported(
         "5 watch_timestamp_seconds": now.timestamp(),
         "5 watch_complete_timestamp_seconds": now.timestamp(),
         "5 watch_success": 1,
-        "5 nodes": 12,
+        "5 nodes": 1,
         "5 nodes_failed": 1,
         "5 keys_pending": 0,
         "5 keys_drifted": 5,

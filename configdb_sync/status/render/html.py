@@ -36,11 +36,11 @@ TEMPLATE_DIRECTORY = Path(__file__).parent / "templates"
 MAX_VALUE_LENGTH = 400
 """Longer values are truncated and followed by their length."""
 FILE_STATE_DESCRIPTIONS = {
-    State.FAILED: "The last sync failed.",
+    State.FAILED: "A sync or the watch could not process a file.",
     State.SYNCING: "A sync is in progress.",
-    State.PENDING: "The file is waiting for a sync.",
-    State.DRIFTED: "The watch found that the file was changed on the node.",
-    State.SYNCED: "An override has changed the file, and is not known to be deployed.",
+    State.PENDING: "A file is waiting for a sync.",
+    State.DRIFTED: "The watch found that a file was changed on the node.",
+    State.SYNCED: "An override is synced, but no deployment is known to have followed.",
     State.UNKNOWN: "The node or its overrides could not be checked yet.",
     State.CURRENT: "Nothing is known to need a sync or a deployment.",
 }
@@ -161,6 +161,11 @@ def suggest_command(state: str, environment_id: int, node_ids: Sequence[str] = (
     return f"configdb-sync {_COMMANDS[state]} --env {environment_id}{selection}"
 
 
+def format_state(state: str) -> str:
+    """Return the label of a state. The word "synced" alone would look finished."""
+    return "not deployed yet" if state == State.SYNCED else state
+
+
 def group_by_cause(problems: Iterable[ProblemOutput]) -> list[list[ProblemOutput]]:
     """Group the problems that differ only in where they occurred (U14)."""
     problems_by_cause = defaultdict(list)
@@ -204,6 +209,7 @@ def get_jinja_environment() -> Environment:
         "size": format_size,
         "time": _format_time,
         "age": format_age,
+        "state_label": format_state,
         "status_class": get_status_css_class,
     }
     # Unlike "is defined", this test fails for a misspelled field instead of silently returning false.

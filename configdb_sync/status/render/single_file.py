@@ -96,7 +96,7 @@ def render_single_file(reader: StatusReader, environments: Sequence[EnvironmentS
     variables = html.build_base_context(now) | {
         "policy": html.build_security_policy(is_served_over_http=False),
         "navigation": Navigation(anchors),
-        "state_counts": {section.matrix.environment: section.matrix.state_counts for section in sections},
+        "state_counts": {section.matrix.environment: section.matrix.node_state_counts for section in sections},
     }
     return html.render("file.html", **variables, environments=environments, links=links, sections=sections)
 

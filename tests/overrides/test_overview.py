@@ -1,0 +1,139 @@
+"""The overview describes the cloud, whatever the last run covered, and a command syncs only its nodes (U29, U36)."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.sync.run_options import Stage
+from tests.support.cloud import Cloud
+from tests.support.overview import assert_overview_is_sum_of_nodes
+
+pytestmark = pytest.mark.slow
+NODE_IDS = (1, 2, 3)
+
+
+@pytest.fixture
+def server() -> str:
+    return "sqlite"
+
+
+@pytest.fixture
+def cloud(empty_cloud: Cloud) -> Cloud:
+    cloud = empty_cloud
+    for node_id in NODE_IDS:
+        cloud.add_node(node_id, "primary-controller" if node_id == 1 else "compute")
+        cloud.write(node_id, "globals", {"debug": False})
+    cloud.sync()
+    return cloud
+
+
+def render_page(cloud: Cloud, directory: Path) -> str:
+    cloud.cli("status", "--html", directory / "status.html")
+    return (directory / "status.html").read_text()
+
+
+def count_nodes_of_last_run(cloud: Cloud) -> int:
+    return int(cloud.cli("status", "-f", "json").json["environments"][0]["last_run"]["node_count"])
+
+
+@pytest.mark.parametrize("finder", ["watch", "sync"])
+@pytest.mark.parametrize("source", ["globals", "astute"])
+def test_failure_outlasts_runs_on_other_nodes(cloud: Cloud, tmp_path: Path, finder: str, source: str) -> None:
+    assert "could not" not in render_page(cloud, tmp_path), "a healthy cloud has no legend about failures"
+    cloud.path(3, source).write_text("a: [")
+    assert cloud.cli(finder).code == ExitCode.PARTIAL
+    for command in ("sync --node 2", "override set workers=5 --node 1 --sync", "sync --stage pre --node 1"):
+        assert cloud.cli(*command.split()).code == ExitCode.OK
+        pages = assert_overview_is_sum_of_nodes(cloud, node_ids=NODE_IDS, failed_ids=[3])
+    assert {file.data_source for file in pages["3"].files if "failed" in file.states} == {source, "globals"}
+    assert cloud.cli("status").out.splitlines()[1].split()[:4] == ["5", "ERROR", "3", "1"]
+    page = render_page(cloud, tmp_path)
+    assert "3 nodes, 1 failed" in page
+    assert "1 not deployed yet" in page
+    cloud.rewrite(3, source)
+    cloud.sync(node=3)
+    assert_overview_is_sum_of_nodes(cloud, node_ids=NODE_IDS, failed_ids=[])
+
+
+def test_nodes_that_only_the_watch_knows_to_be_broken_count_until_they_are_forgotten(cloud: Cloud) -> None:
+    cloud.add_node(4)
+    cloud.path(4).write_text("a: [")
+    cloud.remove_node(3)
+    cloud.cli("watch")
+    assert_overview_is_sum_of_nodes(cloud, node_ids=[1, 2, 3, 4], failed_ids=[3, 4])
+    assert cloud.cli("node", "forget", 3, "--remove").code == ExitCode.OK
+    assert_overview_is_sum_of_nodes(cloud, node_ids=[1, 2, 4], failed_ids=[4])
+
+
+def test_broken_file_does_not_keep_the_findings_of_other_files_open(cloud: Cloud) -> None:
+    cloud.edit(3, "astute", "workers: 2", "workers: 3")
+    cloud.path(3, "globals").write_text("a: [")
+    cloud.cli("watch")
+    cloud.cli("sync")
+    pages = assert_overview_is_sum_of_nodes(cloud, failed_ids=[3])
+    assert [(finding.kind, finding.data_source) for finding in pages["3"].findings] == [("node-failed", "globals")]
+
+
+@pytest.mark.parametrize(
+    ("command", "node_count", "workers"),
+    [
+        ("override set workers=9 --node 2 --sync", 1, [2, 9, 2]),
+        ("override set workers=9 --role compute --sync", 2, [2, 9, 9]),
+        ("override set workers=9 --all --sync", 3, [9, 7, 9]),
+        ("override unset workers --node 2 --sync", 1, [2, 2, 2]),
+        ("history undo 1 --sync", 1, [2, 2, 2]),
+    ],
+)
+def test_change_syncs_only_its_nodes_and_accepts_no_edit(
+    cloud: Cloud, command: str, node_count: int, workers: list[int]
+) -> None:
+    if "--role" not in command:
+        cloud.env.overrides.set("workers", 7, node=2)
+        cloud.sync()
+    for node_id in (1, 2):
+        cloud.edit(node_id, "astute", "port: 1", "port: 5")
+    cloud.cli("watch")
+    assert cloud.cli(*command.split()).code == ExitCode.OK
+    assert (count_nodes_of_last_run(cloud), cloud.read_key("workers", NODE_IDS)) == (node_count, workers)
+    for watch in (("watch", "--last"), ("watch",)):
+        assert "drifted: nodes 1, 2 astute" in cloud.cli(*watch).out
+    (finding,) = assert_overview_is_sum_of_nodes(cloud)["1"].findings
+    assert finding.changes == ("~ nova.port: 1 -> 5",)
+
+
+def test_change_for_a_role_does_not_fail_over_a_node_that_is_gone(cloud: Cloud) -> None:
+    cloud.remove_node(3)
+    result = cloud.cli("override", "set", "workers=9", "--role", "compute", "--sync")
+    assert (result.code, cloud.read_key("workers")) == (ExitCode.OK, [2, 9])
+    assert "node 3 not found" in result.out
+
+
+def test_watch_syncs_only_the_pending_nodes(cloud: Cloud) -> None:
+    cloud.env.overrides.set("workers", 9, node=2)
+    assert cloud.cli("watch", "--apply").code == ExitCode.OK
+    assert (count_nodes_of_last_run(cloud), cloud.read_key("workers")) == (1, [2, 9])
+
+
+@pytest.mark.parametrize("stage", [None, Stage.PRE])
+def test_uploaded_edit_is_shown_for_a_week_without_an_alarm(cloud: Cloud, tmp_path: Path, stage: Stage | None) -> None:
+    cloud.edit(2, "globals", "false", "true")
+    cloud.sync(stage=stage)
+    cloud.sync(node=1)
+    assert cloud.cli("watch").code == ExitCode.OK
+    (edit,) = assert_overview_is_sum_of_nodes(cloud)["2"].uploaded_edits
+    assert edit.changes == ("~ debug: false -> true",)
+    status = cloud.cli("status", "--exit-code")
+    assert status.code == ExitCode.OK
+    assert "uploaded edits from node 2" in status.out + status.err
+    assert "uploaded edits from node 2" in render_page(cloud, tmp_path)
+    cloud.clock.advance(8 * 86400)
+    assert assert_overview_is_sum_of_nodes(cloud)["2"].uploaded_edits == []
+
+
+def test_fuels_own_change_is_no_uploaded_edit(cloud: Cloud) -> None:
+    cloud.rewrite(2, workers=3)
+    cloud.sync(stage=Stage.PRE)
+    assert assert_overview_is_sum_of_nodes(cloud)["2"].uploaded_edits == []
