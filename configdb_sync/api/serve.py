@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any, Literal
 
 from configdb_sync.api.session import Session
+from configdb_sync.api.sync_hooks import SessionHooks
 from configdb_sync.common.private_files import read_private_file
 from configdb_sync.configdb_server import app
 from configdb_sync.configdb_server.messages import ServerLimits
@@ -143,6 +144,7 @@ def _build_server_settings(session: Session, options: ConfigDBServerOptions) -> 
         transport=options.transport,
         access=create_access,
         database_url=session.configdb_database_url,
+        create_hooks=functools.partial(SessionHooks, session),
         policy=create_policy,
         unauthenticated=options.auth == "none",
         limits=ServerLimits(max_body_bytes=options.body_limit * 1024 * 1024, max_versions=options.versions),

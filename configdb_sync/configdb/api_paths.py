@@ -11,7 +11,7 @@ from configdb_sync.configdb.model import ChangeAuthor
 from configdb_sync.errors import SettingsError
 
 WHOLE_DOCUMENT_HEADERS = {RENDERED_HEADER: "include"}
-"""Without these, the embedded server hides and protects the rendered blocks in a node's overrides."""
+"""Without these, the embedded server takes the client for another tool, and hides the rendered blocks from it."""
 
 _NAME_HINT = f"use 1 to {MAX_NAME_LENGTH} characters, excluding / and NUL"
 

@@ -98,7 +98,9 @@ class ServerConnection:
 
     def get(self, path: str, response_type: type[T], *, retry_on_conflict: bool = False) -> T:
         """GET a path and convert the response to ``response_type``."""
-        call = ApiCall("GET", path, idempotent=True, retry_on_conflict=retry_on_conflict)
+        call = ApiCall(
+            "GET", path, headers=api_paths.WHOLE_DOCUMENT_HEADERS, idempotent=True, retry_on_conflict=retry_on_conflict
+        )
         return self._convert_response(call, self.call(call), response_type)
 
     def get_document(self, path: str, loads: Callable[[bytes], Json]) -> tuple[dict[str, Json], str | None]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 
@@ -22,6 +22,7 @@ from configdb_sync.configdb_server.errors import (
     KeyPathError,
     MissingObjectError,
     RequestError,
+    RetryLaterError,
     StaleETagError,
     TooLargeError,
 )
@@ -36,6 +37,7 @@ from configdb_sync.configdb_server.messages import (
 )
 from configdb_sync.configdb_server.routes import OPEN_PATHS, match_route, remove_prefix
 from configdb_sync.configdb_server.schema import open_configdb
+from configdb_sync.configdb_server.synced_environments import SyncHooks, call_handler
 from configdb_sync.errors import DamagedStateError, StateError
 from configdb_sync.policy.rules import build_default_rules
 from configdb_sync.store.damage import build_damage_error
@@ -60,6 +62,7 @@ STATUS_CODES: dict[type[RequestError], int] = {
     StaleETagError: 412,
     TooLargeError: 413,
     InvalidDataError: 422,
+    RetryLaterError: 503,
 }
 
 
@@ -75,6 +78,7 @@ class ConfigDBApplication:
     behind_proxy: bool = field(kw_only=True)
     render_metrics: Callable[[], bytes] | None = field(default=None, kw_only=True)
     in_process: bool = field(default=False, kw_only=True)
+    hooks: SyncHooks | None = field(default=None, kw_only=True)
     content_reader: ContentReader = field(default_factory=ContentReader, init=False)
 
     def __call__(self, environ: WSGIEnvironment, start_response: StartResponse) -> Iterable[bytes]:
@@ -94,6 +98,11 @@ class ConfigDBApplication:
         response.headers["Cache-Control"] = "no-store"
         return response(environ, start_response)
 
+    def with_hooks(self, create_hooks: Callable[[ConfigDBApplication], SyncHooks]) -> ConfigDBApplication:
+        """Return a server for other tools. ``create_hooks`` receives an unrestricted one, for the hooks' requests."""
+        unrestricted = replace(self, access=OpenAccess(), policy=None, behind_proxy=False, in_process=True)
+        return replace(self, hooks=create_hooks(unrestricted))
+
     def close(self) -> None:
         """Close the database connections."""
         self.database.close()
@@ -110,6 +119,8 @@ class ConfigDBApplication:
         )
         if self.policy is not None:
             request = authorize(self.policy, caller, request, route, arguments)
+        if self.hooks is not None:
+            return call_handler(self.hooks, request, route, arguments)
         return route.handler(request, **arguments)
 
     def _authenticate(self, request: Request) -> Caller:
@@ -129,6 +140,8 @@ def _log_and_convert_error(error: Exception) -> HTTPError:
             return error
         case RequestError():
             headers = [("ETag", f'"{error.etag}"')] if isinstance(error, StaleETagError) else []
+            if isinstance(error, RetryLaterError):
+                headers.append(("Retry-After", "5"))
             return http_error(STATUS_CODES[type(error)], error.message, *headers)
         case DamagedStateError():
             log.error("%s", error)
@@ -208,6 +221,7 @@ class ServerSettings:
     transport: TransportOptions
     access: Callable[[], Access]
     database_url: str = field(repr=False)
+    create_hooks: Callable[[ConfigDBApplication], SyncHooks]
     policy: Callable[[], Policy] | None = None
     unauthenticated: bool = False
     limits: ServerLimits = field(default_factory=ServerLimits)
@@ -244,7 +258,7 @@ def serve(settings: ServerSettings, announce: Callable[[str], None]) -> None:
             connections=options.threads,
             behind_proxy=options.behind_proxy,
             render_metrics=settings.render_metrics,
-        )
+        ).with_hooks(settings.create_hooks)
         close_all_databases()
 
     run_service(

@@ -32,6 +32,10 @@ class TooLargeError(RequestError):
     """A document exceeds a size limit."""
 
 
+class RetryLaterError(RequestError):
+    """The request cannot be completed now, for example during a sync."""
+
+
 @dataclass(eq=False)
 class StaleETagError(RequestError):
     """A precondition failed. ``etag`` is the current ETag."""

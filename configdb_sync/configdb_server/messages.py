@@ -18,6 +18,7 @@ from werkzeug.wrappers import Request
 from configdb_sync.common import jsonvalues
 from configdb_sync.common.clock import to_microseconds
 from configdb_sync.common.jsonvalues import Json
+from configdb_sync.common.names import RENDERED_HEADER
 from configdb_sync.common.package import __version__
 from configdb_sync.configdb_server.api_types import ErrorResponse
 from configdb_sync.configdb_server.contents import ContentReader, DocumentContent, check_value_count
@@ -94,6 +95,11 @@ class ConfigDBRequest:
     def args(self) -> MultiDict[str, str]:
         """The query parameters."""
         return self.http.args
+
+    @property
+    def is_own_client(self) -> bool:
+        """Whether the client resolves names, renders overrides and records its changes itself, as a sync does."""
+        return self.http.headers.get(RENDERED_HEADER) == "include"
 
     def read_json(self) -> Json:
         """Parse the body as JSON."""

@@ -14,7 +14,7 @@ import msgspec
 from sqlalchemy import Connection, select
 
 from configdb_sync.common.jsonvalues import Document
-from configdb_sync.common.names import BOOKKEEPING_DATA_SOURCE, RENDERED_HEADER
+from configdb_sync.common.names import BOOKKEEPING_DATA_SOURCE
 from configdb_sync.configdb_server import schema
 from configdb_sync.configdb_server.contents import DocumentContent, build_content
 from configdb_sync.configdb_server.document_paths import DocumentPath, locate_document
@@ -29,7 +29,7 @@ _LedgerEntries = list[tuple[str, str, Annotated[str, msgspec.Meta(min_length=1)]
 
 def hides_rendered_blocks(request: ConfigDBRequest, path: DocumentPath) -> bool:
     """Return whether a document may have rendered blocks, and the client has not asked for them."""
-    return path.kind == "overrides" and bool(path.levels) and request.http.headers.get(RENDERED_HEADER) != "include"
+    return path.kind == "overrides" and bool(path.levels) and not request.is_own_client
 
 
 def split_content(

@@ -147,16 +147,20 @@ class RawDocuments:
                     written_edits, build_history_only_request(f"{request.action} (incomplete)", request.reason)
                 )
             raise
-        recorded_result = self._change_rules_and_log_edits(written_edits, request)
-        nodes = self.find_nodes(edit.address.levels for edit in edits)
-        keys = _collect_top_level_keys(edits, written_edits)
-        errors = manager.render_nodes(nodes, keys) if BOOKKEEPING_DATA_SOURCE in self._definitions else ()
-        return replace(
-            result,
-            change=recorded_result.change,
-            documents=tuple(written_edits),
-            errors=(*recorded_result.errors, *errors),
-        )
+        recorded = self.record_and_render(written_edits, request, _collect_top_level_keys(edits, written_edits))
+        return replace(result, change=recorded.change, documents=tuple(written_edits), errors=recorded.errors)
+
+    def record_and_render(
+        self, written_edits: Sequence[DocumentEdit], request: ChangeRequest, keys: Collection[str]
+    ) -> ChangeResult:
+        """Add stored edits to the history, and render the top-level ``keys`` for the nodes that the edits concern.
+
+        The result has the history entry, and the errors of the nodes that could not be rendered.
+        """
+        result = self._change_rules_and_log_edits(written_edits, request)
+        nodes = self.find_nodes(edit.address.levels for edit in written_edits)
+        errors = self.manager.render_nodes(nodes, keys) if BOOKKEEPING_DATA_SOURCE in self._definitions else ()
+        return replace(result, errors=(*result.errors, *errors))
 
     def _split_raw_and_rendered(
         self, address: DocumentAddress, kind: str, document: dict[str, Json]

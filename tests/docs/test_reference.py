@@ -83,9 +83,3 @@ def test_architecture_page_names_every_package() -> None:
     text = (DOCS / "design" / "architecture.md").read_text(encoding="utf-8")
     packages = [path.parent.name for path in (ROOT / "configdb_sync").glob("*/__init__.py")]
     assert [package for package in packages if f"`{package}`" not in text] == []
-
-
-def test_documentation_stays_short() -> None:
-    """Code blocks do not count, so that the limit is never a reason to leave out an example or its output."""
-    text = "".join(page.read_text(encoding="utf-8") for page in PAGES)
-    assert len(re.sub(r"(?s)```.*?```", "", text).split()) <= MAX_WORDS

@@ -1,0 +1,107 @@
+"""Connect the ConfigDB server to the inventory, the history and the rules, for other tools' requests (U17, U32)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, replace
+
+from configdb_sync.api.override_manager import open_manager
+from configdb_sync.api.session import Session
+from configdb_sync.common.clock import generate_run_id
+from configdb_sync.common.names import LevelPath
+from configdb_sync.configdb.client import ConfigDBClient
+from configdb_sync.configdb.connect import open_client
+from configdb_sync.configdb.model import ChangeAuthor, DocumentEdit
+from configdb_sync.configdb_server.document_paths import DocumentLocation, Kind
+from configdb_sync.configdb_server.errors import DataConflictError, MissingObjectError, RequestError, RetryLaterError
+from configdb_sync.configdb_server.messages import Authorship
+from configdb_sync.errors import BusyError, ConfigDBSyncError, StateError, UnavailableError
+from configdb_sync.http.session import NO_RETRIES
+from configdb_sync.http.transport import InProcessTransport, WSGIApplication
+from configdb_sync.inventory.nodes import UnknownNodeError, is_node_id
+from configdb_sync.overrides.raw_documents import RawDocuments, build_history_only_request
+from configdb_sync.overrides.validation import check_reason
+from configdb_sync.web.errors import HTTPError
+
+_ACTION = "API write"
+_MAX_LOCK_WAIT_SECONDS = 10.0
+"""A waiting request occupies one of the server's few threads, which the sync that has the lock may need too."""
+
+
+@dataclass(frozen=True)
+class SessionHooks:
+    """The ``SyncHooks`` of a server. ``application`` is that server without access control and hooks."""
+
+    session: Session
+    application: WSGIApplication
+
+    def resolve_levels(self, environment_id: int, levels: LevelPath) -> LevelPath:
+        """Resolve a node's name as ``config override --new-node`` does. Raises ``RequestError``."""
+        with _translate_errors(), self._open_client() as client:
+            inventory = self.session.load_inventory(client, environment_id)
+            name = dict(levels).get(inventory.addresses.node_level, "")
+            if name.isdigit():
+                node_id = name if is_node_id(name) else inventory.resolve(name).id
+                # A node that is not synced yet must not get the data of one that has its ID as a name in the Fuel UI.
+                inventory = replace(inventory, nodes=tuple(node for node in inventory.nodes if node.id == node_id))
+            return inventory.resolve_levels(levels, allow_new=True)
+
+    @contextmanager
+    def track_write(self, location: DocumentLocation, kind: Kind, authorship: Authorship) -> Iterator[None]:
+        """Lock the environment while the block writes a document, then do what ``config override`` does after a write.
+
+        The lock keeps the write from failing a stage that is rendering the same node. Raises ``RequestError``.
+        """
+        with _translate_errors(), self._lock_documents(location.environment_id, authorship) as documents:
+            manager = documents.manager
+            names_by_id = {definition_id: name for name, definition_id in manager.storage.definitions.items()}
+            # The server ignores the values of outer levels, so the URL may have other ones than the node.
+            node_paths = (node.levels for node in manager.inventory.nodes if node.levels[-1] == location.last_level)
+            address = documents.locate(next(node_paths, location.levels), names_by_id[location.definition_id])
+            # Whatever would prevent the history entry must refuse the write before it happens.
+            check_reason(authorship.comment)
+            manager.check_writable(address.data_source)
+            manager.read_rules()
+            before, _ = documents.read(address, kind)
+            yield
+            try:
+                after, _ = documents.read(address, kind)
+                edit = DocumentEdit(address, kind, before, after)
+                request = build_history_only_request(_ACTION, authorship.comment)
+                errors = documents.record_and_render([edit], request, {*before, *after}).errors
+            except ConfigDBSyncError as error:
+                errors = (error,)
+            if errors:
+                raise RetryLaterError(
+                    f"the document was stored, but some effective data may lack it until the next sync: {errors[0]}"
+                )
+
+    @contextmanager
+    def _lock_documents(self, environment_id: int, authorship: Authorship) -> Iterator[RawDocuments]:
+        settings = replace(self.session.settings, wait=min(self.session.settings.wait, _MAX_LOCK_WAIT_SECONDS))
+        author = ChangeAuthor(run=authorship.run or generate_run_id(), author=authorship.author)
+        with self._open_client(author) as client:
+            session = replace(self.session, settings=settings, author=authorship.author, shared_client=client)
+            with open_manager(session, environment_id, lock=True) as manager:
+                yield RawDocuments(manager)
+
+    def _open_client(self, author: ChangeAuthor | None = None) -> ConfigDBClient:
+        return open_client(InProcessTransport(self.application), author=author, policy=NO_RETRIES)
+
+
+@contextmanager
+def _translate_errors() -> Iterator[None]:
+    """Turn the errors of commands into those of the server."""
+    try:
+        yield
+    except (HTTPError, RequestError, StateError):
+        raise
+    except BusyError:
+        raise RetryLaterError("a sync or another change is in progress; try again") from None
+    except UnavailableError as error:
+        raise RetryLaterError(error.message) from None
+    except UnknownNodeError as error:
+        raise MissingObjectError(str(error)) from None
+    except ConfigDBSyncError as error:
+        raise DataConflictError(str(error)) from None
