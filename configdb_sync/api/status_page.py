@@ -1,28 +1,22 @@
-"""Turn the status page and the watch on a Fuel master on and off, and link the Fuel UI to the page (F7).
-
-Their options go into a file of their own, so the operator's settings file is never rewritten, and takes precedence.
-"""
+"""Turn the status page and the watch on a Fuel master on and off, and link the Fuel UI to the page (F7)."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any
 
+from configdb_sync.api.presets import Preset
 from configdb_sync.api.session import Session, open_service_session
-from configdb_sync.api.systemd import ServiceDefinition, ServiceUpdate, apply_services, get_service_statuses
+from configdb_sync.api.systemd import ServiceDefinition, ServiceUpdate
 from configdb_sync.api.workspace import Workspace
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.nailgun.connect import MASTER_CERTIFICATE
 from configdb_sync.plugin.dashboard_link import get_page_url, update_link
-from configdb_sync.plugin.firewall import find_command_to_open
-from configdb_sync.plugin.fuel_settings import build_no_login_error, build_no_nailgun_error
-from configdb_sync.settings.loader import ENABLED_KEY, read_page_services, write_page_services
-from configdb_sync.web.service import parse_listen_address
+from configdb_sync.plugin.fuel_settings import build_no_nailgun_error
+from configdb_sync.web.service import ListenAddress
 
 DEFAULT_PORT = 8083
-_SERVICES = ("tenants", "watch")
 
 
 @dataclass(frozen=True)
@@ -41,30 +35,24 @@ class PageSetup:
     firewall_command: str | None = None
 
 
+def _get_tls_options(session: Session, _address: ListenAddress) -> dict[str, str]:
+    """Return the certificate of the Fuel UI, which the users' browsers know already."""
+    certificate = session.master.root / MASTER_CERTIFICATE.relative_to("/")
+    return {"tls_cert": str(certificate), "tls_key": str(certificate.with_suffix(".key"))}
+
+
+_PRESET = Preset("status-page", "tenants", "admin", DEFAULT_PORT, _get_tls_options, other_services=("watch",))
+
+
 def enable_status_page(definitions: Mapping[str, ServiceDefinition], listen: str | None = None) -> PageSetup:
     """Start the page and the watch, and link each synced environment's dashboard to the page. Safe to repeat.
 
     ``listen`` is ``HOST:PORT``. Raises ``SettingsError`` or ``StateError``, in which case nothing has changed.
     """
-    definitions = {name: definitions[name] for name in _SERVICES}
-    requested: dict[str, dict[str, Any]] = {name: {ENABLED_KEY: True} for name in _SERVICES}
-    if listen is not None:
-        requested["tenants"]["admin"] = parse_listen_address(listen).format()
-    session, previous = open_service_session(), read_page_services()
-    # A tenant API that is enabled already has clients, which rely on its address and its authentication.
-    is_enabled = session.settings.services.get("tenants", {}).get(ENABLED_KEY)
-    options = previous.get("tenants", {}) if is_enabled else _build_default_options(session)
-    write_page_services(requested | {"tenants": {**options, **requested["tenants"]}})
-    try:
-        session = open_service_session()
-        _check_settings(session, requested, definitions)
-    except BaseException:
-        write_page_services(previous)
-        raise
-    updates = list(apply_services(definitions))
+    updates = _PRESET.enable(definitions, listen, _check_page_url)
     if any(update.error for update in updates if update.name == "tenants"):
         return PageSetup(updates)
-    return replace(_publish_page(session), updates=updates)
+    return replace(_publish_page(open_service_session()), updates=updates)
 
 
 def relink_status_page(updates: Iterable[ServiceUpdate]) -> PageSetup:
@@ -78,44 +66,12 @@ def relink_status_page(updates: Iterable[ServiceUpdate]) -> PageSetup:
 def disable_status_page(definitions: Mapping[str, ServiceDefinition]) -> PageSetup:
     """Undo ``enable_status_page``. What the settings file enables keeps running. Raises ``SettingsError``."""
     session = open_service_session()
-    for name in _SERVICES:  # A mistake in the settings file must not leave the page running without its options.
-        definitions[name].parse_options(session.settings.services.get(name, {}))
+    _PRESET.remove(definitions)
     setup = _update_links(session, None)
-    write_page_services({})
-    return replace(setup, updates=list(apply_services({name: definitions[name] for name in _SERVICES})))
+    return replace(setup, updates=_PRESET.apply(definitions))
 
 
-def _build_default_options(session: Session) -> dict[str, str]:
-    """Return options that serve the page like the Fuel UI: on its address, with its certificate, and to its users."""
-    address = session.master.read_admin_address()
-    if address is None:
-        raise SettingsError(
-            "this command must run as root on a Fuel master", hint="elsewhere, run `configdb-sync serve tenants`"
-        )
-    if not session.settings.has_credentials:
-        raise build_no_login_error()
-    certificate = session.master.root / MASTER_CERTIFICATE.relative_to("/")
-    return {
-        "admin": f"{address}:{DEFAULT_PORT}",
-        "auth": "keystone",
-        "tls_cert": str(certificate),
-        "tls_key": str(certificate.with_suffix(".key")),
-    }
-
-
-def _check_settings(
-    session: Session, requested: Mapping[str, Mapping[str, Any]], definitions: Mapping[str, ServiceDefinition]
-) -> None:
-    """Raise ``ConfigDBSyncError`` unless the services can run as requested, at an address that browsers can reach."""
-    for service, options in requested.items():
-        for name, value in options.items():
-            if (actual := session.settings.services[service][name]) != value:
-                raise SettingsError(
-                    f"the settings file sets services.{service}.{name} to {actual}", hint="remove that entry"
-                )
-    for status in get_service_statuses(definitions):
-        if status.settings_error is not None:
-            raise status.settings_error
+def _check_page_url(session: Session) -> None:
     if get_page_url(session.settings) is None:
         raise SettingsError(
             "the page would have no fixed HTTPS address that other machines can reach",
@@ -129,13 +85,12 @@ def _publish_page(session: Session) -> PageSetup:
     setup = _update_links(session, url)
     if url is None:
         return setup
-    address = parse_listen_address(options["admin"]) if options.get("admin") else None
     token_file = Path(options.get("token_file", session.state.tenants_token_file))
     return replace(
         setup,
         url=f"{url}/status",
         token_file=None if options.get("auth") == "keystone" else token_file,
-        firewall_command=None if address is None or address.is_loopback else find_command_to_open(address.port),
+        firewall_command=_PRESET.find_firewall_command(session),
     )
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -87,6 +87,26 @@ def register(login: Login, registration: Registration) -> Iterator[RegistrationS
             api.update("endpoints", endpoint, enabled=True)
             action = "enabled"
         yield RegistrationStep(f"{interface} endpoint {url} in {region}", action)
+
+
+def list_endpoint_urls(login: Login) -> set[str]:
+    """Return the URLs that ``register`` would replace in the login's region. Raises the same errors."""
+    api = KeystoneApi(login)
+    region, service = _choose_region(api, login.cloud.region), _find_service(api, Registration.service)
+    endpoints = (_find_endpoint(api, service, interface, region) for interface in INTERFACES)
+    return {str(endpoint.get("url")) for endpoint in endpoints if endpoint is not None}
+
+
+def unregister(login: Login, endpoint_urls: Collection[str]) -> None:
+    """Delete ConfigDB's endpoints with these URLs, and their service if it has no others. Raises like ``register``."""
+    api = KeystoneApi(login)
+    for service in api.search("services", type=SERVICE_TYPE):
+        endpoints = api.search("endpoints", service_id=str(service["id"]))
+        own_endpoints = [endpoint for endpoint in endpoints if endpoint.get("url") in endpoint_urls]
+        for endpoint in own_endpoints:
+            api.delete("endpoints", endpoint)
+        if own_endpoints and own_endpoints == endpoints:
+            api.delete("services", service)
 
 
 def _register_user(
@@ -220,6 +240,10 @@ class KeystoneApi:
     def update(self, collection: str, resource: KeystoneObject, **attributes: Any) -> None:
         """Change attributes of a resource."""
         self._request("PATCH", f"/{collection}/{resource['id']}", {collection.removesuffix("s"): attributes})
+
+    def delete(self, collection: str, resource: KeystoneObject) -> None:
+        """Delete a resource."""
+        self._request("DELETE", f"/{collection}/{resource['id']}")
 
     def grant_role(self, project: KeystoneObject, user: KeystoneObject, role: KeystoneObject) -> bool:
         """Grant a user a role on a project. Return False if the user already has it."""

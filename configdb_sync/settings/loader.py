@@ -69,8 +69,8 @@ SERVICES = ("configdb", "tenants", "watch")
 ENABLED_KEY = "enabled"
 """The key in a service's section that says whether it runs on this machine. All other keys are its options."""
 
-_PAGE_FILE_NAME = "status-page.yaml"
-_PAGE_FILE_HEADER = "# Written by `configdb-sync admin status-page`. To change an option, set it in settings.yaml.\n"
+PRESETS = ("status-page", "api")
+"""The ``admin`` commands that store options of services, each in a file of its name beside the settings file."""
 
 
 @dataclass(frozen=True)
@@ -204,8 +204,9 @@ def read_settings(
     """
     file_layers, services = _load_file(file)
     if file in {None, DEFAULT_FILE}:
-        merged = {name: {**options, **services.get(name, {})} for name, options in read_page_services().items()}
-        services = {**services, **merged}
+        for preset in PRESETS:
+            merged = {name: {**options, **services.get(name, {})} for name, options in read_preset(preset).items()}
+            services = {**services, **merged}
     all_layers = (_build_flags_layer(flags), _build_environment_layer(environ), *file_layers, *layers)
     fields: dict[str, Any] = {}
     origins: dict[str, str] = {}
@@ -222,18 +223,19 @@ def read_settings(
     return Settings(**fields, origins=origins, login=login, login_origins=login_origins, services=services)
 
 
-def read_page_services() -> Mapping[str, Mapping[str, Any]]:
-    """Return the options that ``admin status-page`` has stored, by service. Raises ``SettingsError``."""
-    path = DEFAULT_FILE.with_name(_PAGE_FILE_NAME)
+def read_preset(preset: str) -> Mapping[str, Mapping[str, Any]]:
+    """Return the options that one of ``PRESETS`` has stored, by service. Raises ``SettingsError``."""
+    path = DEFAULT_FILE.with_name(f"{preset}.yaml")
     return _parse_services(path, _read_settings_file(path).get("services")) if path.exists() else {}
 
 
-def write_page_services(services: Mapping[str, Mapping[str, Any]]) -> None:
-    """Store what ``read_page_services`` returns. Raises ``SettingsError``."""
-    path = DEFAULT_FILE.with_name(_PAGE_FILE_NAME)
+def write_preset(preset: str, services: Mapping[str, Mapping[str, Any]]) -> None:
+    """Store what ``read_preset`` returns. Raises ``SettingsError``."""
+    path = DEFAULT_FILE.with_name(f"{preset}.yaml")
+    header = f"# Written by the command 'admin {preset}'. To change an option, set it in settings.yaml.\n"
     try:
         if services:
-            write_file_atomically(path, _PAGE_FILE_HEADER + yaml.safe_dump({"services": services}))
+            write_file_atomically(path, header + yaml.safe_dump({"services": services}))
         else:
             path.unlink(missing_ok=True)
     except OSError as error:

@@ -7,7 +7,9 @@ import io
 import json
 import os
 import re
+import shutil
 import socket
+import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 from unittest.mock import Mock
@@ -22,10 +24,15 @@ from configdb_sync.plugin.units import Systemd
 from configdb_sync.settings.loader import read_settings
 from tests.lab.certificates import create_master_certificate
 from tests.nailgun.conftest import create_small_nailgun
+from tests.peers import fuel_master
+from tests.peers import keystone as peer
 from tests.support.command_line import CommandLine
 from tests.support.deployment_data import write_client_config, write_master_config
+from tests.support.fixtures import ROOT
 from tests.support.keystone import PASSWORD, USER
 from tests.support.nailgun import Nailgun, serve_nailgun
+from tests.support.ports import find_free_port
+from tests.support.service import run_configdb_server
 from tests.support.trees import create_node_trees
 
 # keystonemiddleware depends on webob, which imports the deprecated cgi module.
@@ -452,3 +459,111 @@ def test_link_follows_a_page_that_the_settings_file_moves_or_stops(master: FakeM
     master.settings_file.write_text(f"{settings_text}services: {{tenants: {{enabled: false}}}}\n")
     assert "has no link" in run_services("apply")
     assert nailgun.links == []
+
+
+@pytest.fixture
+def master_keystone(master: FakeMachine, nailgun: Nailgun, keystone: peer.Keystone) -> Iterator[peer.Keystone]:
+    """A real Keystone for ``master``, whose catalog has no ConfigDB."""
+    keystone.create_master_login()
+    write_client_config(master.directory, "admin", peer.MASTER_PASSWORD)
+    master.write_settings(f"nailgun: {nailgun.url}\nlogin: {{auth_url: '{keystone.url}'}}\n")
+
+    def clear_catalog() -> None:
+        for service in keystone.request("GET", "/services?type=config")["services"]:
+            keystone.request("DELETE", f"/services/{service['id']}")
+
+    clear_catalog()
+    yield keystone
+    clear_catalog()
+
+
+def list_catalog_urls(keystone: peer.Keystone) -> list[str]:
+    return [
+        endpoint["url"]
+        for service in keystone.request("GET", "/services?type=config")["services"]
+        for endpoint in keystone.request("GET", f"/endpoints?service_id={service['id']}")["endpoints"]
+    ]
+
+
+def test_one_command_turns_the_api_on_and_off(master: FakeMachine, master_keystone: peer.Keystone) -> None:
+    """F7, U5: the catalog and the certificate follow the address, and repeating the command changes nothing."""
+    output = run_admin("api")
+    assert output.startswith("The ConfigDB API is at https://10.20.0.2:8082/api/v1/config\n")
+    assert "iptables -A ext-filter-input -p tcp --dport 8082 -j ACCEPT" in output
+    assert list_catalog_urls(master_keystone) == ["https://10.20.0.2:8082"] * 3
+    assert (master.directory / "api-10.20.0.2.key").stat().st_mode & 0o777 == 0o600
+    run_admin("api")  # A new certificate would restart the service.
+    assert master.pop_calls() == [f"enable {CONFIGDB}", f"start {CONFIGDB}"]
+
+    assert "api-172.16.0.2.crt" in run_admin("api", "--listen", "172.16.0.2:9082")
+    assert "no fixed HTTPS address" in run_admin("api", "--listen", "127.0.0.1:9082", code=ExitCode.USAGE)
+    run_admin("api")
+    assert list_catalog_urls(master_keystone) == ["https://172.16.0.2:9082"] * 3
+    for _ in range(2):
+        run_admin("api", "--remove")
+    assert master.pop_calls() == [f"{verb} {CONFIGDB}" for verb in ("restart", "disable", "stop")]
+    assert master_keystone.request("GET", "/services?type=config")["services"] == []
+
+
+def test_catalog_never_leads_to_a_server_without_the_data(master: FakeMachine, master_keystone: peer.Keystone) -> None:
+    (master.directory / "broken" / CONFIGDB).touch()
+    assert "https://" not in run_admin("api", code=ExitCode.PARTIAL)
+    assert list_catalog_urls(master_keystone) == []
+
+    settings_text = master.settings_file.read_text()
+    empty_database = f"sqlite:///{master.command_line.state}/empty.sqlite"
+    master.settings_file.write_text(f"{settings_text}configdb: catalog\nconfigdb_database: {empty_database}\n")
+    assert "environment 5 uses Nailgun's" in run_admin("api", code=ExitCode.USAGE)
+    master.settings_file.write_text(settings_text)
+
+    master_keystone.add_endpoint(other_url := "http://10.20.0.2:8000/api/v1/config")
+    run_admin("api", "--remove")
+    master.pop_calls()
+    assert other_url in run_admin("api", code=ExitCode.USAGE)
+    assert (master.pop_calls(), list_catalog_urls(master_keystone)) == ([], [other_url])
+
+
+@pytest.mark.needs("curl", "nginx")
+def test_printed_and_documented_curl_commands_work(
+    master: FakeMachine, master_keystone: peer.Keystone, nailgun: Nailgun, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    root, address = master.directory, f"127.0.0.1:{find_free_port()}"
+    cloud = shutil.copytree(ROOT / "examples/small-cloud", root / "cloud", symlinks=True)
+    with monkeypatch.context() as patch:  # The master's Nailgun does not know the example cloud.
+        patch.setattr(session, "MASTER", Master(cloud))
+        patch.setattr("configdb_sync.settings.loader.DEFAULT_FILE", cloud / "settings.yaml")
+        assert master.command_line("sync", "--env", 1, "--from", cloud).code == ExitCode.OK
+    monkeypatch.setattr("configdb_sync.api.configdb_api.is_loopback", lambda _: False)
+    printed_lines = [line for line in run_admin("api", "--listen", address).splitlines() if line.startswith("  ")]
+    guide = (ROOT / "docs/how-to/other-tools.md").read_text().partition("## Connect from")[2].partition("## Apply")[0]
+    script = "\n".join(re.findall(r"^(?:\$ |    )(.*)", guide, re.MULTILINE))
+    fuel_certificate = root / "var/lib/fuel/keys/master/nginx/nginx.crt"
+    key_pair = fuel_certificate, fuel_certificate.with_suffix(".key")
+    server_environ = {
+        "CONFIGDB_SYNC_STATE": str(master.command_line.state),
+        **session.open_service_session().settings.login,
+    }
+    with (
+        fuel_master.run_server(root / "nginx", nailgun.url, master_keystone.url, key_pair) as web_server,
+        run_configdb_server("--settings", str(root / "api.yaml"), "--listen", address, environ=server_environ),
+    ):
+        for documented, actual in (
+            ("scp root@10.20.0.2:/etc/configdb-sync/api-10.20.0.2", f"cp {root}/api-127.0.0.1"),
+            ("scp root@10.20.0.2:", f"cp {root}"),
+            ("https://10.20.0.2:8443", web_server.https_url),
+            ("10.20.0.2:8082", address),
+        ):
+            script = script.replace(documented, actual)
+        script = "\n".join([script, 'fuel() { printf %s "$TOKEN"; }', *printed_lines])
+        shell = subprocess.run(
+            ["bash", "-ec", script],
+            input=f"{peer.MASTER_PASSWORD}\n",
+            cwd=root,
+            text=True,
+            capture_output=True,
+            check=False,
+        )
+    assert shell.returncode == 0, shell.stderr
+    *values, environments = map(json.loads, shell.stdout.split())
+    assert (values, [environment["id"] for environment in environments]) == ([True, False], [1, 5])
+    assert re.search(r"API write +admin", master.command_line("history", "list", "--env", 1).out)

@@ -51,6 +51,7 @@ PARSE_ONLY = (
     "serve",
     "admin services",
     "admin keystone",
+    "admin api",
     "admin status-page",
     "admin encryption",
     "admin hiera-backend",

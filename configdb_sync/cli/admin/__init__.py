@@ -14,6 +14,7 @@ COMMANDS: CommandTable = {
     },
     "Setup": {
         "status-page": ("admin.status_page.status_page", "Turn on the status page and the watch on a Fuel master."),
+        "api": ("admin.configdb_api.api", "Turn on the ConfigDB API for other tools on a Fuel master."),
         "services": ("admin.services.services", "Manage the systemd services on this machine."),
         "keystone": ("admin.keystone.keystone", "Register ConfigDB in Keystone."),
         "hiera-backend": ("admin.hiera_backend.hiera_backend", "Manage the Hiera backend on the nodes."),

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import replace
 
 import click
@@ -11,6 +11,7 @@ from configdb_sync.api.serve import check_configdb_server
 from configdb_sync.api.status_page import PageSetup, relink_status_page
 from configdb_sync.api.systemd import ServiceUpdate, UnitStep, apply_services, get_service_statuses
 from configdb_sync.cli.help import CommandGroup
+from configdb_sync.cli.options import F
 from configdb_sync.cli.output import show_error, show_message
 from configdb_sync.cli.serve.configdb import serve_configdb
 from configdb_sync.cli.serve.tenants import check_tenants_options, serve_tenants
@@ -60,17 +61,37 @@ def show_setup(setup: PageSetup) -> ExitCode:
     for environment_id in setup.environment_ids:
         article = "a" if setup.url else "no"
         show_message(f"The dashboard of environment {environment_id} has {article} link to the status page.")
-    exit_code = _show_updates(setup.updates)
+    exit_code = show_updates(setup.updates)
     if setup.link_error is not None:
         show_error(f"the dashboard links were not updated: {setup.link_error}")
         exit_code = ExitCode.PARTIAL
-    if setup.firewall_command is not None:
-        show_message("The master's firewall still blocks the page. To open it, run:")
-        click.echo(f"  {setup.firewall_command}")
+    show_firewall_command("the page", setup.firewall_command)
     return exit_code
 
 
-def _show_updates(updates: Iterable[ServiceUpdate]) -> ExitCode:
+def listen_option(subject: str, default_port: int) -> Callable[[F], F]:
+    """Return the option ``--listen`` of a command that turns on ``subject``, such as "the page"."""
+    return click.option(
+        "--listen",
+        metavar="HOST:PORT",
+        help=f"Address of {subject}.  [default: unchanged, or the master's admin address with port {default_port}]",
+    )
+
+
+def show_firewall_command(subject: str, firewall_command: str | None) -> None:
+    """Print the command that opens the port of ``subject``, if one is needed."""
+    if firewall_command is not None:
+        show_message(f"The master's firewall still blocks {subject}. To open it, run:")
+        click.echo(f"  {firewall_command}")
+
+
+def show_kept_services(updates: Iterable[ServiceUpdate]) -> None:
+    """Print which services ``--remove`` has left running."""
+    if names := [update.name for update in updates if update.is_enabled]:
+        show_message(f"The settings file keeps {' and '.join(names)} turned on.")
+
+
+def show_updates(updates: Iterable[ServiceUpdate]) -> ExitCode:
     """Print what was done to each service, and return the exit code."""
     exit_code = ExitCode.OK
     for update in updates:

@@ -5,18 +5,14 @@ from __future__ import annotations
 import click
 
 from configdb_sync.api.status_page import DEFAULT_PORT, PageSetup, disable_status_page, enable_status_page
-from configdb_sync.cli.admin.services import SERVICE_DEFINITIONS, show_setup
+from configdb_sync.cli.admin.services import SERVICE_DEFINITIONS, listen_option, show_kept_services, show_setup
 from configdb_sync.cli.help import command
 from configdb_sync.cli.output import show_message
 from configdb_sync.common.exit_codes import ExitCode
 
 
 @command("status-page", example="configdb-sync admin status-page")
-@click.option(
-    "--listen",
-    metavar="HOST:PORT",
-    help=f"Address of the page.  [default: unchanged, or the master's admin address with port {DEFAULT_PORT}]",
-)
+@listen_option("the page", DEFAULT_PORT)
 @click.option("--remove", is_flag=True, help="Turn the page and the watch off, and remove the links.")
 def status_page(*, listen: str | None, remove: bool) -> ExitCode:
     """Turn on the status page and the watch on a Fuel master.
@@ -30,8 +26,8 @@ def status_page(*, listen: str | None, remove: bool) -> ExitCode:
     if setup.url is not None:
         _show_access(setup)
     exit_code = show_setup(setup)
-    if remove and (names := [update.name for update in setup.updates if update.is_enabled]):
-        show_message(f"The settings file keeps {' and '.join(names)} turned on.")
+    if remove:
+        show_kept_services(setup.updates)
     return exit_code
 
 

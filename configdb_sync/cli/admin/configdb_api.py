@@ -1,0 +1,56 @@
+"""``configdb-sync admin api`` (F7)."""
+
+from __future__ import annotations
+
+import shlex
+
+import click
+
+from configdb_sync.api.configdb_api import DEFAULT_PORT, ApiSetup, disable_api, enable_api
+from configdb_sync.cli.admin.services import (
+    SERVICE_DEFINITIONS,
+    listen_option,
+    show_firewall_command,
+    show_kept_services,
+    show_updates,
+)
+from configdb_sync.cli.help import command
+from configdb_sync.cli.output import show_error, show_message
+from configdb_sync.common.exit_codes import ExitCode
+
+
+@command("api", example="configdb-sync admin api")
+@listen_option("the API", DEFAULT_PORT)
+@click.option("--remove", is_flag=True, help="Turn the API off, and remove it from the catalog.")
+def api(*, listen: str | None, remove: bool) -> ExitCode:
+    """Turn on the ConfigDB API for other tools on a Fuel master.
+
+    Creates a TLS certificate, serves the built-in ConfigDB to Fuel's administrators, and registers it in Keystone's
+    catalog. Options in the "services" section of the settings file take precedence.
+    """
+    if remove and listen is not None:
+        raise click.UsageError("--listen cannot be combined with --remove.")
+    setup = disable_api(SERVICE_DEFINITIONS) if remove else enable_api(SERVICE_DEFINITIONS, listen)
+    if setup.url is not None:
+        _show_access(setup)
+    exit_code = show_updates([setup.update])
+    if setup.catalog_error is not None:
+        show_error(f"Keystone's catalog was not updated: {setup.catalog_error}")
+        exit_code = ExitCode.PARTIAL
+    show_firewall_command("the API", setup.firewall_command)
+    if remove:
+        show_kept_services([setup.update])
+    return exit_code
+
+
+def _show_access(setup: ApiSetup) -> None:
+    show_message(f"The ConfigDB API is at {setup.url}")
+    if setup.catalog_error is None:
+        show_message('Keystone\'s catalog lists it with the type "config".')
+    for environment_id in setup.unserved_ids:
+        show_message(f"It does not have environment {environment_id}, which uses another ConfigDB.")
+    show_message("Clients need a Keystone token and a copy of the certificate. To try it, run:")
+    # Other users can see the arguments of curl, so the token goes through a pipe.
+    click.echo('  echo "header = X-Auth-Token:$(fuel token)" |')
+    curl_arguments = ["--cacert", str(setup.certificate), f"{setup.url}/environments"]
+    click.echo(f"    curl -K - {shlex.join(curl_arguments)}")
