@@ -10,7 +10,7 @@ from functools import cache, partial
 
 from configdb_sync.api.readers import load_reader_map
 from configdb_sync.api.session import Session
-from configdb_sync.api.tracking import load_checks, load_shown_deployments, record_pending_keys
+from configdb_sync.api.tracking import load_checks, load_shown_deployments, track_changes
 from configdb_sync.common.clock import generate_run_id
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.errors import ConfigDBSyncError
@@ -37,13 +37,13 @@ def open_manager(
     with ExitStack() as stack:
         client = stack.enter_context(session.open_client())
         check_writable = stack.enter_context(_lock_for_writing(session, environment_id)) if lock else lambda _: None
-        yield replace(
+        manager = replace(
             build_manager(session, client, environment_id),
             check_writable=check_writable,
-            record_pending=partial(record_pending_keys, session, environment_id),
             reader_map=reader_map,
             has_nailgun=session.settings.nailgun is not None,
         )
+        yield stack.enter_context(track_changes(session, manager)) if lock else manager
 
 
 def build_manager(session: Session, client: ConfigDBClient, environment_id: int) -> OverrideManager:

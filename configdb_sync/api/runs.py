@@ -131,7 +131,7 @@ def open_run(
             source=node_source.source,
             load_nailgun_data=node_source.load_nailgun_data,
             can_forget_nodes=can_forget_nodes(session, options.environment, source),
-            tracker=SyncTracker(session, DeploymentTracker(database, options.environment), options.stage),
+            tracker=SyncTracker(session, DeploymentTracker(database, options.environment), options.stage, client),
         )
 
 

@@ -9,7 +9,9 @@ from dataclasses import replace
 from configdb_sync.api.override_manager import build_manager
 from configdb_sync.api.service import ServiceApi
 from configdb_sync.api.session import Session
-from configdb_sync.api.tracking import is_deleted_in_fuel, refresh_deployments
+from configdb_sync.api.tracking import is_deleted_in_fuel, log_tracking_errors, refresh_deployments
+from configdb_sync.deploy.count_stamp import CountStamp
+from configdb_sync.deploy.tracker import DeploymentTracker
 from configdb_sync.errors import ConfigDBError, ConfigDBSyncError
 from configdb_sync.findings.store import FindingStore
 from configdb_sync.http.session import NO_RETRIES
@@ -41,19 +43,42 @@ def export_status(session: Session, environment_id: int | None, *, with_html: bo
             with suppress(ConfigDBError):  # The status must be available without ConfigDB.
                 stored_ids = {environment.id for environment in client.list_environments() if environment.id > 0}
                 return replace(export, unlisted_ids=tuple(sorted(stored_ids - deleted_ids)))
-        progress = {synced_id: _count_keys(session, synced_id, summary) for synced_id, summary in deployments.items()}
+        progress = {
+            synced_id: _count_keys(session, DeploymentTracker(registry.database, synced_id), summary)
+            for synced_id, summary in deployments.items()
+        }
         return replace(
             export, deployments=deployments, progress={key: counts for key, counts in progress.items() if counts}
         )
 
 
-def _count_keys(session: Session, environment_id: int, summary: DeploymentSummary) -> KeyProgress:
+def _count_keys(session: Session, tracker: DeploymentTracker, summary: DeploymentSummary) -> KeyProgress:
     """Return the progress of an environment's overridden keys. Without ConfigDB, it is that of the last check."""
     try:
         with session.open_client(policy=NO_RETRIES) as client:
-            states = build_manager(session, client, environment_id).list_key_states()
+            stamp = CountStamp(tracker.store, client)
+            if stamp.is_current(session.clock.now()):
+                return summary.progress
+            return _recount_keys(session, tracker, stamp, summary.unknown_reason)
     except ConfigDBSyncError:
         return KeyProgress(None, summary.progress.synced, summary.progress.deployed)
+
+
+def _recount_keys(
+    session: Session, tracker: DeploymentTracker, stamp: CountStamp, unknown_reason: str | None
+) -> KeyProgress:
+    """Compute the states of all keys and count them. Store the result for the next reader, if it is still true."""
+    environment_id = tracker.environment_id
+    revision, tracker_stamp = stamp.client.get_revision(environment_id), tracker.store.read_stamp()
+    manager = build_manager(session, stamp.client, environment_id)
+    states = manager.list_key_states()
     counts = Counter(entry.state for entry in states)
-    is_unknown = summary.unknown_reason or any(entry.deployment is DeploymentState.UNKNOWN for entry in states)
-    return KeyProgress(counts[State.PENDING], counts[State.SYNCED], None if is_unknown else counts[State.DEPLOYED])
+    is_unknown = unknown_reason or any(entry.deployment is DeploymentState.UNKNOWN for entry in states)
+    progress = KeyProgress(counts[State.PENDING], counts[State.SYNCED], None if is_unknown else counts[State.DEPLOYED])
+    # No lock is held, so a sync may have stored newer states meanwhile.
+    if revision is not None and tracker.store.read_stamp() == tracker_stamp:
+        with log_tracking_errors():
+            tracker.record_states(states, manager.inventory.missing_ids)
+            if tracker.summarize(unknown_reason).progress == progress:
+                stamp.save(revision, manager.now)
+    return progress

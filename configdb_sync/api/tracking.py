@@ -3,17 +3,20 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import closing, contextmanager, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from configdb_sync.api.session import Session
+from configdb_sync.configdb.client import ConfigDBClient
+from configdb_sync.deploy.count_stamp import CountStamp
 from configdb_sync.deploy.tracker import Deployments, DeploymentTracker, find_first_usable_id
 from configdb_sync.deploy.tracking import add_sync
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.findings.lifecycle import record_deletion, record_deployments, record_existence
 from configdb_sync.findings.store import FindingStore
 from configdb_sync.hiera.keys import KeyPath
+from configdb_sync.overrides.manager import OverrideManager
 from configdb_sync.overrides.progress import DeploymentSummary, KeyCheck
 from configdb_sync.plugin.fuel_settings import build_no_nailgun_error
 from configdb_sync.sync.observations import NodeObservation
@@ -34,15 +37,29 @@ def load_checks(session: Session, environment_id: int) -> Mapping[str, KeyCheck]
         return DeploymentTracker(database, environment_id).list_checks()
 
 
-def record_pending_keys(
-    session: Session,
-    environment_id: int,
-    pending_by_node: Mapping[str, frozenset[KeyPath]],
-    top_level_keys: Collection[str] | None,
-) -> None:
-    """Let the metrics show a change of the overrides at once. See ``DeploymentTracker.record_pending``."""
-    with log_tracking_errors(), closing(session.open_database()) as database:
-        DeploymentTracker(database, environment_id).record_pending(pending_by_node, top_level_keys)
+@contextmanager
+def track_changes(session: Session, manager: OverrideManager) -> Iterator[OverrideManager]:
+    """Yield a manager whose changes show in the tracker's counts at once. The caller holds the environment's lock."""
+    has_recorded, is_complete = False, True
+
+    def record_pending(pending_by_node: Mapping[str, frozenset[KeyPath]], keys: Collection[str] | None) -> None:
+        nonlocal has_recorded
+        with log_tracking_errors(on_error=mark_incomplete):
+            tracker.record_pending(pending_by_node, keys)
+            has_recorded = True
+
+    def mark_incomplete() -> None:
+        nonlocal is_complete
+        is_complete = False
+
+    with closing(session.open_database()) as database:
+        tracker = DeploymentTracker(database, manager.storage.environment_id)
+        stamp = CountStamp(tracker.store, manager.storage.client)
+        stamp.discard_if_behind()
+        yield replace(manager, record_pending=record_pending, on_untracked_change=mark_incomplete)
+        if has_recorded and is_complete:
+            with log_tracking_errors():
+                stamp.advance(session.run_id)
 
 
 def load_shown_deployments(session: Session, environment_id: int) -> Deployments:
@@ -89,15 +106,17 @@ def is_deleted_in_fuel(session: Session, environment_id: int) -> bool:
 
 
 @contextmanager
-def log_tracking_errors() -> Iterator[None]:
+def log_tracking_errors(on_error: Callable[[], None] = lambda: None) -> Iterator[None]:
     """Log any error instead of raising it, because tracking must not fail a sync."""
     try:
         yield
     except ConfigDBSyncError as error:
         _LOG.warning("cannot track which keys are deployed: %s", error)
+        on_error()
     except Exception as error:
         # A stage's log is world-readable, and the message of an unexpected error may contain a secret.
         _LOG.warning("cannot track which keys are deployed: %s", type(error).__name__)
+        on_error()
 
 
 def _refresh(session: Session, tracker: DeploymentTracker) -> None:
@@ -119,6 +138,7 @@ class SyncTracker:
     session: Session
     tracker: DeploymentTracker
     stage: Stage | None
+    client: ConfigDBClient
 
     def load_digests(self) -> Mapping[str, Mapping[KeyPath, str]]:
         """Return the digest that each tracked key should have, by node ID."""
@@ -127,7 +147,9 @@ class SyncTracker:
             nodes = self.tracker.list_keys()
         return {node_id: {entry.key: entry.digest for entry in keys} for node_id, keys in nodes.items()}
 
-    def record(self, observations: Collection[NodeObservation], checks: Mapping[str, KeyCheck]) -> None:
+    def record(
+        self, observations: Collection[NodeObservation], checks: Mapping[str, KeyCheck], is_complete: bool
+    ) -> None:
         """Store what is new. Nailgun is contacted only if an observation is."""
         with log_tracking_errors():
             self.tracker.record_checks(checks)
@@ -140,6 +162,10 @@ class SyncTracker:
             ]
             if changed:
                 self.tracker.record_sync(changed, self.stage, self._find_first_usable_id())
+            if is_complete:
+                CountStamp(self.tracker.store, self.client).advance(self.session.run_id)
+            else:
+                self.tracker.store.save_count_stamp(None)
 
     def _find_first_usable_id(self) -> int | None:
         try:

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Self
+from urllib.parse import urlencode
 
 from configdb_sync.common import jsonvalues
 from configdb_sync.common.blocks import SharedDocuments
@@ -29,6 +30,7 @@ from configdb_sync.configdb.model import (
     HierarchyLevel,
     LookupResult,
     OverrideSummary,
+    Revision,
     StoredEnvironment,
 )
 from configdb_sync.errors import (
@@ -366,6 +368,19 @@ class ConfigDBClient:
         path = f"{api_paths.build_environment_path(env_id)}/{api_paths.build_level_path(levels)}etags"
         with self._connection.guard_level_request(env_id, levels, None):
             return self._connection.get(path, EtagsByDefinition)
+
+    def get_revision(self, env_id: int, run_id: str | None = None, since: int = 0) -> Revision | None:
+        """Return an environment's revision, or None if the server has none for it, as in release 0.1.0.
+
+        ``own_writes`` counts the writes of ``run_id`` after ``since``, the ``last_write`` of an earlier revision.
+        """
+        if not self.keeps_versions:
+            return None
+        query = "" if run_id is None else "?" + urlencode({"run": run_id, "since": since})
+        try:
+            return self._connection.get(f"{api_paths.build_environment_path(env_id)}/revision{query}", Revision)
+        except NotFoundError:
+            return None
 
     # History. These methods raise UnsupportedError unless the server keeps versions.
 

@@ -112,6 +112,14 @@ class DefinitionReference(msgspec.Struct, frozen=True):
     name: str
 
 
+class Revision(msgspec.Struct, frozen=True):
+    """The number of writes to an environment's documents, and the ID of the last one. See ``get_revision``."""
+
+    writes: int = 0
+    last_write: int = 0
+    own_writes: int = 0
+
+
 class OverrideSummary(msgspec.Struct, frozen=True):
     """The latest change to the overrides of one data source at one level path (``/`` or ``/nodes/46/``)."""
 

@@ -224,6 +224,14 @@ class DefinitionSummary(Struct):
     name: str
 
 
+class RevisionResponse(Struct):
+    """The number of writes to an environment's documents, the ID of the last, and how many were the caller's."""
+
+    writes: int
+    last_write: int
+    own_writes: int
+
+
 class OverridesResponse(Struct):
     """The overrides of one data source at one level, with their latest change."""
 

@@ -11,7 +11,7 @@ from werkzeug.routing import BaseConverter, Map, Rule
 from werkzeug.wrappers import Response
 
 from configdb_sync.common.names import NAILGUN_CONFIGDB_PATH, LevelPath
-from configdb_sync.configdb_server import components, documents, environments, monitoring, overrides
+from configdb_sync.configdb_server import components, documents, environments, monitoring, overrides, revisions
 from configdb_sync.configdb_server.document_paths import (
     DocumentPath,
     parse_document_path,
@@ -83,6 +83,7 @@ ROUTES = (
     ConfigDBRoute(_GET, _LEVEL, environments.show_level, ConfigDBRule.GET),
     ConfigDBRoute(_UPDATE, _LEVEL, environments.update_level, ConfigDBRule.CHANGE_STRUCTURE),
     ConfigDBRoute(_GET, f"{_ENVIRONMENT}/overrides", overrides.list_overrides, ConfigDBRule.GET),
+    ConfigDBRoute(_GET, f"{_ENVIRONMENT}/revision", revisions.show_revision, ConfigDBRule.GET),
     ConfigDBRoute(_GET, f"{_ENVIRONMENT}/etags", documents.list_etags, ConfigDBRule.GET_EFFECTIVE),
     ConfigDBRoute(_GET, f"{_ENVIRONMENT}/<levels:levels>/etags", documents.list_etags, ConfigDBRule.GET_EFFECTIVE),
     ConfigDBRoute(

@@ -177,6 +177,7 @@ class DeploymentTracker:
 
     def mark_restored(self) -> None:
         """Note that the rows come from a backup."""
+        self.store.save_count_stamp(None)
         self._update_nodes(self.store.load(), lambda _, node: _TrackedNode(node.keys, is_restored=True))
 
     def refresh(self, nailgun: NailgunClient) -> None:

@@ -22,7 +22,7 @@ from configdb_sync.inventory.nodes import Inventory, Node
 from configdb_sync.overrides import validation
 from configdb_sync.overrides.ledger import compute_digest
 from configdb_sync.overrides.node_data import NodeData, RawAddress, RawOverride
-from configdb_sync.overrides.progress import KeyCheck, KeyState, iter_key_states
+from configdb_sync.overrides.progress import KeyCheck, KeyState, is_tracked, iter_key_states
 from configdb_sync.overrides.rendering import Rendering, render
 from configdb_sync.overrides.results import ChangeResult, OverrideStatus, RemovedOverride, ValueChange
 from configdb_sync.overrides.rule_readers import find_reader_warnings, list_reading_tasks
@@ -98,6 +98,7 @@ class OverrideManager:
         load_edited_keys: Returns the keys of a node whose own values come from an edit.
         record_pending: Receives the pending keys of each rendered node, and the top-level keys that were rendered,
             or None for all.
+        on_untracked_change: Is called if a change may have done more to the keys' states than ``record_pending`` shows.
     """
 
     storage: OverrideStorage
@@ -112,6 +113,7 @@ class OverrideManager:
     load_checks: Callable[[], Mapping[str, KeyCheck]] = dict
     load_edited_keys: Callable[[str], Collection[KeyPath]] = lambda _: ()
     record_pending: Callable[[Mapping[str, frozenset[KeyPath]], Collection[str] | None], None] = lambda *_: None
+    on_untracked_change: Callable[[], None] = lambda: None
 
     @cached_property
     def _checks(self) -> Mapping[str, KeyCheck]:
@@ -505,13 +507,17 @@ class OverrideManager:
                     except ConflictError as error:
                         conflicts.append(error.with_context(node=data.node.id))
                     if data.node.id not in self._missing_ids:
-                        pending_by_node[data.node.id] = list_pending_keys(rendering)
+                        pending_by_node[data.node.id] = pending = list_pending_keys(rendering)
+                        if not is_tracked(rendering, self._deployments.get(data.node.id, ()), pending):
+                            self.on_untracked_change()
                 latest_rule_set = self.storage.read_rules()
                 if latest_rule_set.revision == rule_set.revision and not conflicts:
                     break
                 node_data, rule_set = self.read_nodes(nodes, keys), latest_rule_set
         except ConfigDBSyncError as error:
             conflicts.append(error)
+        if conflicts:
+            self.on_untracked_change()
         self.record_pending(pending_by_node, keys)
         return tuple(conflicts)
 

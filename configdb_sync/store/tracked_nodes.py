@@ -12,7 +12,10 @@ from sqlalchemy import Connection
 
 from configdb_sync.common.clock import generate_request_id
 from configdb_sync.store.database import Database
-from configdb_sync.store.schema import TRACKED_NODES
+from configdb_sync.store.schema import FINGERPRINTS, TRACKED_NODES
+
+_COUNT_STAMP_SOURCE = ""
+"""The stamp is a cache like the nodes' fingerprints, and is stored with them. No source of nodes has this name."""
 
 
 class DeploymentCounts(NamedTuple):
@@ -103,6 +106,22 @@ class TrackedNodeStore:
         """Return a cheap value that changes whenever a row does. It is 0 if there are no rows."""
         (stamp,) = self._sum_columns("stamp")
         return stamp
+
+    def load_count_stamp(self) -> bytes | None:
+        """Return what ``save_count_stamp`` stored."""
+        query = sa.select(FINGERPRINTS.c.body).filter_by(environment=self.environment_id, source=_COUNT_STAMP_SOURCE)
+        return self.database.read(lambda connection: connection.scalar(query))
+
+    def save_count_stamp(self, body: bytes | None) -> None:
+        """Store the state of ConfigDB that the counts are true of, or None if they may be wrong."""
+        row_key = {"environment": self.environment_id, "source": _COUNT_STAMP_SOURCE, "node": ""}
+
+        def replace_row(connection: Connection) -> None:
+            connection.execute(sa.delete(FINGERPRINTS).filter_by(**row_key))
+            if body is not None:
+                connection.execute(sa.insert(FINGERPRINTS).values(body=body, **row_key))
+
+        self.database.write(replace_row, retry_on_conflict=True)
 
     def _sum_columns(self, *names: str) -> list[int]:
         query = self._select(*(sa.func.sum(TRACKED_NODES.c[name]) for name in names))

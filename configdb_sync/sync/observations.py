@@ -48,8 +48,13 @@ class KeyTracker(Protocol):
     def load_digests(self) -> Mapping[str, Mapping[KeyPath, str]]:
         """Return the tracked keys by node ID, each with its ``KeyDeployment.digest``."""
 
-    def record(self, observations: Collection[NodeObservation], checks: Mapping[str, KeyCheck], /) -> None:
-        """Take note of the nodes whose files a sync has examined. ``checks`` is keyed by node ID."""
+    def record(
+        self, observations: Collection[NodeObservation], checks: Mapping[str, KeyCheck], is_complete: bool, /
+    ) -> None:
+        """Take note of the nodes whose files a sync has examined. ``checks`` is keyed by node ID.
+
+        ``is_complete`` means that the arguments reflect everything that the sync has written to ConfigDB.
+        """
 
 
 def hash_key_digests(digests: Mapping[KeyPath, str]) -> str:

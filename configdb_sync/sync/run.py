@@ -163,15 +163,9 @@ class Run:
                 self.journal.record_node(outcome.journal_entry, problems)
         plans = [report.plan for report in progress.reports]
         progress.missing_ids = self._find_missing_ids(context, plans, node_ids)
-        if self.tracker is not None and self.source.supports_writes:
-            reports = [report for report in progress.reports if report.plan.inventory_node]
-            checks = {report.plan.node: KeyCheck(report.pending_keys) for report in reports}
-            checks |= dict.fromkeys(progress.missing_ids, KeyCheck(is_missing=True))
-            if self.roster is not None:
-                removed_ids = find_missing_ids(context.remote.root_bookkeeping, (), self.roster.by_id)
-                checks |= dict.fromkeys(removed_ids, KeyCheck(is_removed=True))
-            self.tracker.record([report.observation for report in reports if report.observation], checks)
         self._update_inventory(context, plans, progress, self._collect_found_ids(plans, node_ids))
+        if self.tracker is not None and self.source.supports_writes:
+            self._track_keys(self.tracker, context, progress)
         fingerprints = {
             report.plan.node: encode_fingerprint(report.fingerprint)
             for report in progress.reports
@@ -183,6 +177,18 @@ class Run:
             progress.missing_ids = tuple(sorted(options.within.difference(node_ids), key=natural_sort_key))
         failpoints.hit("run-done")
         return progress.build_report()
+
+    def _track_keys(self, tracker: KeyTracker, context: RunContext, progress: RunProgress) -> None:
+        """Pass on what the run has left in the files. This must follow its last write to ConfigDB."""
+        reports = [report for report in progress.reports if report.plan.inventory_node]
+        checks = {report.plan.node: KeyCheck(report.pending_keys) for report in reports}
+        checks |= dict.fromkeys(progress.missing_ids, KeyCheck(is_missing=True))
+        if self.roster is not None:
+            removed_ids = find_missing_ids(context.remote.root_bookkeeping, (), self.roster.by_id)
+            checks |= dict.fromkeys(removed_ids, KeyCheck(is_removed=True))
+        has_failed_write = any(len(report.problems) > len(report.plan.problems) for report in reports)
+        is_complete = progress.fatal_error is None and not has_failed_write
+        tracker.record([report.observation for report in reports if report.observation], checks, is_complete)
 
     def _collect_found_ids(self, plans: list[NodePlan], node_ids: list[str]) -> set[str] | None:
         """Return the IDs of all nodes that the source has, or None if the run looked only for some."""

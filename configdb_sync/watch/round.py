@@ -179,6 +179,7 @@ class Watch:
         if plan.environment_change.creates_environment:
             return OverrideFindings(plan), ()
         tracker = DeploymentTracker(self.database, plan.environment)
+        tracker_stamp = tracker.store.read_stamp()
         read_ids = {node.node for node in plan.nodes if node.inventory_node and run.source.supports_writes}
         tracker.record_seen({node_id: plan.seen_digests.get(node_id) for node_id in read_ids})
         if run.roster is not None:
@@ -187,6 +188,9 @@ class Watch:
             # The other nodes that were read have no overrides, or are just as a complete sync left them.
             key_states = manager.list_key_states(skipped_ids=read_ids - plan.seen_digests.keys())
             tracker.record_states(key_states, manager.inventory.missing_ids)
+            if tracker.store.read_stamp() != tracker_stamp:
+                # The watch holds no lock, so it may have overwritten what a change of the overrides has just stored.
+                tracker.store.save_count_stamp(None)
             storage, inventory = manager.storage, manager.inventory
             rules, raw_addresses = storage.read_rules().rules, storage.list_raw_addresses(inventory)
         return OverrideFindings(plan, rules, raw_addresses, inventory.nodes), key_states

@@ -17,7 +17,6 @@ from tests.support.fixtures import ROOT
 
 DOCS = ROOT / "docs"
 PAGES = sorted(DOCS.rglob("*.md"))
-MAX_WORDS = 30_000
 
 
 def read_table(page: str, heading: str) -> list[list[str]]:

@@ -72,7 +72,7 @@ class TestFuel9:
     def test_status_explains_that_no_node_files_were_synced(self, cli: CommandLine, mitaka: Nailgun) -> None:
         run_from_nailgun(cli, mitaka, "--node", "47")
         result = cli("status")
-        assert "no node files synced" in result.out
+        assert "unknown until its nodes' files are synced" in result.err
         assert "Nailgun" in result.err
 
     def test_one_node_can_be_selected(self, cli: CommandLine, mitaka: Nailgun) -> None:

@@ -117,10 +117,10 @@ def test_run_with_etags_reads_each_node_with_one_request(cli: CommandLine, nodes
     assert count_requests(cli) == {
         "PUT values": DOCUMENTS_PER_NODE * len(NODES),
         "GET etags": len(NODES),
-        "other": 8,
+        "other": 9,
     }
     assert sync(cli, nodes_dir).code == ExitCode.OK
-    assert count_requests(cli) == {"GET etags": len(NODES), "other": 5}
+    assert count_requests(cli) == {"GET etags": len(NODES), "other": 6}
 
 
 def test_only_changed_documents_are_fetched(cli: CommandLine, nodes_dir: Path) -> None:

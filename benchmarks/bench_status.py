@@ -1,0 +1,48 @@
+"""The CPU time of ``status`` on 200 nodes with 20 rules, relative to 3 nodes (embedded ConfigDB, SQLite)."""
+
+from __future__ import annotations
+
+import statistics
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+
+from benchmarks.bench_overrides import choose_assignments
+from benchmarks.measurement import Measurement, main
+from benchmarks.processes import CLI, measure_command
+from benchmarks.trees import ENVIRONMENT_ID, LISTED_NODES_400_KB, write_environment
+
+RULE_COUNT = 20
+
+
+def measure(full: bool) -> Iterator[Measurement]:
+    """Yield the ratio, with 10 nodes in a quick run. Each ``status`` is the first after a change, so none warms up."""
+    node_count = 200 if full else 10
+    with tempfile.TemporaryDirectory() as directory:
+        clouds = {count: Path(directory, str(count)) for count in (node_count, 3)}
+        for count, cloud in clouds.items():
+            write_environment(cloud / "trees", count, ENVIRONMENT_ID, listed_nodes=LISTED_NODES_400_KB)
+            _run(cloud, "sync", "--from", str(cloud / "trees"))
+        assignments = choose_assignments(clouds[3] / "trees/node-1/etc/hiera")[:RULE_COUNT]
+        samples = []
+        for change in (
+            ("override", "set", *assignments, "--all"),
+            ("sync",),
+            ("override", "set", "debug=true", "--node", "2", "--sync"),
+            ("override", "unset", "debug", "--node", "2"),
+        ):
+            for cloud in clouds.values():
+                _run(cloud, *change)
+            samples.append([_run(cloud, "status") for cloud in clouds.values()])
+    large, small = map(statistics.mean, zip(*samples, strict=True))
+    name = f"status of {node_count} nodes / 3 nodes, {RULE_COUNT} rules"
+    yield Measurement(name, large / small, maximum=1.5, detail=f"{large:.2f} s and {small:.2f} s of CPU")
+
+
+def _run(cloud: Path, *arguments: str) -> float:
+    """Run a command, and return its CPU time in seconds."""
+    return measure_command(*CLI, *arguments, "--env", str(ENVIRONMENT_ID), "--state", cloud / "state").cpu_seconds
+
+
+if __name__ == "__main__":
+    main(measure)
