@@ -164,7 +164,8 @@ class _Authentication:
         """Return the sign-in for operators, or None if the pages need none."""
         if self.options.auth == "keystone":
             environ, in_slot = self.session.environ, self.admin_bulkhead.take_slot()
-            return KeystoneSessions(clouds.read(environ), access, in_slot(log_in), in_slot(partial(revoke, environ)))
+            cloud, secret_key = clouds.read(environ), self.session.state.read_tenants_key()
+            return KeystoneSessions(cloud, access, secret_key, in_slot(log_in), in_slot(partial(revoke, environ)))
         operator_access = self._create_operator_access()
         return TokenSessions(operator_access) if isinstance(operator_access, TokenAccess) else None
 

@@ -36,6 +36,7 @@ from configdb_sync.tenant_service.status_page.pages import StatusPage
 from configdb_sync.tenant_service.status_page.sessions import KeystoneSessions, log_in
 from configdb_sync.web.access import Access
 from tests.isolation.callers import READ_ROLE
+from tests.status_page.test_sessions import create_cookie
 from tests.support.command_line import CommandLine
 from tests.support.trees import create_node_trees
 from tests.tenants.support import Reply
@@ -155,7 +156,7 @@ def open_services(
         client = stack.enter_context(session.open_client())
         context = ServiceContext(registry, documents=ServiceApi(session, lambda: client))
         history = StatusHistory(registry.database, session.clock, session.settings.levels)
-        page = StatusPage(history, lambda _: KeystoneSessions(cloud, access, log_in))
+        page = StatusPage(history, lambda _: KeystoneSessions(cloud, access, b"key", log_in))
         admin = TenantsApplication(page.enable_in_context(context, access, workers=1), access, policy)
         public = TenantsApplication(context, public_access or access, policy, public=True)
         yield Services(session, configdb, admin, public, Databases(state, stack))
@@ -327,4 +328,4 @@ def build_credentials(tokens: Mapping[str, tuple[str, str]]) -> dict[str, Creden
 def to_cookie(credential: Credential) -> Credential:
     """Return the credential of a browser that has signed in."""
     token = credential.environ["HTTP_X_AUTH_TOKEN"]
-    return Credential(credential.kind, {"HTTP_COOKIE": f"configdb-sync-admin={token}"})
+    return Credential(credential.kind, {"HTTP_COOKIE": f"configdb-sync-admin={create_cookie(token)}"})

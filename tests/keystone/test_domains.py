@@ -67,7 +67,8 @@ def test_commands_services_and_status_page_can_log_in_on_a_master(
     access = KeystoneAccess(cloud, (), SystemClock(), name="test-domains")
     assert access.authenticate({"HTTP_X_AUTH_TOKEN": log_in(login)}).is_operator_project
     form = {"username": "admin", "password": login["OS_PASSWORD"], "project": "admin", "domain": ""}
-    assert keystone.is_valid(KeystoneSessions(cloud, access, log_in).start_session(form, 0))
+    sessions = KeystoneSessions(cloud, access, b"key", log_in)
+    assert sessions.authenticate(sessions.start_session(form, 0), 0, client_address="").is_operator_project
 
 
 @pytest.mark.parametrize(

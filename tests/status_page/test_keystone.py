@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
+from configdb_sync.settings.state_directory import StateDirectory
 from tests.peers import keystone as peer
 from tests.status_page.test_pages import get_cookie_header, sign_in, without_token
+from tests.status_page.test_sessions import create_keystone_sessions
 from tests.support.waiting import wait_until
 from tests.tenants.support import run_tenant_service
 
@@ -36,10 +39,13 @@ def test_keystone_users_sign_in_and_out(keystone: peer.Keystone, tmp_path: Path)
         assert sign_out.status == 303
         # Repeat the request so that it reaches every worker.
         assert {without_token(admin).get("/status", get_cookie_header(member_login)).status for _ in range(6)} == {303}
-        _, _, member_token = get_cookie_header(member_login).partition("=")
-        assert not keystone.is_valid(member_token), "the token must be revoked in Keystone too"
-        _, _, token = get_cookie_header(admin_login).partition("=")
-        keystone.revoke(token)
+        secret_key = StateDirectory(tmp_path / "state").read_tenants_key()
+        get_token = replace(create_keystone_sessions("unused"), secret_key=secret_key).get_session_id
+        _, _, member_cookie = get_cookie_header(member_login).partition("=")
+        assert not keystone.is_valid(get_token(member_cookie)), "the token must be revoked in Keystone too"
+        _, _, cookie = get_cookie_header(admin_login).partition("=")
+        assert not keystone.is_valid(cookie), "browsers send the cookie to every port of the master"
+        keystone.revoke(get_token(cookie))
         wait_until(
             lambda: (
                 {without_token(admin).get("/status", get_cookie_header(admin_login)).status for _ in range(6)} == {303}

@@ -105,7 +105,25 @@ def create_keystone_sessions(
             raise token_or_error
         return token_or_error
 
-    return KeystoneSessions(CLOUD, OpenAccess(), log_in)
+    return KeystoneSessions(CLOUD, OpenAccess(), b"key", log_in)
+
+
+def create_cookie(token: str) -> str:
+    return create_keystone_sessions(token).start_session({}, NOW)
+
+
+def test_keystone_cookie_is_useless_without_the_services_key() -> None:
+    sessions, cookie = create_keystone_sessions("unused"), create_cookie(TOKEN)
+    assert TOKEN.encode() not in cookie.encode() + base64_decode(cookie)
+    assert sessions.get_session_id(cookie) == sessions.get_session_id(f"!{cookie}")
+    for verifier, given_cookie in (
+        (replace(sessions, secret_key=b"other"), cookie),
+        (sessions, TOKEN),
+        (sessions, "é"),
+    ):
+        with pytest.raises(HTTPError) as caught:
+            verifier.authenticate(given_cookie, NOW, client_address="")
+        assert caught.value.status == 401
 
 
 class NamedAccess:
@@ -124,7 +142,7 @@ def test_several_cookies_must_identify_one_user(tmp_path: Path) -> None:
         sign_in = SignIn(sessions, registry, ManualClock(), secure=False, workers=1)
 
         def authenticate(*cookies: str) -> Caller:
-            header = "; ".join(f"configdb-sync-admin={cookie}" for cookie in cookies)
+            header = "; ".join(f"configdb-sync-admin={create_cookie(cookie)}" for cookie in cookies)
             return sign_in.authenticate({"HTTP_COOKIE": header})
 
         assert authenticate("401", "429", "ann").name == "ann"
@@ -137,7 +155,7 @@ def test_several_cookies_must_identify_one_user(tmp_path: Path) -> None:
 def test_keystone_login_uses_only_the_submitted_credentials() -> None:
     login_environs: list[dict[str, str]] = []
     form = {"username": "ann", "password": "p w", "project": " p ", "domain": ""}
-    assert create_keystone_sessions("gAAAA-token_", login_environs).start_session(form, NOW) == "gAAAA-token_"
+    create_keystone_sessions("gAAAA-token_", login_environs).start_session(form, NOW)
     assert login_environs == [
         {
             "OS_AUTH_URL": "http://keystone/v3",
@@ -156,9 +174,6 @@ def test_keystone_login_uses_only_the_submitted_credentials() -> None:
         (AccessError("no"), 401),
         (UnavailableError("unavailable"), 503),
         ("x" * 4000, 503),
-        ("a;b", 503),
-        ("a b", 503),
-        ("a\r\nSet-Cookie: x", 503),
     ],
 )
 def test_failed_login_or_unusable_token_is_reported(token: str | Exception, code: int) -> None:
@@ -178,7 +193,7 @@ def test_signing_out_revokes_the_keystone_token(is_unavailable: bool) -> None:
             raise UnavailableError("connection refused")
 
     sessions = replace(create_keystone_sessions("x"), revoke=revoke)
-    remembered_until = sessions.end_session("gAAAA-token", NOW, client_address="")
+    remembered_until = sessions.end_session(create_cookie("gAAAA-token"), NOW, client_address="")
     assert remembered_until > NOW + 7 * 24 * 3600, "the revocation must be remembered for more than a week"
     assert revoked_tokens == ["gAAAA-token"]
 

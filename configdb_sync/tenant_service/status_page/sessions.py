@@ -1,12 +1,13 @@
 """Cookie sessions for browsers, which cannot send ``X-Auth-Token`` (T12).
 
 A session cookie is accepted only for viewing pages. With ``--auth token``, the cookie is signed with the token but does
-not contain it, so a stolen cookie gives read access for a few hours at most. With Keystone, the cookie is one of the
-user's tokens and is checked like ``X-Auth-Token``. Signing out revokes either kind.
+not contain it, so a stolen cookie gives read access for a few hours at most. With Keystone, it is one of the user's
+tokens, encrypted, because browsers send a cookie to every port of the host. Signing out revokes either kind.
 """
 
 from __future__ import annotations
 
+import base64
 import hashlib
 import hmac
 import logging
@@ -15,6 +16,7 @@ from dataclasses import dataclass, field
 from typing import Any, Protocol
 
 import msgspec
+from cryptography.fernet import Fernet, InvalidToken
 from itsdangerous import BadData, Signer, base64_decode, base64_encode
 
 from configdb_sync.common.clock import generate_message_id
@@ -67,7 +69,6 @@ class Sessions(Protocol):
 
     def get_session_id(self, cookie: str) -> str:
         """Return the part of a valid cookie that identifies its session."""
-        return cookie
 
 
 def build_unauthorized_error(message: str = "sign in to see this page") -> HTTPError:
@@ -140,10 +141,14 @@ Revoke = Callable[[str], None]
 
 @dataclass(frozen=True)
 class KeystoneSessions(Sessions):
-    """Sessions for Keystone users. The endpoint's ``access`` checks the token on every page."""
+    """Sessions for Keystone users. The endpoint's ``access`` checks the token on every page.
+
+    The key that encrypts the cookies is derived from ``secret_key``, which all workers share.
+    """
 
     cloud: Cloud
     access: Access
+    secret_key: bytes = field(repr=False)
     log_in: LogIn
     revoke: Revoke = field(default=lambda _: None)
 
@@ -161,8 +166,7 @@ class KeystoneSessions(Sessions):
         )
 
     def start_session(self, form: Mapping[str, str], now: float) -> str:
-        """Log in to Keystone and return the token."""
-        del now
+        """Log in to Keystone and return the encrypted token."""
         domain_name = form.get("domain", "").strip()
         domain = Domain("name", domain_name) if domain_name else self.cloud.user_domain
         environ = {
@@ -181,29 +185,38 @@ class KeystoneSessions(Sessions):
             raise build_unauthorized_error(f"Keystone rejected this user, password or project in {domain}") from None
         except ConfigDBSyncError as error:
             raise http_error(503, "Keystone is unavailable", ("Retry-After", "5")) from error
-        if not _fits_in_cookie(token):
+        cookie = self._create_cipher().encrypt_at_time(token.encode(), int(now)).decode("ascii")
+        if len(cookie) > _MAX_COOKIE_BYTES:
             raise http_error(503, "Keystone's token does not fit in a cookie; use the API with X-Auth-Token instead")
-        return token
+        return cookie
 
     def authenticate(self, cookie: str, now: float, client_address: str) -> Caller:
         """Return the user that the token belongs to."""
         del now
-        return self.access.authenticate({"HTTP_X_AUTH_TOKEN": cookie, "REMOTE_ADDR": client_address})
+        return self.access.authenticate({"HTTP_X_AUTH_TOKEN": self._decrypt(cookie), "REMOTE_ADDR": client_address})
 
     def end_session(self, cookie: str, now: float, client_address: str) -> float:
         """Revoke the token in Keystone, because other services would accept it too."""
         self.authenticate(cookie, now, client_address)
         try:
-            self.revoke(cookie)
+            self.revoke(self._decrypt(cookie))
         except ConfigDBSyncError as error:
             log.warning("cannot revoke a signed-out token in Keystone, so other services still accept it: %s", error)
         return now + _MAX_KEYSTONE_TOKEN_SECONDS
 
+    def get_session_id(self, cookie: str) -> str:
+        """Return the token, which is the same for every Base64 spelling of the cookie."""
+        return self._decrypt(cookie)
 
-def _fits_in_cookie(token: str) -> bool:
-    return (
-        len(token) <= _MAX_COOKIE_BYTES and token.isascii() and token.isprintable() and set(token).isdisjoint(' ",;\\')
-    )
+    def _decrypt(self, cookie: str) -> str:
+        try:
+            return self._create_cipher().decrypt(cookie).decode()
+        except (InvalidToken, ValueError):
+            raise build_unauthorized_error() from None
+
+    def _create_cipher(self) -> Fernet:
+        # The tenants' tokens are HMACs under the same secret, so the label goes into the other argument.
+        return Fernet(base64.urlsafe_b64encode(hmac.digest(b"status page", self.secret_key, "sha256")))
 
 
 def _create_login(environ: Mapping[str, str], limits: TransferLimits) -> Any:
