@@ -23,7 +23,9 @@ _SECRET_NAME = re.compile(
     # An SNMP community is a password, and a BGP community is not.
     r"|snmp[_\W]?community|community[_\W]?(?:string|name)|(?<!bgp_)communit(?:y|ies)(?:$|_?r[ow]$|_?\d)"
     # As in Galera's `wsrep_sst_auth`, which holds `user:password`.
-    r"|authorization$|(?<=[^\W_])_auth(?:_blob)?$|swift_hash_(?:path_)?(?:pre|suf)fix$",
+    r"|authorization$|(?<=[^\W_])_auth(?:_blob)?$"
+    # Swift's salts have several names, and the address of a webhook is all that it takes to use it.
+    r"|hash[_\W]?(?:path[_\W]?)?(?:pre|suf)fix$|pepper$|hook[_\W]?ur[il]s?$",
     re.IGNORECASE,
 )
 _METADATA_SUFFIX = re.compile(
@@ -70,6 +72,10 @@ _URL_LOGIN = re.compile(
     re.IGNORECASE,
 )
 _URL_USER = re.compile(r"://(?P<user>[^\s/:@]{1,500}+)@")
+_WEB_URL = re.compile(r"https?://[^\s/?\"'<>]*+(?P<target>[^\s\"'<>]*+)", re.IGNORECASE)
+_WEBHOOK = re.compile(r"hook|token|secret|integration|notify|trigger|/bot|[?&](?:key|sig|code)=", re.IGNORECASE)
+_URL_WORD = re.compile(r"[\w-]{8,}+", re.ASCII)
+_RANDOM_WORD = re.compile(r"(?=.*[a-z])(?=.*[A-Z])(?=.*\d)[A-Za-z\d]{20,}")
 _PORT = re.compile(r"\d{0,5}(?:[/?#\s,;\"']|$)")
 _SECRET_FORMATS = re.compile(
     r"""
@@ -159,6 +165,8 @@ def iter_secrets_in_text(text: str) -> Iterator[str]:
         return
     if "@" in text:
         yield from _iter_url_secrets(text)
+    if "://" in text:
+        yield from _iter_url_tokens(text)
     yield from (match["secret"] or "" for match in _SECRET_FORMATS.finditer(text))
     has_secret_label = has_value_field = False
     for match in _ASSIGNMENT.finditer(text):
@@ -170,6 +178,21 @@ def iter_secrets_in_text(text: str) -> Iterator[str]:
         has_value_field |= name.lower() in _VALUE_FIELDS
     if has_secret_label and (has_value_field or "</" in text):
         yield ""
+
+
+def _iter_url_tokens(text: str) -> Iterator[str]:
+    """Yield the tokens in the paths and queries of URLs.
+
+    Project IDs, commits and the names of snapshots look much the same. So a token in one case counts only in a URL that
+    looks like a webhook's.
+    """
+    for url in _WEB_URL.finditer(text):
+        is_webhook = _WEBHOOK.search(url[0]) is not None
+        for word in _URL_WORD.findall(url["target"]):
+            is_long_word = len(word) >= _MIN_TOKEN_LENGTH and not word.islower()
+            is_random = any(map(_RANDOM_WORD.fullmatch, re.split("[_-]", word)))
+            if is_random or (is_webhook and (is_long_word or is_generated_word(word))):
+                yield word
 
 
 def _iter_url_secrets(text: str) -> Iterator[str]:

@@ -144,3 +144,20 @@ def test_secret_is_found_inside_a_text_among_few_or_many_others(secret_count: in
         assert masker.contains_secret_value(text), text
     for text in ("", "shorter", "a secre", "ecret", f"a{long_secret[:63]}"):
         assert not masker.contains_secret_value(text), text
+
+
+@pytest.mark.parametrize(
+    ("url", "is_secret"),
+    [
+        ("https://chat.example.com/hooks/xk3f9a1qzjy8mrw5tb7ce4hn2o", True),
+        ("https://hooks.example.com/services/T01/B02/aBcDeFgHiJkLmNoPqRsTuVwX", True),
+        ("https://events.example.com/integration/0f1e2d3c4b5a69788796a5b4c3d2e1f0/enqueue", True),
+        ("curl https://example.com/in/aB3dE5fG7hI9jK1lM2nO4pQ6", True),
+        ("http://10.0.0.2:8080/v1/AUTH_0f1e2d3c4b5a69788796a5b4c3d2e1f0", False),
+        ("http://mirror.example.com/snapshots/9.0-2016-06-23-164100/RPM-GPG-KEY-mos9.0", False),
+        ("https://example.com/docs/how-to-configure-webhooks", False),
+        ("http://10.0.0.2:5000/v3/auth/tokens", False),
+    ],
+)
+def test_token_in_a_url_is_told_from_an_ordinary_path(url: str, is_secret: bool) -> None:
+    assert (Masker(b"key").mask(("address",), url) != url) == is_secret

@@ -19,6 +19,9 @@ SECRET_TEXTS = {
     "url_only_user": "https://{}@git.example.com/repo",
     "url_second": "rabbit://h1:5672/ rabbit://u:{}@h2",
     "url_query": "https://h/hook?a=1&access_token={}",
+    "url_path": "https://hooks.example.com/services/T01/B02/{}",
+    "url_bot": "https://api.example.com/bot123:{}/send",
+    "url_signature": "https://h/run?a=1&sig={}",
     "json": '{{"user": "u", "password": "{}"}}',
     "json_escaped": '{{"a": "{{\\"apiKey\\":\\"{}\\"}}"}}',
     "json_list": '{{"fernet_keys": ["{}"]}}',
@@ -63,6 +66,8 @@ def build_secret_settings(generation: int) -> dict[str, Any]:
     return {
         "db": {"user": "nova", "password": secret("named"), "pw": CANARY.lower()},
         "texts": {name: text.format(secret(name)) for name, text in SECRET_TEXTS.items()},
+        "swift": {"hash_suffix": secret("suffix"), "hashPathPrefix": secret("prefix")},
+        "alerts": {"webhook_url": f"https://h/{secret('hook')}"},
         "snmp": {"community": secret("community")},
         "pair": {"name": "db_password", "value": secret("pair")},
         "pairs": [{"name": "debug", "value": "on"}, {"Name": "API_KEY", "Value": secret("pairs")}],
