@@ -85,6 +85,11 @@ class Addresses:
         return name
 
     @property
+    def is_keyed_by_id(self) -> bool:
+        """Whether a node's level follows from its ID alone, so that no other node can claim it."""
+        return self.get_level_value("1", None) != self.get_level_value("2", None)
+
+    @property
     def constant_levels(self) -> dict[str, str]:
         """The values of the levels that are the same for all nodes, by level name."""
         facts = self._build_facts(node_id="", fqdn=None)

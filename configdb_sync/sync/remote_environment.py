@@ -27,7 +27,7 @@ from configdb_sync.configdb.model import (
     StoredEnvironment,
 )
 from configdb_sync.errors import ConfigDBError, ConfigDBSyncError, EnvironmentMismatchError, NodeError, UnsupportedError
-from configdb_sync.inventory.nodes import Node
+from configdb_sync.inventory.nodes import Node, get_innermost_value
 from configdb_sync.inventory.storage import add_to_index
 from configdb_sync.overrides.secrets import add_secret_fields, read_secret_fields
 from configdb_sync.overrides.storage import OverrideStorage
@@ -260,6 +260,10 @@ class RemoteEnvironment:
         definition = self._definitions.get(data_source)
         return None if definition is None else definition.id
 
+    def reserve_levels(self, nodes: Iterable[Node]) -> None:
+        """Reserve the stored levels of nodes, whether or not this run processes them; see ``claim_level``."""
+        self._level_owners |= {get_innermost_value(node.levels): node.id for node in nodes}
+
     def claim_level(self, levels: LevelPath, node_id: str) -> None:
         """Reserve a node's level for this run. Raises ``NodeError`` if another node has reserved it.
 
@@ -272,7 +276,8 @@ class RemoteEnvironment:
         if owner_id != node_id:
             raise NodeError(
                 f"hierarchy level {name!r} is {value!r} for both this node and node {owner_id}; they would share data",
-                hint="the last level in `levels` must be unique for each node, like 'nodes=%{uid}'",
+                hint="the last level in `levels` must be unique for each node, like 'nodes=%{uid}'; if the other node"
+                " was removed or renamed, sync all nodes, or set `nailgun`",
             )
 
     def require_data_sources(self, data_sources: Iterable[str]) -> None:

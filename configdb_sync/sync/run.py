@@ -20,7 +20,7 @@ from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import natural_sort_key
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.errors import BusyError, ConfigDBError, ConfigDBSyncError, NodeError, OutOfTimeError
-from configdb_sync.inventory.nodes import Node, select_nodes
+from configdb_sync.inventory.nodes import Inventory, Node, get_innermost_value, select_nodes
 from configdb_sync.inventory.storage import find_missing_ids, load_inventory
 from configdb_sync.nailgun.roster import Roster
 from configdb_sync.nodes.node_files import Nodes, NodeSnapshot
@@ -220,9 +220,12 @@ class Run:
         selected_ids = {node.id for node in select_nodes([*map(Node, node_ids)], options.nodes)}
         if options.within is not None:
             selected_ids &= options.within
-        node_ids = [node_id for node_id in node_ids if node_id in selected_ids]
         remote = RemoteEnvironment(self.client, options, self.owners, self.masker.secret_fields)
         remote.load()
+        if remote.exists and not options.addresses.is_keyed_by_id:
+            stored_nodes = self._load_inventory().nodes
+            remote.reserve_levels(node for node in stored_nodes if self._may_still_own_level(node, node_ids))
+        node_ids = [node_id for node_id in node_ids if node_id in selected_ids]
         self.listener.on_start(len(node_ids))
         context = RunContext(
             client=self.client,
@@ -239,16 +242,29 @@ class Run:
         )
         return context, node_ids
 
+    def _may_still_own_level(self, node: Node, listed_ids: Sequence[str]) -> bool:
+        """Return whether nothing shows that a stored node was removed or renamed (U4)."""
+        if self.roster is None:
+            # A narrowed run may not even look for the other nodes.
+            return self.options.is_narrowed or node.id in listed_ids
+        if node.id not in self.roster.by_id:
+            return False
+        current_value = self.options.addresses.get_level_value(node.id, self.roster.by_id[node.id].fqdn)
+        return current_value in {None, get_innermost_value(node.levels)}
+
+    def _load_inventory(self) -> Inventory:
+        options = self.options
+        fqdns = load_fqdns(self.database, options.environment)
+        return load_inventory(
+            self.client, options.environment, levels=options.levels, data_sources=options.data_sources, fqdns=fqdns
+        )
+
     def _find_orphan_warnings(
         self, context: RunContext, plans: list[NodePlan], node_ids: list[str]
     ) -> tuple[OverrideWarning, ...]:
         if not context.remote.exists:
             return ()
-        options = self.options
-        fqdns = load_fqdns(self.database, options.environment)
-        inventory = load_inventory(
-            self.client, options.environment, levels=options.levels, data_sources=options.data_sources, fqdns=fqdns
-        )
+        inventory = self._load_inventory()
         examined_nodes = [plan.inventory_node for plan in plans if plan.inventory_node]
         storage, can_forget = context.remote.overrides, self.can_forget_nodes
         return tuple(

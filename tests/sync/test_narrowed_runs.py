@@ -1,0 +1,86 @@
+"""U4, R8: a run that looks at only some nodes refuses whatever a full run refuses."""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import Callable, Iterator
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from tests.support.cloud import DEFAULT_SETTINGS, Cloud
+from tests.support.command_line import CommandLine
+from tests.support.nailgun import create_nailgun, serve_with_login
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.fixture
+def cloud(tmp_path: Path, cli: CommandLine) -> Iterator[Cloud]:
+    """Two nodes that are stored by FQDN. A full run reaches node 1 first."""
+    with closing(Cloud(tmp_path / "trees", cli, {**DEFAULT_SETTINGS, "levels": "nodes=%{fqdn}"})) as cloud:
+        cloud.add_node(1, "compute")
+        cloud.add_node(2, "controller")
+        cloud.sync()
+        cloud.env.overrides.set("workers", 9, all_nodes=True)
+        cloud.env.overrides.set("nova.db_password", "of node 2", node=2)
+        cloud.sync()
+        yield cloud
+
+
+def claim_fqdn(cloud: Cloud) -> None:
+    cloud.rewrite(1, fqdn="node-2.example.com")
+
+
+def claim_fqdn_without_index(cloud: Cloud) -> None:
+    bookkeeping = cloud.call_api("GET", None, "values", source="bookkeeping")
+    cloud.call_api("PUT", None, "values", bookkeeping | {"inventory": {}}, source="bookkeeping")
+    claim_fqdn(cloud)
+
+
+FAULTS: dict[str, Callable[[Cloud], object]] = {
+    "another FQDN": claim_fqdn,
+    "another FQDN and no index": claim_fqdn_without_index,
+    "another ID": lambda cloud: cloud.rewrite(1, uid="2"),
+    "another node's file": lambda cloud: shutil.copy(cloud.path(2), cloud.path(1)),
+    "another environment": lambda cloud: cloud.rewrite(1, deployment_id=6),
+    "other levels": lambda cloud: cloud.settings.update(levels="nodes=%{uid}"),
+    "overridden identity": lambda cloud: cloud.put_overrides(1, "astute", {"fqdn": "node-2.example.com"}),
+    "lost keys": lambda cloud: cloud.write(1, "astute", {"uid": "1", "fqdn": "node-1.example.com", "deployment_id": 5}),
+    "lost rules": lambda cloud: cloud.put_overrides(None, "bookkeeping", {}),
+    "deleted tenant": lambda cloud: cloud.cli("tenant", "delete", "admin"),
+}
+
+
+@pytest.mark.parametrize("fault", FAULTS)
+def test_guard_holds_whichever_nodes_are_selected(cloud: Cloud, fault: str) -> None:
+    def read_stored_values() -> list[object]:
+        return [cloud.call_api("GET", node_id, "values") for node_id in (1, 2)]
+
+    stored_values = read_stored_values()
+    FAULTS[fault](cloud)
+    files = cloud.read(1), cloud.read(2)
+    for selection in (("--node", 1), ("--role", "compute"), ()):
+        assert cloud.cli("sync", *selection).code != 0, selection
+        assert (read_stored_values(), (cloud.read(1), cloud.read(2))) == (stored_values, files), selection
+
+
+def test_only_a_full_run_can_show_that_a_level_is_free(cloud: Cloud) -> None:
+    cloud.remove_node(2)
+    cloud.add_node(3, fqdn="node-2.example.com")
+    assert cloud.cli("sync", "--node", 3).code != 0
+    cloud.sync()
+
+
+def test_nailgun_can_give_a_level_to_another_node(cloud: Cloud) -> None:
+    cloud.remove_node(2)
+    cloud.add_node(3, fqdn="node-2.example.com")
+    cloud.sync()
+    cloud.add_node(2)
+    cloud.add_node(3)
+    roles = {node_id: ["compute"] for node_id in (1, 2, 3)}
+    with serve_with_login(create_nailgun("9.2", cloud.environment_id, roles)) as url:
+        cloud.settings["nailgun"] = url
+        assert "share data" not in str(cloud.env.sync(node=2))
+    assert cloud.call_api("GET", 2, "values")["uid"] == "2"
