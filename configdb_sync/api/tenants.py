@@ -209,7 +209,7 @@ class Tenants:
     def repair(self) -> list[OutboxResult]:
         """Finish interrupted changes, and make ConfigDB agree with the registry. Raises ``BusyError``."""
         with self._open_registry() as registry, self._session.open_client() as client:
-            return Outbox(registry, lambda: client, self._session.clock).repair()
+            return Outbox(registry, lambda: client, self._session.clock, self._session.configdb_database_url).repair()
 
     def audit(self, tenant_id: str | None = None, *, limit: int = 50) -> list[TenantAuditEntry]:
         """Return the newest entries of the audit trail, for one tenant or for all."""
@@ -247,7 +247,9 @@ class Tenants:
     def _apply_queued_changes(self, registry: Registry, client: ConfigDBClient) -> list[OutboxResult]:
         """Carry out the changes in ConfigDB that the registry has queued."""
         try:
-            return Outbox(registry, lambda: client, self._session.clock).apply_pending()
+            return Outbox(
+                registry, lambda: client, self._session.clock, self._session.configdb_database_url
+            ).apply_pending()
         except BusyError:
             return []  # Another process is working through the queue, and will apply our entries too.
 

@@ -137,8 +137,6 @@ def _convert_batch(
     connection: Connection, table: EncryptedTable, key: EncryptionKey | None, last_row_key: tuple[Any, ...] | None
 ) -> list[tuple[Any, ...]]:
     """Convert the next batch of rows in primary key order, and return their primary keys."""
-    if connection.dialect.name == "sqlite":
-        connection.exec_driver_sql("PRAGMA secure_delete=ON")
     key_columns = [table.table.c[name] for name in table.primary_key]
     query = (
         sa.select(*key_columns, *table.encrypted_columns)

@@ -181,6 +181,8 @@ def _set_up_sqlite(connection: Any, _record: object) -> None:
     cursor = connection.cursor()
     cursor.execute("PRAGMA foreign_keys=ON")
     cursor.execute("PRAGMA synchronous=FULL")
+    # Deleted rows hold passwords, and the default differs between builds of SQLite.
+    cursor.execute("PRAGMA secure_delete=ON")
     # 256 KiB per connection. Any other connection's write clears the cache, and the kernel caches the pages anyway.
     cursor.execute("PRAGMA cache_size=-256")
     cursor.close()

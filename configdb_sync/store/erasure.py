@@ -1,11 +1,12 @@
-"""Erases what a database's files still hold of the rows that a conversion replaced (U30).
+"""Erases what a database's files still hold of the rows that a conversion replaced (U30) or a purge deleted (T5).
 
 Nothing here needs a superuser. See ``docs/design/storage.md``.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
+from contextlib import suppress
 from functools import partial
 
 import sqlalchemy as sa
@@ -13,11 +14,13 @@ from sqlalchemy import Connection
 from sqlalchemy.exc import DBAPIError
 
 from configdb_sync.common.clock import Clock
+from configdb_sync.errors import StateError
 from configdb_sync.store import encryption
 from configdb_sync.store.bootstrap import TableSet, lock_schema
 from configdb_sync.store.database import Database
 from configdb_sync.store.encryption import EncryptedTable
 from configdb_sync.store.keyring import EncryptionKeyError
+from configdb_sync.store.schema import FINDING_CHANGES, FINDINGS, RUN_REPORTS, RUNS
 
 _READER_TIMEOUT_SECONDS = 30.0
 _POLL_SECONDS = 0.2
@@ -51,20 +54,52 @@ def erase_old_contents(database: Database, tables: TableSet, clock: Clock) -> tu
     try:
         if database.is_postgresql:
             return tuple(_erase_in_postgresql(database, tables, clock))
-        _erase_in_sqlite(database)
+        if not _try_erase_in_sqlite(database):
+            raise _build_error(database, "active readers keep them in the write-ahead log")
     except DBAPIError as error:
         raise _build_error(database, "it is locked, full or unavailable") from error
     return ()
 
 
-def _erase_in_sqlite(database: Database) -> None:
+def delete_stored_diffs(database: Database, environment_id: int, data_sources: Collection[str]) -> None:
+    """Delete the reports of an environment's runs, and the differences in the findings about ``data_sources``.
+
+    They are masked, but only as far as a value was known to be secret at the time. The runs and findings stay.
+    """
+    run_ids = sa.select(RUNS.c.id).where(RUNS.c.environment == environment_id)
+    finding_ids = sa.select(FINDINGS.c.id).where(
+        FINDINGS.c.environment == environment_id, FINDINGS.c.data_source.in_(list(data_sources))
+    )
+
+    def delete_rows(connection: Connection) -> None:
+        connection.execute(sa.delete(RUN_REPORTS).where(RUN_REPORTS.c.run.in_(run_ids)))
+        connection.execute(sa.delete(FINDING_CHANGES).where(FINDING_CHANGES.c.finding.in_(finding_ids)))
+
+    database.write(delete_rows)
+
+
+def erase_deleted_rows(database: Database) -> None:
+    """Erase an SQLite database's free space and log. Raises ``StateError``, after which it can be repeated.
+
+    PostgreSQL is left to its administrator, because rewriting its tables would lock out all masters.
+    """
+    with suppress(DBAPIError):
+        if database.is_postgresql or _try_erase_in_sqlite(database):
+            return
+    raise StateError(
+        f"the deleted rows of {database.description} were not erased, because it is in use or its disk is full",
+        hint="run `configdb-sync tenant repair`",
+    )
+
+
+def _try_erase_in_sqlite(database: Database) -> bool:
+    """Rewrite the file and empty its log. Return False if a reader still needs the log."""
     with database.connect() as connection:
         # It exists if somebody ran ANALYZE, and has samples of the indexed addresses.
         connection.exec_driver_sql("DROP TABLE IF EXISTS sqlite_stat4")
         connection.exec_driver_sql("VACUUM")
         is_busy, *_ = connection.exec_driver_sql("PRAGMA wal_checkpoint(TRUNCATE)").one()
-    if is_busy:
-        raise _build_error(database, "active readers keep them in the write-ahead log")
+    return not is_busy
 
 
 def _erase_in_postgresql(database: Database, tables: TableSet, clock: Clock) -> Iterator[str]:

@@ -7,7 +7,7 @@ wherever a run is killed.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 
 import msgspec
@@ -274,14 +274,26 @@ def mark_records_restored(database: Database) -> None:
     """
 
     def mark_all_rows(connection: Connection) -> None:
-        for row in connection.execute(sa.select(RECORDS)).mappings().all():
-            is_same_row = sa.and_(*(column == row[column.name] for column in RECORDS.primary_key))
-            body = encode_record(replace(decode_record(row["body"]), restored=True))
-            connection.execute(sa.update(RECORDS).where(is_same_row).values(body=body))
+        _update_rows(connection, sa.true(), lambda record: replace(record, restored=True))
         connection.execute(sa.delete(FINGERPRINTS))
         connection.execute(sa.delete(LEASES))
 
     database.write(mark_all_rows)
+
+
+def update_records(
+    database: Database, environment_id: int, data_sources: Collection[str], update: Callable[[Record], Record]
+) -> None:
+    """Replace all nodes' records of some data sources with the results of ``update``, in one transaction."""
+    condition = sa.and_(RECORDS.c.environment == environment_id, RECORDS.c.data_source.in_(list(data_sources)))
+    database.write(lambda connection: _update_rows(connection, condition, update))
+
+
+def _update_rows(connection: Connection, condition: sa.ColumnElement[bool], update: Callable[[Record], Record]) -> None:
+    for row in connection.execute(sa.select(RECORDS).where(condition).with_for_update()).mappings().all():
+        is_same_row = sa.and_(*(column == row[column.name] for column in RECORDS.primary_key))
+        body = encode_record(update(decode_record(row["body"])))
+        connection.execute(sa.update(RECORDS).where(is_same_row).values(body=body))
 
 
 def load_environment_records(database: Database, environment_id: int) -> dict[str, dict[str, dict[str, Record]]]:

@@ -43,6 +43,7 @@ class TenantsService:
     admin: ListenAddress
     access: Callable[[], Access]
     database_url: str = field(repr=False)
+    configdb_database_url: str = field(repr=False)
     transport: TransportOptions = field(default_factory=TransportOptions)
     limits: ApiLimits = field(default_factory=ApiLimits)
     max_listed: int = 100
@@ -142,7 +143,7 @@ def _create_context(service: TenantsService, metrics_directory: Path) -> Service
         client=client,
         drivers=service.drivers(registry, client, request_metrics.count_driver_failure),
         documents=service.documents(client),
-        worker=OutboxWorker(registry, client, context.clock),
+        worker=OutboxWorker(registry, client, context.clock, service.configdb_database_url),
     )
 
 

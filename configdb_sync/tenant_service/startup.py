@@ -121,6 +121,7 @@ def _build_service(session: Session, options: TenantServiceOptions) -> service.T
         admin=parse_listen_address(options.admin, "--admin"),
         access=authentication.create_admin_access,
         database_url=session.database_url,
+        configdb_database_url=session.configdb_database_url,
         unauthenticated=options.auth == "none",
         public=None if options.public is None else parse_listen_address(options.public, "--public"),
         public_access=authentication.create_public_access,

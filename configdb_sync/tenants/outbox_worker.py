@@ -11,8 +11,8 @@ import os
 import socket
 import threading
 from collections.abc import Callable, Mapping
-from contextlib import AbstractContextManager, ExitStack
-from dataclasses import dataclass
+from contextlib import AbstractContextManager, ExitStack, closing
+from dataclasses import dataclass, field
 from typing import Any
 
 import sqlalchemy as sa
@@ -20,8 +20,12 @@ import sqlalchemy as sa
 from configdb_sync.common import failpoints
 from configdb_sync.common.clock import Clock, from_microseconds, generate_message_id
 from configdb_sync.configdb.client import ConfigDBClient
+from configdb_sync.configdb_server.schema import open_configdb
 from configdb_sync.errors import BusyError, ConfigDBSyncError, SettingsError, UnsupportedError
+from configdb_sync.store.engine import parse_database_url
+from configdb_sync.store.erasure import erase_deleted_rows
 from configdb_sync.store.lease import Lease, process_exists
+from configdb_sync.store.sqlite_files import has_database
 from configdb_sync.store.tenant_schema import HOLDINGS, OUTBOX
 from configdb_sync.tenants.errors import MoveUnsupportedError
 from configdb_sync.tenants.reconcile import purge_definitions, read_desired_owners, reconcile_owners
@@ -46,11 +50,15 @@ MIN_PURGE_CHECKS = 3
 
 @dataclass
 class Outbox:
-    """Applies outbox entries to ConfigDB. Not thread-safe; give each thread its own instance."""
+    """Applies outbox entries to ConfigDB. Not thread-safe; give each thread its own instance.
+
+    ``configdb_database_url`` is that of the embedded ConfigDB, in which a purge erases the deleted rows if it exists.
+    """
 
     registry: Registry
     get_client: Callable[[], ConfigDBClient]
     clock: Clock
+    configdb_database_url: str = field(repr=False)
 
     def apply_pending(self) -> list[OutboxResult]:
         """Apply all entries. A failed entry stays in the outbox and blocks the later ones of its environment.
@@ -115,7 +123,7 @@ class Outbox:
         failure = None
         try:
             if row.kind == PURGE:
-                actions = purge_definitions(self.get_client(), row.environment, json.loads(row.body), self.clock.now())
+                actions = self._purge(row.environment, json.loads(row.body))
             else:
                 actions = self._reconcile_environment(row.environment)
         except UnsupportedError as error:
@@ -129,6 +137,25 @@ class Outbox:
         self.registry.database.write(lambda connection: connection.execute(statement))
         failpoints.hit("outbox-done")
         return OutboxResult(row.environment, tuple(actions), failure)
+
+    def _purge(self, environment_id: int, body: Mapping[str, Any]) -> list[str]:
+        """Delete a tenant's data in an environment, and erase it from the files. Return the actions taken."""
+        try:
+            actions = purge_definitions(
+                self.get_client(), self.registry.database, environment_id, body, self.clock.now()
+            )
+        except UnsupportedError:
+            self._erase_deleted_rows()  # The entry is not retried, and the records have been purged.
+            raise
+        self._erase_deleted_rows()
+        return actions
+
+    def _erase_deleted_rows(self) -> None:
+        erase_deleted_rows(self.registry.database)
+        url = parse_database_url(self.configdb_database_url, "ConfigDB")
+        if url.get_backend_name() == "sqlite" and has_database(url, "ConfigDB"):
+            with closing(open_configdb(self.configdb_database_url, connections=1)) as database:
+                erase_deleted_rows(database)
 
     def _reconcile_environment(self, environment_id: int) -> list[str]:
         """Bring an environment in sync, repeating if the registry changed meanwhile. Return the actions taken."""
@@ -239,11 +266,11 @@ def purge_expired_tenants(
 class OutboxWorker:
     """A background thread of the service that periodically purges tenants and applies the outbox."""
 
-    def __init__(self, registry: Registry, client: LazyClient, clock: Clock) -> None:
+    def __init__(self, registry: Registry, client: LazyClient, clock: Clock, configdb_database_url: str) -> None:
         self._registry = registry
         self._clock = clock
         self._purge_delay = PurgeDelay(clock)
-        self._outbox = Outbox(registry, client, clock)
+        self._outbox = Outbox(registry, client, clock, configdb_database_url)
         self._wake_event = threading.Event()
         threading.Thread(target=self._poll_forever, name="outbox", daemon=True).start()
 

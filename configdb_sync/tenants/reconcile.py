@@ -23,7 +23,10 @@ from configdb_sync.configdb.model import Component, DocumentAddress, StoredEnvir
 from configdb_sync.errors import SettingsError, UnsupportedError
 from configdb_sync.overrides.purge import purge_rules
 from configdb_sync.overrides.storage import OverrideStorage
+from configdb_sync.store.database import Database
+from configdb_sync.store.erasure import delete_stored_diffs
 from configdb_sync.store.tenant_schema import HOLDINGS, RESOURCES, TENANTS
+from configdb_sync.sync.record_purge import purge_records
 from configdb_sync.tenants import ownership
 
 
@@ -113,9 +116,11 @@ def _record_home_tenant(client: ConfigDBClient, owners: DesiredOwners, component
 
 
 def purge_definitions(
-    client: ConfigDBClient, environment_id: int, outbox_body: Mapping[str, Any], now: datetime
+    client: ConfigDBClient, database: Database, environment_id: int, outbox_body: Mapping[str, Any], now: datetime
 ) -> list[str]:
     """Delete a purged tenant's rules and definitions, and then its empty component. Return the actions taken.
+
+    The sync records in the state ``database`` lose their secrets, and the runs their reports.
 
     ``outbox_body`` has the ``tenant`` ID, and ``definitions`` as pairs of ID and name. Servers may reuse IDs, so a
     definition is only deleted if it still has that name and is in a tenant's component of that environment.
@@ -141,7 +146,10 @@ def purge_definitions(
             continue
         purged_names_by_id[definition_id] = data_source
     if purged_names_by_id and environment is not None:
-        rule_count = purge_rules(OverrideStorage.open(client, environment_id), set(purged_names_by_id.values()), now)
+        storage, data_sources = OverrideStorage.open(client, environment_id), set(purged_names_by_id.values())
+        purge_records(storage, database, data_sources)
+        delete_stored_diffs(database, environment_id, data_sources)
+        rule_count = purge_rules(storage, data_sources, now)
         if rule_count:
             actions.append(f"deleted override rules: {rule_count}")
     for definition_id, data_source in purged_names_by_id.items():

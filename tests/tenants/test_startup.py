@@ -31,7 +31,9 @@ from tests.tenants.support import run_cli_command, run_tenant_service
 )
 def test_unsafe_listener_is_rejected(admin_host: str, options: dict[str, Any], expected_flag: str) -> None:
     with pytest.raises(SettingsError, match=expected_flag):
-        check_listeners(TenantsService(ListenAddress(admin_host, 1), OpenAccess, "sqlite:///x", **options))
+        check_listeners(
+            TenantsService(ListenAddress(admin_host, 1), OpenAccess, "sqlite:///x", "sqlite:///y", **options)
+        )
 
 
 @contextmanager
