@@ -1,4 +1,4 @@
-# Overrides by role for the example cloud: configdb-sync override apply examples/roles.yaml
+# Overrides by role for the example cloud: configdb-sync override apply examples/roles.yaml --env 1
 version: 1
 name: roles
 overrides:

@@ -9,7 +9,7 @@ import msgspec
 
 from configdb_sync.api.session import Session
 from configdb_sync.api.workspace import Workspace
-from configdb_sync.cli.help import command, is_quiet
+from configdb_sync.cli.help import command, is_quiet, set_hint_environment
 from configdb_sync.cli.history_output import VERSION_DIFF_TABLE, VersionDiffOutput, show_version_diff
 from configdb_sync.cli.options import (
     data_source_option,
@@ -155,6 +155,7 @@ def diff(
         )
     with Workspace.from_session(session) as workspace:
         env, *other_envs = [*map(workspace.environment, environments)] or [workspace.environment()]
+        set_hint_environment(env.id)
         if data_source is None:
             comparison = env.compare(*other_envs, key=key, node=node, role=role, show_secrets=show_secrets)
             _show_comparison(comparison, output, details=details)
@@ -250,7 +251,8 @@ def _format_summary_table(comparison: Comparison) -> Iterator[str]:
     if len(counts_by_block) > len(rows):
         yield f"... and {len(counts_by_block) - len(rows)} more"
     if not is_quiet():
-        yield from ("", "Add --key KEY to compare one key, or --details to see all differences.")
+        options = "--key KEY to compare one key, or --details" if comparison.key is None else "--details"
+        yield from ("", f"Add {options} to see all differences.")
 
 
 def _format_difference(difference: KeyDifference, environment_ids: Sequence[int]) -> Iterator[str]:

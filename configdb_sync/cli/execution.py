@@ -15,9 +15,10 @@ import click
 
 from configdb_sync.api.environment import Environment, Side
 from configdb_sync.api.runs import SyncJob
-from configdb_sync.cli.help import replace_parameter_names_in_error
+from configdb_sync.cli.help import add_options_to_suggestions, replace_parameter_names_in_error
 from configdb_sync.cli.output import create_progress, format_json, show_escaped_lines
 from configdb_sync.common.exit_codes import ExitCode, get_exit_code
+from configdb_sync.common.hints import add_environment
 from configdb_sync.common.private_files import write_file_atomically
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.sync.plan import Plan
@@ -64,7 +65,7 @@ class ResultWriter:
             return
         lines = _render_lines(result, detect_format(self.report_path), brief=False)
         try:
-            write_file_atomically(self.report_path, "\n".join(lines) + "\n")
+            write_file_atomically(self.report_path, add_environment("\n".join(lines), result.environment) + "\n")
         except OSError as error:
             raise self._build_write_error(error.strerror) from error
 
@@ -74,7 +75,7 @@ class ResultWriter:
         if self.output_format == "text":
             show_escaped_lines(lines)
         else:
-            click.echo("\n".join(lines))
+            click.echo(add_environment("\n".join(lines), result.environment))
 
     def _build_write_error(self, reason: str | None) -> SettingsError:
         return SettingsError(
@@ -114,14 +115,14 @@ class StageTask:
     def log_report_and_get_exit_code(self, report: Report, statuses: Mapping[str, str] | None) -> ExitCode:
         """Print the log of a run and return the task's exit code. ``statuses`` are the nodes' statuses in Nailgun."""
         result = apply_policy_to_report(report, self.stage, self.policy, statuses)
-        click.echo("\n".join(format_stage_log(report, result)))
+        click.echo(add_environment("\n".join(format_stage_log(report, result)), report.environment))
         return result.exit_code
 
     def _log_error_and_get_exit_code(self, error: ConfigDBSyncError, exit_code: ExitCode) -> ExitCode:
         """Print an error as the task's log. Return the exit code that the failure policy gives it."""
         replace_parameter_names_in_error(error)
         result = apply_policy_to_error(error, exit_code, self.stage, self.policy)
-        click.echo("\n".join(format_stage_error(error, result)))
+        click.echo(add_options_to_suggestions("\n".join(format_stage_error(error, result))))
         return result.exit_code
 
 

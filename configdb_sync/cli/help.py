@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import difflib
 import functools
 import importlib
 import logging
@@ -16,6 +15,8 @@ from typing import Any, TypeAlias, TypeGuard
 import click
 from click.shell_completion import CompletionItem
 
+from configdb_sync.common.hints import SUGGESTED_COMMAND, add_environment
+from configdb_sync.common.names import find_similar_names
 from configdb_sync.errors import ConfigDBSyncError
 
 CommandTable: TypeAlias = Mapping[str, Mapping[str, tuple[str, str]]]
@@ -28,6 +29,7 @@ _OWN_HEADINGS = (TARGET_HEADING, _DEFAULT_HEADING)
 """The headings in a command's help. The options under all others are shared, and described in one help topic."""
 _SETTINGS_TOPIC = "settings"
 SETTINGS_REFERENCE = f"For --quiet, connections and other settings: configdb-sync --help {_SETTINGS_TOPIC}"
+_ENVIRONMENT_META_KEY = "configdb_sync.environment"
 _QUIET_META_KEY = "configdb_sync.quiet"
 
 
@@ -129,29 +131,26 @@ def replace_parameter_names(text: str) -> str:
     return add_options_to_suggestions(_PARAMETER_REFERENCE.sub(replace_with_flag, text))
 
 
-_SUGGESTED_COMMAND = re.compile(r"`(?P<command>configdb-sync\s[^`]+)`")
-_REPEATED_OPTIONS = ("--env", "--from", "--manifests")
-_COMMANDS_FOR_ALL_ENVIRONMENTS = frozenset({"status", "tenant"})
+_REPEATED_OPTIONS = ("--from", "--manifests")
 
 
-def add_options_to_suggestions(text: str, environment_id: int | None = None) -> str:
-    """Add the running command's --env, --from and --manifests to each backticked command that takes these options.
+def set_hint_environment(environment_id: int | None) -> None:
+    """Make all commands that the running command suggests from now on name this environment."""
+    click.get_current_context().meta[_ENVIRONMENT_META_KEY] = environment_id
 
-    Otherwise a suggested command would fail when there are several environments, or work on the wrong one. A command
-    that works on several environments passes the ``environment_id`` that the text is about.
+
+def add_options_to_suggestions(text: str) -> str:
+    """Add the running command's environment, --from and --manifests to each backticked command that takes them.
+
+    It does not matter how the environment was chosen: a directory or a variable may be gone in the next command.
     """
     context = click.get_current_context(silent=True)
-    if context is None:
+    if context is None or "`" not in text:
         return text
-
     values_by_flag = {flag: _get_option_value(context, flag) for flag in _REPEATED_OPTIONS}
-    if environment_id is not None:
-        values_by_flag["--env"] = str(environment_id)
 
     def append_options(match: re.Match[str]) -> str:
-        words = match["command"].split()[1:]
-        if not words or words[0] in _COMMANDS_FOR_ALL_ENVIRONMENTS:
-            return match[0]
+        words = match["arguments"].split()
         accepted_flags = {flag for parameter in _find_command(context, words).params for flag in parameter.opts}
         options = [
             f" {flag} {shlex.quote(value)}"
@@ -160,7 +159,8 @@ def add_options_to_suggestions(text: str, environment_id: int | None = None) -> 
         ]
         return f"`{match['command']}{''.join(options)}`"
 
-    return _SUGGESTED_COMMAND.sub(append_options, text)
+    text = add_environment(text, context.meta.get(_ENVIRONMENT_META_KEY))
+    return SUGGESTED_COMMAND.sub(append_options, text) if any(values_by_flag.values()) else text
 
 
 def _get_option_value(context: click.Context, flag: str) -> str | None:
@@ -245,7 +245,7 @@ class CommandGroup(click.Group):
         """Return the command that the arguments name. Raises ``click.UsageError``."""
         names = self.list_commands(ctx)
         if args[0] not in names and not args[0].startswith("-"):
-            matches = difflib.get_close_matches(args[0], names, n=1)
+            matches = list(find_similar_names(args[0], names))
             suggestion = f" Did you mean {matches[0]!r}?" if matches else ""
             ctx.fail(f"No such command {args[0]!r}.{suggestion}")
         return super().resolve_command(ctx, args)

@@ -10,9 +10,11 @@ import click
 import msgspec
 
 from configdb_sync.api import RunNode, StoredRun
+from configdb_sync.cli.help import set_hint_environment
 from configdb_sync.cli.output import DATA_FORMATS, show_escaped_lines, show_json, show_lines, show_message
 from configdb_sync.cli.override_output import format_assignment, format_rule_author
 from configdb_sync.cli.tables import Table, TableOutput
+from configdb_sync.common.hints import add_environment
 from configdb_sync.common.names import format_level_path, format_names, sanitize_line
 from configdb_sync.configdb.model import DocumentAddress, DocumentVersion
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
@@ -224,6 +226,7 @@ def _show_structured_details(entry: RunDetailsOutput | ChangeDetailsOutput, outp
 
 def _show_run(details: RunDetails, output: TableOutput) -> None:
     run, report = details.run, details.report
+    set_hint_environment(run.environment)
     _warn_about_unreadable_changes(details.errors)
     if not output.is_text:
         row_fields = msgspec.structs.asdict(_build_run_row(run))
@@ -236,7 +239,7 @@ def _show_run(details: RunDetails, output: TableOutput) -> None:
     elif report is None:
         raise SettingsError(f"run {run.id} has no report", hint="use --format text")
     else:
-        click.echo("\n".join(report["markdown"]))
+        click.echo(add_environment("\n".join(report["markdown"]), run.environment))
 
 
 def _build_run_row(run: StoredRun) -> RunRow:

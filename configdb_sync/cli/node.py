@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import functools
+from collections.abc import Callable, Iterator
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, Literal
@@ -13,7 +14,7 @@ import msgspec
 from configdb_sync.api.environment import Environment
 from configdb_sync.api.nodes import KnownNode
 from configdb_sync.cli import execution
-from configdb_sync.cli.help import CommandGroup, add_options_to_suggestions, replace_parameter_names
+from configdb_sync.cli.help import CommandGroup, replace_parameter_names
 from configdb_sync.cli.options import (
     CONNECTION_SETTINGS,
     NAILGUN_SETTINGS,
@@ -21,6 +22,7 @@ from configdb_sync.cli.options import (
     reason_option,
     selection_options,
     show_secrets_option,
+    split_names,
     target_option,
     with_environment,
     yes_option,
@@ -119,6 +121,19 @@ _NODES = Table(
 )
 
 
+def _names_argument(function: Callable[..., Any]) -> Callable[..., Any]:
+    """Let a command take nodes as arguments too. It gets them together with those of ``--node``."""
+
+    @click.argument("names", nargs=-1, metavar="[NAME]...")
+    @functools.wraps(function)
+    def wrapper(*args: Any, names: tuple[str, ...], node: tuple[str, ...] | None, **options: Any) -> Any:
+        # An empty name is passed on and refused, because an empty shell variable must never select all nodes.
+        all_names = (*(name.strip() for text in names for name in text.split(",")), *(node or ()))
+        return function(*args, node=all_names or None, **options)
+
+    return wrapper
+
+
 @click.group("node", cls=CommandGroup)
 def node() -> None:
     """List, restore, replace and forget nodes."""
@@ -126,6 +141,7 @@ def node() -> None:
 
 @node.command("list", example="configdb-sync node list --role compute")
 @with_environment(*CONNECTION_SETTINGS)
+@_names_argument
 @selection_options
 @table_options(NodeList, _NODES)
 def list_nodes(env: Environment, *, output: TableOutput, **selection: Any) -> None:
@@ -163,8 +179,9 @@ def show_node(env: Environment, *, name: str, show_secrets: bool, output_format:
     )
 
 
-@node.command("restore", example="configdb-sync node restore --node 2")
+@node.command("restore", example="configdb-sync node restore 2")
 @with_environment(*SYNC_SETTINGS, source=True)
+@_names_argument
 @selection_options
 @dry_run_option
 @yes_option
@@ -215,12 +232,13 @@ def replace_node(env: Environment, *, dry_run: bool, **options: Any) -> ExitCode
     metavar="DIR",
     help="Directory with the trees of all existing nodes.  [default: without Nailgun, that of the last sync]",
 )
-@click.argument("names", nargs=-1, metavar="[NAME]...")
+@_names_argument
+@target_option("--node", multiple=True, metavar="LIST", callback=split_names, help="The same as NAME.")
 @click.option("--remove", is_flag=True, help="Forget the nodes, except those with overrides of their own.")
 @click.option("--remove-overrides", is_flag=True, help="With --remove: also forget nodes with overrides.")
 @output_option(ForgetOutput)
 def forget_nodes(
-    env: Environment, *, source: Path | None, names: tuple[str, ...], output_format: str, **options: Any
+    env: Environment, *, source: Path | None, node: tuple[str, ...] | None, output_format: str, **options: Any
 ) -> ExitCode:
     """Remove the data of nodes that no longer exist.
 
@@ -228,7 +246,7 @@ def forget_nodes(
     The original values of overridden keys are kept, in case the node comes back with overrides in its files.
     An environment that was deleted in Fuel is forgotten with its last node.
     """
-    result = replace(env, source=source).nodes.forget(names or None, **options)
+    result = replace(env, source=source).nodes.forget(node, **options)
     if output_format == "text":
         show_lines(map(sanitize_line, _format_forget_result(env.id, result)))
     else:
@@ -290,7 +308,7 @@ def _format_forget_result(environment_id: int, result: ForgetResult) -> Iterator
         if removed_node.has_overrides and removed_node.node.id not in attempted_ids
     ]:
         yield f"Nodes with overrides are kept: {format_names(kept_ids)}"
-        yield add_options_to_suggestions("Use `configdb-sync node replace OLD NEW` first, or add --remove-overrides.")
+        yield "Use `configdb-sync node replace OLD NEW` first, or add --remove-overrides."
 
 
 def _format_removed_node(removed_node: RemovedNode) -> Iterator[str]:

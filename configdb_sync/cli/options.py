@@ -14,7 +14,7 @@ import click
 
 from configdb_sync.api.session import Session, open_session
 from configdb_sync.api.workspace import Workspace
-from configdb_sync.cli.help import GENERAL_HEADING, TARGET_HEADING, GroupedOption
+from configdb_sync.cli.help import GENERAL_HEADING, TARGET_HEADING, GroupedOption, set_hint_environment
 from configdb_sync.cli.output import set_log_run_id
 from configdb_sync.common.private_files import read_text_file
 from configdb_sync.errors import SettingsError
@@ -147,6 +147,7 @@ def with_session(*setting_names: str, needs_state: bool = True) -> Callable[[F],
             environment_id = environment if isinstance(environment, int) else None
             if environment_id:
                 explicit_settings["env"] = environment_id
+            set_hint_environment(environment_id)
             session = open_session(
                 explicit_settings,
                 settings_file,
@@ -155,6 +156,8 @@ def with_session(*setting_names: str, needs_state: bool = True) -> Callable[[F],
                 ask_nailgun="nailgun" in setting_names,
             )
             set_log_run_id(session.run_id)
+            if environment_id is None:
+                set_hint_environment(session.settings.env)
             if needs_state:
                 session.require_state(uses_configdb="configdb" in setting_names)
             return function(session, *args, **kwargs)
@@ -186,7 +189,9 @@ def with_environment(
             # A command may declare a --from of its own. Its directory tells the environment too.
             node_source = kwargs.pop("source") if source else kwargs.get("source") or kwargs.get("files")
             with Workspace.from_session(session) as workspace:
-                return function(workspace.environment(environment, node_source), *args, **kwargs)
+                env = workspace.environment(environment, node_source)
+                set_hint_environment(env.id)
+                return function(env, *args, **kwargs)
 
         help_text = "The environment's ID.  [default: the setting env, else the only one]"
         decorated: Any = _source_option(wrapper) if source else wrapper

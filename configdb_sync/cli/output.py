@@ -128,8 +128,9 @@ def show_message(text: str, *, err: bool = False, indent: str | None = None, col
     """Print a message, wrapped by ``wrap_text`` on a terminal. In a pipe or a log it stays one line, for grep.
 
     Control characters are escaped, because names and values from a node could otherwise drive the terminal.
+    Suggested commands are completed here, so that no message can miss that.
     """
-    text = _escape_control_characters(text)
+    text = _escape_control_characters(add_options_to_suggestions(text))
     width = get_terminal_width(sys.stderr if err else sys.stdout)
     if width is not None:
         text = "\n".join(part for line in text.split("\n") for part in wrap_text(line, width, indent=indent))
@@ -163,9 +164,9 @@ def show_lines(lines: Iterable[str], *, err: bool = False, color: bool = True) -
 
 
 def show_escaped_lines(lines: Iterable[str], *, err: bool = False) -> None:
-    """Like ``show_lines``, but escape control characters, complete the suggested commands, and honor ``--quiet``."""
+    """Like ``show_lines``, but escape line breaks too, and honor ``--quiet``."""
     wanted_lines = (line for line in lines if not (isinstance(line, Note) and is_quiet()))
-    show_lines((add_options_to_suggestions(sanitize_line(line)) for line in wanted_lines), err=err)
+    show_lines(map(sanitize_line, wanted_lines), err=err)
 
 
 def write_output_file(path: Path, text: str, flag: str, *, mode: int = 0o600) -> None:
@@ -179,7 +180,7 @@ def write_output_file(path: Path, text: str, flag: str, *, mode: int = 0o600) ->
 def show_note(text: str) -> None:
     """Print a note on standard error, unless ``--quiet`` was given."""
     if not is_quiet():
-        show_message(add_options_to_suggestions(text), err=True)
+        show_message(text, err=True)
 
 
 def show_notes(notes: Iterable[str]) -> None:

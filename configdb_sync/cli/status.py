@@ -17,6 +17,7 @@ from configdb_sync.cli.options import CONNECTION_SETTINGS, READER_SETTINGS, env_
 from configdb_sync.cli.output import show_note, show_notes, write_output_file
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.common.hints import add_environment
 from configdb_sync.common.names import format_names
 from configdb_sync.status.export import StatusExport
 from configdb_sync.status.representations import EnvironmentStatus, EnvironmentSummary
@@ -90,7 +91,8 @@ def status(
     export = export_status(session, environment or session.settings.env, with_html=html_file is not None)
     output.show(StatusOutput(export.summaries), empty_message="No environment has a status yet.")
     for summary in export.environments:
-        show_notes(f"Environment {summary.environment}: {note}" for note in _explain_nodes(summary))
+        notes = (f"Environment {summary.environment}: {note}" for note in _explain_nodes(summary))
+        show_notes(add_environment(note, summary.environment) for note in notes)
     _explain_missing_status(export)
     _explain_undeployed_keys(export)
     if html_file is not None and export.html is not None:
@@ -101,17 +103,16 @@ def status(
 
 def _explain_nodes(environment: EnvironmentStatus) -> Iterator[str]:
     """Yield what is behind an environment's row, starting with the failures."""
-    environment_id = environment.environment
     if environment.status in {"ERROR", "DELETED"}:
         yield f"{environment.status_details}."
     if environment.has_failed_run and environment.last_run is not None:
         run = environment.last_run
-        command = f"configdb-sync history show {run.id[:SHORT_RUN_ID_LENGTH]} --env {environment_id}"
-        yield f"the last run ended with {run.outcome}. Run `{command}`."
+        run_id = run.id[:SHORT_RUN_ID_LENGTH]
+        yield f"the last run ended with {run.outcome}. Run `configdb-sync history show {run_id}`."
     if node_ids := environment.nodes.edited:
         yield (
             f"in the last seven days, a sync uploaded edits from {format_node_ids(node_ids)}."
-            f" `configdb-sync node restore --env {environment_id} --dry-run` shows those that can be undone."
+            " `configdb-sync node restore --dry-run` shows those that can be undone."
         )
 
 

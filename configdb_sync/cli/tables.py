@@ -5,6 +5,7 @@ from __future__ import annotations
 import csv
 import functools
 import io
+import os
 import shutil
 import sys
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
@@ -54,7 +55,7 @@ class Table:
         return tuple(dict.fromkeys(_list_columns(msgspec.inspect.type_info(self.row_type))))
 
     def format(self, rows: Iterable[Any]) -> list[str]:
-        """Return the lines of the default table, fitted to the terminal or, without one, to 80 columns."""
+        """Return the lines of the default table, fitted to the terminal if there is one."""
         cell_rows = [
             dict(_read_cells(row, self.default_columns, keep_datetimes=True))
             | {column: format_cell(row) for column, format_cell in self.formatters.items()}
@@ -150,14 +151,16 @@ def format_table(
     the row continues on a second line, as in the output of ``df``. An ID that would not fit the terminal there gets a
     line to itself. It is never split, so that it can be copied.
 
-    Without ``fit``, the table is a regular grid of any width.
+    Without ``fit``, the table is a regular grid of any width. So it is in a pipe, where ``grep`` needs whole rows,
+    unless ``COLUMNS`` asks for a width.
     """
     # Deferred: most commands print no table.
     from rich.cells import cell_len, set_cell_size
 
     text_rows = [[sanitize_line(_format_table_cell(value)) for value in row] for row in rows]
     is_truncatable = [heading in truncate for heading in headings]
-    max_width = shutil.get_terminal_size().columns if fit else sys.maxsize
+    has_width = sys.stdout.isatty() or bool(os.environ.get("COLUMNS"))
+    max_width = shutil.get_terminal_size().columns if fit and has_width else sys.maxsize
     available_width = max_width - len(_COLUMN_GAP) * (len(headings) - 1)
     column_lengths = [[cell_len(cells[index]) for cells in text_rows] for index in range(len(headings))]
     column_widths = _compute_column_widths(headings, column_lengths, is_truncatable, available_width)

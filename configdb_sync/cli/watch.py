@@ -16,13 +16,19 @@ import msgspec
 from configdb_sync.api import SKIPPED, StoredFinding
 from configdb_sync.api.session import Session
 from configdb_sync.api.watch import EnvironmentCheck, Watcher, WatchReport
-from configdb_sync.cli.help import add_options_to_suggestions, command, is_quiet, replace_parameter_names
+from configdb_sync.cli.help import (
+    command,
+    is_quiet,
+    replace_parameter_names,
+    set_hint_environment,
+)
 from configdb_sync.cli.history_output import SHORT_RUN_ID_LENGTH
 from configdb_sync.cli.options import PLAN_SETTINGS, env_option, file_option, target_option, with_session
 from configdb_sync.cli.output import create_progress, set_log_run_id, show_error, show_lines, write_output_file
 from configdb_sync.cli.service_options import with_service_options
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.common.hints import add_environment
 from configdb_sync.common.names import format_names, sanitize_line
 from configdb_sync.errors import identify_cause
 from configdb_sync.overrides.expiry import format_time, parse_duration
@@ -172,13 +178,15 @@ def _show_report(report: WatchReport, output: TableOutput) -> ExitCode:
         show_error(replace_parameter_names(str(report.error)))
         return report.exit_code
     for check in report.checks:
+        set_hint_environment(check.result.round.environment)
         if error := check.sync_error:
             show_error(replace_parameter_names(f"cannot sync environment {check.result.round.environment}: {error}"))
         for line in group_by_line(check.discarded_edits):
             show_error(sanitize_line(f"environment {check.result.round.environment}: {line}"))
+    set_hint_environment(None)
     environments = [_build_watched_environment(check) for check in report.checks]
     if output.is_text:
-        lines = [line for environment in environments for line in _format_environment(environment)]
+        lines = [add_environment(line, env.environment) for env in environments for line in _format_environment(env)]
         show_lines(map(sanitize_line, lines or ["No environment has been checked yet."]))
     else:
         output.show(WatchOutput(environments), rows=(row for env in environments for row in env.findings))
@@ -225,7 +233,7 @@ def _format_environment(environment: WatchedEnvironment) -> Iterator[str]:
         findings += f" with {format_count(len(groups), 'cause')}"
     yield f"{prefix} {findings}" + (f" (skipped: {environment.text})" if environment.outcome == SKIPPED else "")
     for group in groups.values():
-        text = replace_parameter_names(add_options_to_suggestions(group[0].text, environment.environment))
+        text = replace_parameter_names(group[0].text)
         example_label = "for example, " if len({finding.text for finding in group}) > 1 else ""
         since = format_time(min(finding.first_seen_at for finding in group))
         yield f"  {group[0].kind.value}: {_format_location(group)}{example_label}{text}; since {since}"

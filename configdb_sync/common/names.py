@@ -37,6 +37,7 @@ LevelPath = tuple[tuple[str, str], ...]
 """``(level, value)`` pairs, outermost first, such as ``(("nodes", "46"),)``. The root is ``()``."""
 
 _DIGEST_LENGTH = 32
+_SAME_LETTERS_SIMILARITY = 0.9
 _MAX_SUGGESTIONS = 5
 _DIGITS = re.compile(r"([0-9]+)")
 
@@ -47,9 +48,22 @@ class Note(str):
     __slots__ = ()
 
 
+def find_similar_names(name: str, candidates: Iterable[str], min_similarity: float = 0.6) -> dict[str, float]:
+    """Return the candidates that ``name`` may be a misspelling of, the closest first, with a similarity up to 1."""
+    names = list(dict.fromkeys(candidates))
+    matches = difflib.get_close_matches(name, names, _MAX_SUGGESTIONS, min_similarity)
+    similarities = {match: difflib.SequenceMatcher(None, match, name).ratio() for match in matches}
+    # difflib compares runs of letters, of which a short word has none left after a swap or a change of case.
+    letters = sorted(name.casefold())
+    for candidate in names:
+        if len(candidate) == len(name) and sorted(candidate.casefold()) == letters:
+            similarities[candidate] = max(similarities.get(candidate, 0), _SAME_LETTERS_SIMILARITY)
+    return dict(sorted(similarities.items(), key=lambda item: -item[1])[:_MAX_SUGGESTIONS])
+
+
 def suggest_names(name: str, candidates: Iterable[str]) -> str:
     """Return ``did you mean a or b? `` for a misspelled name, or an empty string if no candidate is similar."""
-    matches = difflib.get_close_matches(name, list(candidates), _MAX_SUGGESTIONS)
+    matches = find_similar_names(name, candidates)
     return f"did you mean {' or '.join(matches)}? " if matches else ""
 
 

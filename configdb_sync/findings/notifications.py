@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from datetime import timedelta
 from itertools import groupby
 
+from configdb_sync.common.hints import add_environment
 from configdb_sync.common.names import sanitize_line
 from configdb_sync.findings.detection import abbreviate_names
 from configdb_sync.findings.model import HEADLINES, Finding, FindingKind
@@ -32,15 +33,22 @@ def update_notifications(store: FindingStore, client: NailgunClient, environment
     )
     for kind, group in groupby(new_findings, key=lambda finding: finding.kind):
         findings = list(group)
-        store.set_notification(findings, client.notify(environment_id, format_notification(kind, findings)))
+        text = format_notification(kind, findings, client.get_cluster(environment_id).name)
+        store.set_notification(findings, client.notify(environment_id, text))
     for notification_id in store.list_resolved_notifications(environment_id):
         client.mark_as_read(notification_id)
         store.clear_notification(notification_id)
 
 
-def format_notification(kind: FindingKind, findings: Sequence[Finding]) -> str:
-    """Return the text of a notification. It names the affected nodes or keys, but no values."""
-    return f"ConfigDB: {HEADLINES[kind]}: {_format_subjects(findings)}. Run `configdb-sync watch --last` for details."
+def format_notification(kind: FindingKind, findings: Sequence[Finding], environment_name: str | None = None) -> str:
+    """Return the text of a notification. It names the affected nodes or keys, but no values.
+
+    Fuel lists the notifications of all environments together, and does not say which one each belongs to.
+    """
+    environment_id = findings[0].environment
+    name = f" ({abbreviate_names([environment_name])})" if environment_name else ""
+    advice = add_environment("Run `configdb-sync watch --last` for details.", environment_id)
+    return f"ConfigDB, environment {environment_id}{name}: {HEADLINES[kind]}: {_format_subjects(findings)}. {advice}"
 
 
 def _format_subjects(findings: Sequence[Finding]) -> str:

@@ -15,6 +15,7 @@ import sqlalchemy as sa
 from sqlalchemy import Connection
 
 from configdb_sync.common.clock import Clock
+from configdb_sync.common.hints import add_environment
 from configdb_sync.common.jsonvalues import compress_json, decompress_json
 from configdb_sync.common.names import natural_sort_key
 from configdb_sync.findings.model import EVENT_KINDS, Finding, FindingKind, StoredFinding
@@ -225,7 +226,7 @@ def _row_to_finding(row: Any) -> StoredFinding:
     return StoredFinding(
         environment=row.environment,
         kind=FindingKind(row.kind),
-        text=row.text,
+        text=add_environment(row.text, row.environment),
         node=row.node or None,
         data_source=row.data_source or None,
         level=row.level or None,

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import difflib
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, is_valid_unicode
-from configdb_sync.common.names import CONFIGURATION_KEY
+from configdb_sync.common.names import CONFIGURATION_KEY, find_similar_names
 from configdb_sync.common.secret_patterns import may_be_secret
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import KeyPath, format_key, get_option_title, parse_option_key, split_key
@@ -131,10 +130,10 @@ def suggest_keys(documents: Iterable[Document], path: KeyPath) -> list[str]:
             parent = get_value(document, path[:depth])
             if not isinstance(parent, Mapping):
                 break
-            for name in difflib.get_close_matches(segment, list(parent), _MAX_SUGGESTIONS, _MIN_SIMILARITY):
+            for name, similarity in find_similar_names(segment, parent, _MIN_SIMILARITY).items():
                 candidate = (*path[:depth], name, *path[depth + 1 :])
                 if get_value(document, candidate) is not ABSENT and not may_be_secret(name):
-                    scores[candidate] = difflib.SequenceMatcher(None, segment, name).ratio()
+                    scores[candidate] = similarity
         for top_key, top_value in document.items():
             if isinstance(top_value, dict) and path[-1] in top_value and (top_key, path[-1]) != path:
                 scores.setdefault((top_key, path[-1]), _OTHER_BLOCK_SCORE)

@@ -6,12 +6,11 @@ import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime
-from difflib import get_close_matches
 from itertools import chain
 
 from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, dumps
 from configdb_sync.common.masking import contains_mask, is_secret_path
-from configdb_sync.common.names import CONFIGURATION_KEY, suggest_names
+from configdb_sync.common.names import CONFIGURATION_KEY, find_similar_names, suggest_names
 from configdb_sync.common.yaml_input import load_yaml, load_yaml_as_strings
 from configdb_sync.configdb import typed
 from configdb_sync.errors import SettingsError
@@ -286,7 +285,7 @@ def _check_new_key(
             message += "; it may be a parameter of a class that was not scanned, so its name cannot be checked"
         elif len(rule.key) == 1:
             message += ", and no reader was found for it"
-            similar_keys = get_close_matches(rule.key[0], reader_map.keys)
+            similar_keys = find_similar_names(rule.key[0], reader_map.keys)
             read_keys = {key: None for key in similar_keys if reader_map.find_readers((key,), roles)}
             sample_documents = chain(sample_documents, [read_keys])
     suggestions = suggest_keys(sample_documents, rule.key)

@@ -30,7 +30,9 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The last run on environment {{ $labels.environment }} failed
-          description: Find the run with `configdb-sync history list`, then see `configdb-sync history show ID`.
+          description: >-
+            Find the run with `configdb-sync history list --env {{ $labels.environment }}`, then see
+            `configdb-sync history show ID --env {{ $labels.environment }}`.
       - alert: ConfigDBSyncNodesFailed
         expr: max by (environment, tenant) (configdb_sync_nodes_failed) > 0
         for: 30m
@@ -44,21 +46,27 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} files of environment {{ $labels.environment }} are waiting for a sync"
-          description: Review them with `configdb-sync plan`, and apply them with `configdb-sync sync`.
+          description: >-
+            Review them with `configdb-sync plan --env {{ $labels.environment }}`, and apply them with
+            `configdb-sync sync --env {{ $labels.environment }}`.
       - alert: ConfigDBSyncDrifted
         expr: max by (environment, tenant) (configdb_sync_keys_drifted) > 0
         for: 1h
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} keys of environment {{ $labels.environment }} were changed on the nodes"
-          description: Review them with `configdb-sync plan`, and apply them with `configdb-sync sync`.
+          description: >-
+            Review them with `configdb-sync plan --env {{ $labels.environment }}`, and apply them with
+            `configdb-sync sync --env {{ $labels.environment }}`.
       - alert: ConfigDBSyncChangesWithheld
         expr: max by (environment, tenant) (configdb_sync_findings{kind="withheld"}) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: Changes to environment {{ $labels.environment }} are waiting for approval
-          description: Review them with `configdb-sync plan`, then run `configdb-sync approve DIGEST`.
+          description: >-
+            Review them with `configdb-sync plan --env {{ $labels.environment }}`, then run
+            `configdb-sync approve DIGEST`.
       - alert: ConfigDBSyncWithoutRun
         expr: max by (environment, tenant, kind) (configdb_sync_findings{kind=~"run-missing|node-without-run"}) > 0
         for: 1h
@@ -72,21 +80,22 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} overrides of environment {{ $labels.environment }} have expired and are still on nodes"
-          description: Run `configdb-sync sync` to remove their values from the nodes' files.
+          description: >-
+            Run `configdb-sync sync --env {{ $labels.environment }}` to remove their values from the nodes' files.
       - alert: ConfigDBSyncOverridesExpiring
         expr: max by (environment, tenant) (configdb_sync_overrides_expiring) > 0
         for: 1h
         labels: {severity: info}
         annotations:
           summary: "{{ $value }} overrides of environment {{ $labels.environment }} expire soon"
-          description: List them with `configdb-sync override list --expiring 7d`.
+          description: List them with `configdb-sync override list --expiring 7d --env {{ $labels.environment }}`.
       - alert: ConfigDBSyncOverridesWithoutEffect
         expr: max by (environment, tenant) (configdb_sync_overrides_without_effect) > 0
         for: 1d
         labels: {severity: info}
         annotations:
           summary: "{{ $value }} overrides of environment {{ $labels.environment }} have no effect"
-          description: Run `configdb-sync override list` to see why.
+          description: Run `configdb-sync override list --env {{ $labels.environment }}` to see why.
       - alert: ConfigDBSyncStaleValues
         expr: max by (environment, tenant) (configdb_sync_findings{kind=~"value-held-back|globals-stale"}) > 0
         for: 1h
@@ -108,7 +117,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} changed keys of environment {{ $labels.environment }} have not reached the services"
-          description: Review them with `configdb-sync deploy --dry-run`, and apply them with `configdb-sync deploy`.
+          description: >-
+            Review them with `configdb-sync deploy --dry-run --env {{ $labels.environment }}`, and apply them with
+            `configdb-sync deploy --env {{ $labels.environment }}`.
       - alert: ConfigDBSyncDeploymentUnknown
         expr: min by (environment, tenant) (configdb_sync_deployment_known) == 0
         for: 1d

@@ -1,4 +1,4 @@
-"""Every command line that a message, help text, alert, unit or page suggests works.
+"""Every command line that a message, help text, alert, unit or page suggests works, with two environments.
 
 The suggestions are collected from the source files. Placeholders, written as ``KEY`` or computed as ``{node_id}``, are
 replaced with values from the example cloud. A suggestion with a new kind of placeholder needs an entry in
@@ -17,11 +17,12 @@ from pathlib import Path
 import click
 import pytest
 
-from configdb_sync import Workspace
 from configdb_sync.cli.main import cli as root_command
 from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.common.hints import add_environment
 from tests.cli.test_help import ALL_COMMANDS
 from tests.support.command_line import CommandLine, create_command_line
+from tests.support.trees import create_node_trees
 
 ROOT = Path(__file__).resolve().parents[2]
 SOURCE_PATTERNS = ("configdb_sync/**/*", "deployment_scripts/**/*", "services/**/*", "examples/*", "*.yaml", "*.sh")
@@ -59,11 +60,11 @@ PARSE_ONLY = (
 """These start servers, or need systemd, Keystone, Nailgun, MCollective or a particular state of the key file."""
 
 PREPARATIONS = {
-    "override apply FILE": "override export --output {directory}/file",
-    "config rm-override": "config override -r astute --node 2 --set debug=true",
+    "override apply FILE": "override export --env 1 --output {directory}/file",
+    "config rm-override": "config override --env 1 -r astute --node 2 --set debug=true",
     "tenant recover": "tenant delete acme",
     "admin restore": "admin backup {directory}/file",
-    "admin load": "admin dump {directory}/directory",
+    "admin load": "admin dump --env 1 {directory}/directory",
 }
 """For suggestions that start with these words, the command that must run first."""
 
@@ -119,7 +120,9 @@ def collect_suggestions() -> dict[str, str]:
             continue
         for text in iter_strings(ast.parse(source)) if path.suffix == ".py" else [source]:
             for suggestion in find_suggestions(text):
-                suggestions.setdefault(suggestion, str(path.relative_to(ROOT)))
+                # Prefer a file whose text nothing completes. The schema only repeats a docstring.
+                if suggestion not in suggestions or path.suffix in {".yml", ".yaml", ".service", ".sh", ".rb"}:
+                    suggestions[suggestion] = str(path.relative_to(ROOT))
     return suggestions
 
 
@@ -150,15 +153,17 @@ def resolve_command(arguments: list[str]) -> tuple[click.Command, list[str]]:
 
 @pytest.fixture(scope="module")
 def template_dir(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A directory with a synced cloud in ``live``, and a pristine copy of that in ``template``."""
+    """A directory with two synced clouds in ``live``, and a pristine copy of that in ``template``."""
     directory = tmp_path_factory.mktemp("suggestions") / "live"
     shutil.copytree(ROOT / "examples/small-cloud", directory / "cloud", symlinks=True)
+    create_node_trees(directory / "other", "7", env=2)
     with pytest.MonkeyPatch.context() as patch:
         cli = create_command_line(directory / "state", patch)
         for command in (
             f"sync --env 1 --from {directory}/cloud",
             "override set debug=true --node 2",
             "tenant create acme",
+            f"sync --from {directory}/other",
         ):
             result = cli(*command.split())
             assert result.code == ExitCode.OK, result.err
@@ -186,7 +191,10 @@ def test_suggested_command_works(cli: CommandLine, suggestion: str) -> None:
     origin = f"`configdb-sync {suggestion}` in {SUGGESTIONS[suggestion]}"
     directory = cli.state.parent
     run_id = cli("status", "-f", "json").json["environments"][0]["last_run"]["id"] if "show" in suggestion else ""
-    arguments = fill_placeholders(suggestion, directory=directory, run_id=run_id)
+    hint = f"`configdb-sync {suggestion}`"
+    if SUGGESTIONS[suggestion].endswith(".py"):  # The text of other files is shown as it is.
+        hint = add_environment(hint, 1)
+    _, *arguments = fill_placeholders(hint.strip("`"), directory=directory, run_id=run_id)
     command, command_arguments = resolve_command(arguments)
     assert not isinstance(command, click.Group), f"{origin} is incomplete"
     try:
@@ -202,17 +210,99 @@ def test_suggested_command_works(cli: CommandLine, suggestion: str) -> None:
     assert result.code in {ExitCode.OK, ExitCode.DRIFT}, f"{origin}: {result.out}{result.err}"
 
 
+def run_suggestions(cli: CommandLine, text: str) -> None:
+    """Run each command in a text exactly as it is printed. It must work on environment 1."""
+    suggestions = [line for line in re.findall(r"`configdb-sync ([^`]+)`", text) if not line.startswith("approve")]
+    assert suggestions, text
+    for suggestion in suggestions:
+        assert "--env 1" in suggestion
+        assert suggestion.startswith(PARSE_ONLY) or cli(*shlex.split(suggestion)).code != ExitCode.USAGE, suggestion
+
+
+@pytest.mark.parametrize("has_flag", [True, False], ids=["flag", "variable"])
 @pytest.mark.parametrize(
     "command",
-    ["override set debug=true --node 3", "lookup debug --node 1,2", "history undo 99", "sync --digest 123"],
+    [
+        "override set debug=true --node 3",
+        "lookup debug --node 1,2",
+        "history undo 99",
+        "history show 99",
+        "sync --digest 123",
+    ],
 )
-def test_suggestion_works_with_several_environments(cli: CommandLine, command: str) -> None:
-    with Workspace(cli.state) as workspace, workspace.session.open_client() as client:
-        client.create_environment(2, [client.create_component("admin/2", ["globals"]).id], ["nodes"])
-    result = cli(*command.split(), "--env", 1)
-    (suggestion,) = re.findall(r"`configdb-sync ([^`]+)`", result.out + result.err)
-    assert suggestion.endswith("--env 1")
-    assert cli(*shlex.split(suggestion)).code == ExitCode.OK
+def test_printed_suggestion_works(cli: CommandLine, command: str, has_flag: bool) -> None:
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("CONFIGDB_SYNC_ENV", "2" if has_flag else "1")
+        result = cli(*command.split(), *(("--env", 1) if has_flag else ()))
+    run_suggestions(cli, result.out + result.err)
+
+
+@pytest.mark.slow
+def test_suggestions_work_wherever_a_report_or_finding_is_shown(cli: CommandLine, tmp_path: Path) -> None:
+    cloud = cli.state.with_name("cloud")
+    (cloud / "node-1/etc/hiera/globals.yaml").write_text("other: 1\n")
+    shutil.rmtree(cloud / "node-3")
+    for command in (
+        f"plan --from {cloud} -f json",
+        f"sync --from {cloud} --report {tmp_path}/report.txt",
+        "history show last",
+        "status",
+        "watch -f json",
+        "watch --last",
+    ):
+        result = cli(*command.split())
+        run_suggestions(cli, result.out + result.err)
+    run_suggestions(cli, (tmp_path / "report.txt").read_text())
+
+
+def test_environment_is_added_to_exactly_the_commands_that_take_one() -> None:
+    for path, command in ALL_COMMANDS.items():
+        name = " ".join(path)
+        # In these commands, --env is a filter or a destination, and so would change what the hint means.
+        if not isinstance(command, click.Group) and not name.startswith(("status", "tenant", "admin load")):
+            takes_environment = any("--env" in parameter.opts for parameter in command.params)
+            assert ("--env" in add_environment(f"`configdb-sync {name}`", 1)) == takes_environment, name
+
+
+@pytest.mark.parametrize(
+    ("command", "name"),
+    [
+        ("override set degub=true --all", "debug"),
+        ("override unset degub --node 2", "debug"),
+        ("config override -r astute --node 2 --set degub=true", "debug"),
+        ("lookup degub --node 2", "debug"),
+        ("lookup DEBUG --node 2", "debug"),
+        ("lookup navo.db_password --node 2", "nova.db_password"),
+        ("diff --key degub", "debug"),
+        ("find degub", "debug"),
+        ("node list --role COMPUTE", "compute"),
+    ],
+)
+def test_typing_mistake_gets_a_suggestion(cli: CommandLine, command: str, name: str) -> None:
+    assert f"did you mean {name}" in cli(*command.split(), "--env", 1).err.lower()
+
+
+def test_diff_does_not_ask_for_the_key_that_it_was_given(cli: CommandLine, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("configdb_sync.cli.diff._MAX_LINES_WITHOUT_SUMMARY", 1)
+    assert cli("diff", "--env", "1,2", "--key", "storage").out.endswith("Add --details to see all differences.\n")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("command", ["list", "restore --dry-run", "forget"])
+def test_node_commands_take_nodes_either_way(cli: CommandLine, command: str) -> None:
+    arguments = ("node", *command.split(), "--env", 1)
+    assert cli(*arguments, 2, 3) == cli(*arguments, "2,3") == cli(*arguments, "--node", "2,3") != cli(*arguments)
+    assert cli(*arguments, "").code == ExitCode.USAGE
+
+
+@pytest.mark.slow
+def test_piped_table_has_whole_rows(cli: CommandLine, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delenv("COLUMNS")
+    cli("override", "set", "nova.conf:DEFAULT/cpu_allocation_ratio=4", "--all", "--for", "1h", "--env", 1)
+    cli("sync", "--env", 1, "--node", 2)
+    assert re.search("cpu_allocation_ratio.*2 pending, 1 synced", cli("override", "list", "--env", 1).out)
+    for command in ("override", "node", "history"):
+        assert "…" not in cli(command, "list", "--env", 1).out
 
 
 @pytest.mark.parametrize("path", ALL_COMMANDS, ids=" ".join)

@@ -33,7 +33,8 @@ tests:
           - exp_labels: {severity: warning, environment: "1", tenant: a}
             exp_annotations:
               summary: 4 keys of environment 1 were changed on the nodes
-              description: Review them with `configdb-sync plan`, and apply them with `configdb-sync sync`.
+              description: >-
+                Review them with `configdb-sync plan --env 1`, and apply them with `configdb-sync sync --env 1`.
   - name: files that wait for a sync have not drifted
     interval: 5m
     input_series:
@@ -46,7 +47,8 @@ tests:
           - exp_labels: {severity: warning, environment: "1"}
             exp_annotations:
               summary: 2 files of environment 1 are waiting for a sync
-              description: Review them with `configdb-sync plan`, and apply them with `configdb-sync sync`.
+              description: >-
+                Review them with `configdb-sync plan --env 1`, and apply them with `configdb-sync sync --env 1`.
   - name: the watch has stopped
     interval: 5m
     input_series:
@@ -88,7 +90,9 @@ tests:
           - exp_labels: {severity: critical, environment: "1"}
             exp_annotations:
               summary: The last run on environment 1 failed
-              description: Find the run with `configdb-sync history list`, then see `configdb-sync history show ID`.
+              description: >-
+                Find the run with `configdb-sync history list --env 1`, then see
+                `configdb-sync history show ID --env 1`.
       - eval_time: 2h
         alertname: ConfigDBSyncNodesFailed
         exp_alerts:
@@ -134,7 +138,9 @@ tests:
           - exp_labels: {severity: warning, environment: "1"}
             exp_annotations:
               summary: 2 changed keys of environment 1 have not reached the services
-              description: Review them with `configdb-sync deploy --dry-run`, and apply them with `configdb-sync deploy`.
+              description: >-
+                Review them with `configdb-sync deploy --dry-run --env 1`, and apply them with
+                `configdb-sync deploy --env 1`.
       - eval_time: 25h
         alertname: ConfigDBSyncDeploymentUnknown
         exp_alerts:

@@ -119,6 +119,7 @@ def test_notification_names_a_limited_number_of_nodes_or_keys(findings: list[Fin
 
 @pytest.mark.parametrize("kind", FindingKind)
 def test_notification_is_short_for_every_kind_of_finding(kind: FindingKind) -> None:
-    text = format_notification(kind, [Finding(5, kind, "x" * 5000)])
-    assert "configdb-sync watch --last" in text
-    assert len(text) < 300
+    text = format_notification(kind, [Finding(5, kind, "x" * 5000)], "lab")
+    assert text.startswith("ConfigDB, environment 5 (lab): ")
+    assert "`configdb-sync watch --last --env 5`" in text
+    assert len(text) < 330

@@ -22,6 +22,7 @@ from jinja2 import Environment, FileSystemLoader, StrictUndefined
 from markupsafe import Markup
 from msgspec import UNSET
 
+from configdb_sync.common.hints import add_environment
 from configdb_sync.common.names import format_names, parse_level_path, sanitize_line
 from configdb_sync.common.package import __version__
 from configdb_sync.errors import identify_cause
@@ -209,6 +210,7 @@ def get_jinja_environment() -> Environment:
         "size": format_size,
         "time": _format_time,
         "age": format_age,
+        "with_environment": add_environment,
         "state_label": format_state,
         "status_class": get_status_css_class,
     }
