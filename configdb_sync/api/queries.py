@@ -172,8 +172,8 @@ class Queries:
                 raise SettingsError("too many keys match", hint="use a more specific key or value")
             if not matches and pattern.value is None:
                 # One node is enough to correct a spelling, and reading all of them again would double the time.
-                sample = islice(stored_nodes.iter_settings_and_note_gaps(), 1)
-                documents = (layer.document for node in sample for layer in node.layers)
+                sample = islice(stored_nodes.iter_settings(), 1)
+                documents = (search.masker.mask((), dict(layer.document)) for node in sample for layer in node.layers)
                 if suggestions := suggest_keys(documents, pattern.parts):
                     stored_nodes.notes.append(f"Did you mean {' or '.join(suggestions)}?")
         return SearchResult(_mask_matches(matches, pattern, search.masker), tuple(stored_nodes.notes))

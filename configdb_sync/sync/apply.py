@@ -300,7 +300,11 @@ class _NodeApplier:
             transferred_bytes=self.transferred_bytes,
             observation=self.observation,
             pending_keys=self.pending_keys,
+            has_kept_changes=self._has_kept_changes(),
         )
+
+    def _has_kept_changes(self) -> bool:
+        return any(work.decision.node_values.kept_values is not None for work in self.work.documents)
 
     def _build_fingerprint(self) -> NodeFingerprint | None:
         """Return the fingerprint of a node that is in sync and whose files and ledger were not changed, else None."""
@@ -308,8 +312,7 @@ class _NodeApplier:
         if self.work.files_digest is None or remote is None or plan.inventory_node is None or self.is_ledger_changed:
             return None
         has_problems = plan.problems or self.problems or plan.unsafe_changes
-        has_kept_changes = any(work.decision.node_values.kept_values is not None for work in self.work.documents)
-        if has_problems or has_kept_changes or self.written_sources:
+        if has_problems or self._has_kept_changes() or self.written_sources:
             return None
         state = remote.compute_fingerprint_state(self.work.files_digest, self.etags)
         if state is None:

@@ -40,6 +40,7 @@ class NodeReport:
         transferred_bytes: The total size of the uploaded values and the written files.
         observation: The keys that are or were overridden. None if the node has none, or was not examined.
         pending_keys: Those of them that the run has left pending.
+        has_kept_changes: The files have changes that the run has neither uploaded nor undone.
     """
 
     plan: NodePlan
@@ -50,6 +51,7 @@ class NodeReport:
     transferred_bytes: int = 0
     observation: NodeObservation | None = None
     pending_keys: frozenset[KeyPath] = frozenset()
+    has_kept_changes: bool = False
 
     @property
     def journal_entry(self) -> RunNode:

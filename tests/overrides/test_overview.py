@@ -96,7 +96,8 @@ def test_change_syncs_only_its_nodes_and_accepts_no_edit(
     for node_id in (1, 2):
         cloud.edit(node_id, "astute", "port: 1", "port: 5")
     cloud.cli("watch")
-    assert cloud.cli(*command.split()).code == ExitCode.OK
+    result = cloud.cli(*command.split())
+    assert (result.code, "all in sync" in result.out) == (ExitCode.OK, False)
     assert (count_nodes_of_last_run(cloud), cloud.read_key("workers", NODE_IDS)) == (node_count, workers)
     for watch in (("watch", "--last"), ("watch",)):
         assert "drifted: nodes 1, 2 astute" in cloud.cli(*watch).out

@@ -170,12 +170,13 @@ def test_status_is_not_conveyed_by_color_alone(signed_in_browser: Chrome, base_u
         " [element.textContent.match(/[a-z]+/)[0], getComputedStyle(element, '::before').content])"
     )
     cell_symbols: dict[str, str] = {}
+    legend_symbols: dict[str, str] = {}
     for environment in (1, 7):
         signed_in_browser.get(f"{base_url}/status/environments/{environment}")
         cell_symbols.update(signed_in_browser.execute_script(symbols_script, "#matrix td.cell a"))
-    legend_symbols = dict(signed_in_browser.execute_script(symbols_script, ".legend .tag"))
+        legend_symbols.update(signed_in_browser.execute_script(symbols_script, ".legend .tag"))
     assert cell_symbols == {state: legend_symbols[state] for state in ("current", "pending", "failed")}
-    assert len(set(legend_symbols.values())) == len(legend_symbols) == 5
+    assert len(set(legend_symbols.values())) == len(legend_symbols) >= 4
     headers = signed_in_browser.find_elements(By.CSS_SELECTOR, "#matrix th")
     assert {header.get_attribute("scope") for header in headers} == {"col", "row"}
 

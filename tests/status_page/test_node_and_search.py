@@ -18,6 +18,7 @@ from tests.support.command_line import CommandLine
 from tests.support.nailgun import serve_with_login
 from tests.support.trees import create_node_trees
 from tests.tenants.support import Api, run_tenant_service
+from tests.watch.conftest import edit_node_file
 
 ENVIRONMENT = "/environments/1"
 
@@ -126,3 +127,15 @@ def test_pages_show_fuels_name_and_who_changed_which_override(cli: CommandLine, 
         assert "small (environment 5)" in read_page_text(site, "")
         text = " ".join(read_page_text(site, "/environments/5/overrides").split())
     assert re.search(r"small \(environment 5\).*bob unset extra for node 2.*ann: a test set extra for node 2", text)
+
+
+@pytest.mark.slow
+def test_node_page_has_both_values_of_an_edit_before_and_after_its_upload(cli: CommandLine, tmp_path: Path) -> None:
+    nodes_dir = create_node_trees(tmp_path / "trees", "1")
+    cli("sync", "--from", nodes_dir)
+    edit_node_file(nodes_dir)
+    with run_tenant_service(cli.state) as (admin, _):
+        for command, kind in (("watch", "drifted"), ("sync", "edit-uploaded")):
+            cli(command)
+            page = admin.get("/status/environments/5/nodes/1").body.decode()
+            assert re.search(f">{kind}</a>.*use_syslog: true -&gt; false", page)

@@ -27,7 +27,7 @@ from configdb_sync.common.names import format_names, parse_level_path, sanitize_
 from configdb_sync.common.package import __version__
 from configdb_sync.errors import identify_cause
 from configdb_sync.findings.model import NEXT_COMMANDS
-from configdb_sync.overrides.states import State
+from configdb_sync.overrides.states import DeploymentState, State
 from configdb_sync.status.render.links import Links, Navigation, format_environment_title, quote_level
 from configdb_sync.status.representations import FileStates, MatrixColumn, MatrixView
 from configdb_sync.sync.render.outputs import ProblemOutput
@@ -162,8 +162,10 @@ def suggest_command(state: str, environment_id: int, node_ids: Sequence[str] = (
     return f"configdb-sync {_COMMANDS[state]} --env {environment_id}{selection}"
 
 
-def format_state(state: str) -> str:
+def format_state(state: str, deployment: str | None = None) -> str:
     """Return the label of a state. The word "synced" alone would look finished."""
+    if deployment and deployment in {DeploymentState.RUNNING, DeploymentState.UNKNOWN}:
+        return deployment
     return "not deployed yet" if state == State.SYNCED else state
 
 

@@ -139,8 +139,10 @@ def summarize_outcome(report: Report) -> str:
         return f"stopped early: {sanitize_line(report.fatal_error.message)}. It is safe to sync again."
     failed_ids = [node.plan.node for node in report.nodes if node.problems]
     skipped_ids = [node.plan.node for node in report.nodes if node.plan.is_skipped]
-    synced_count = len(report.nodes) - len(failed_ids) - len(skipped_ids)
+    drifted_ids = [node.plan.node for node in report.nodes if node.has_kept_changes and not node.problems]
+    synced_count = len(report.nodes) - len(failed_ids) - len(skipped_ids) - len(drifted_ids)
     omitted_ids = {
+        "synced, apart from changes made there": drifted_ids,
         "not found": report.missing_ids,
         "skipped": [node_id for node_id in skipped_ids if node_id not in report.missing_ids],
     }
