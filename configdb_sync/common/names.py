@@ -92,6 +92,15 @@ def format_bookkeeping_component_name(environment_id: int) -> str:
     return f"/configdb-sync/{environment_id}"
 
 
+def format_extra_component_name(data_source: str, environment_id: int) -> str:
+    """Return the name of the component for one data source that the server cannot add to an environment (F8).
+
+    It has a digest in place of the data source's name, which may be as long as a component's whole name.
+    """
+    digest = hashlib.sha256(data_source.encode()).hexdigest()[:_DIGEST_LENGTH]
+    return f"/configdb-sync/extra-{digest}/{environment_id}"
+
+
 def format_level_path(levels: Iterable[tuple[str, str]]) -> str:
     """Format a level path as ConfigDB does: ``/cluster/c1/nodes/n1/``, or ``/`` for the root."""
     return "/" + "".join(f"{name}/{value}/" for name, value in levels)

@@ -139,7 +139,8 @@ class ConfigDBClient:
             components = self.list_components()
         components_by_id = {component.id: component for component in components}
         definitions_by_name: dict[str, Definition] = {}
-        for component_id in environment.components:
+        extra_ids = [component.id for component in components if environment.has_extra_component(component)]
+        for component_id in (*environment.components, *extra_ids):
             if component_id not in components_by_id:
                 raise UnexpectedResponseError(
                     f"environment {environment.id} has component {component_id}, which {self.base_url} does not list"

@@ -121,7 +121,7 @@ class EnvironmentExport:
         components = tuple(
             DumpComponent(component.name, tuple(definition.name for definition in component.definitions))
             for component in self._client.list_components()
-            if component.id in self._environment.components
+            if self._environment.has_component(component)
         )
         return Manifest(formats.DUMP.version, self._environment.id, self._environment.levels, components)
 

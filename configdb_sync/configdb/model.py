@@ -12,7 +12,7 @@ from typing import Annotated, TypeAlias
 import msgspec
 
 from configdb_sync.common.jsonvalues import Json, describe_type, find_changed_paths
-from configdb_sync.common.names import LevelPath, format_level_path
+from configdb_sync.common.names import LevelPath, format_extra_component_name, format_level_path
 from configdb_sync.hiera.keys import KeyPath
 
 VALUES = "values"
@@ -49,6 +49,20 @@ class StoredEnvironment:
     components: tuple[int, ...]
     levels: tuple[str, ...]
     is_new: bool = field(default=False, compare=False)
+
+    def has_component(self, component: Component) -> bool:
+        """Return whether a component's data sources belong to this environment."""
+        return component.id in self.components or self.has_extra_component(component)
+
+    def has_extra_component(self, component: Component) -> bool:
+        """Return whether a component belongs to this environment by its name.
+
+        tuning-box 0.1.0 can change neither an environment nor a component, but it lets an environment store documents
+        for the definitions of any component. So there, each data source that is added later gets its own component.
+        """
+        if len(component.definitions) != 1:
+            return False
+        return component.name == format_extra_component_name(component.definitions[0].name, self.id)
 
 
 class EnvironmentBody(msgspec.Struct, frozen=True):

@@ -14,6 +14,7 @@ from configdb_sync.common.names import (
     LevelPath,
     format_bookkeeping_component_name,
     format_component_name,
+    format_extra_component_name,
 )
 from configdb_sync.configdb import addresses, changes
 from configdb_sync.configdb.client import ConfigDBClient
@@ -188,7 +189,8 @@ class RemoteEnvironment:
         definition_ids = {
             definition.name: definition.id
             for definition in self._definitions.values()
-            if self._get_component_name(definition) == component_name
+            if self._get_component_name(definition)
+            in {component_name, format_extra_component_name(definition.name, self._environment_id)}
         }
         if definition_ids != self._registered_definitions:
             self._owners.register_definitions(self._environment_id, self._tenant, definition_ids)
@@ -364,6 +366,9 @@ class RemoteEnvironment:
 
     def _add_data_sources(self, environment: StoredEnvironment, data_sources: Collection[str]) -> None:
         """Add data sources to the home component. Failures are saved for ``check_created``."""
+        if not self._client.get_capabilities().supports_updates:
+            self._add_extra_components(environment, data_sources)
+            return
         try:
             component = self._client.create_component(self._format_home_component_name(), list(data_sources))
             if component.id not in environment.components:
@@ -379,6 +384,13 @@ class RemoteEnvironment:
                 except ConfigDBError as error:
                     self._creation_errors[name] = error.detach()
         self._load_definitions(self._get_environment())
+
+    def _add_extra_components(self, environment: StoredEnvironment, data_sources: Collection[str]) -> None:
+        """Add data sources on a server that cannot change components; see ``has_extra_component``."""
+        for name in data_sources:
+            if name not in self._definitions:
+                self._client.create_component(format_extra_component_name(name, self._environment_id), [name])
+        self._load_definitions(environment)
 
     def _add_bookkeeping_component(self, environment: StoredEnvironment) -> None:
         # If the server cannot attach a component to an existing environment, only the local records are used.

@@ -65,7 +65,11 @@ def reconcile_owners(client: ConfigDBClient, owners: DesiredOwners) -> list[str]
         return []
     components = client.list_components()
     component_by_definition = {
-        definition.id: component.name for component in components for definition in component.definitions
+        definition.id: component.name
+        for component in components
+        # An extra component is left unattached only by a server that cannot move its definition either.
+        if component.id in environment.components or not environment.has_extra_component(component)
+        for definition in component.definitions
     }
     actions: list[str] = []
     for tenant_id, definitions in owners.definitions.items():

@@ -169,7 +169,7 @@ class ConfigDBDriver(StatusDriver):
         return frozenset(
             definition.id
             for component in client.list_components()
-            if component.id in remote_environment.components
+            if remote_environment.has_component(component)
             for definition in component.definitions
         )
 
