@@ -20,7 +20,7 @@ from configdb_sync.common.package import PACKAGE_DIRECTORY
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.connect import CATALOG, connect
 from configdb_sync.configdb.model import ChangeAuthor
-from configdb_sync.errors import AccessError, ConfigDBSyncError
+from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.http.session import NO_RETRIES, RetryPolicy
 from configdb_sync.http.transport import TransferLimits
 from configdb_sync.http.trust import Trust
@@ -29,7 +29,6 @@ from configdb_sync.inventory.storage import load_inventory
 from configdb_sync.nodes.node_files import escape_name
 from configdb_sync.plugin.fuel_settings import (
     PLUGIN_NAME,
-    REFUSED_LOGIN_ORIGIN,
     Master,
     PluginSection,
     add_client_login,
@@ -329,24 +328,7 @@ def _load_settings(
         staged=staged,
         fetch_from_nailgun=fetch_from_nailgun if ask_nailgun else None,
     )
-    settings = read_with_layers(layers)
-    if staged and settings.origins["nailgun"] in {layer.origin for layer in layers}:
-        return _drop_nailgun_if_refused(settings, environment_id)
-    return settings
-
-
-def _drop_nailgun_if_refused(settings: Settings, environment_id: int) -> Settings:
-    """Unset Nailgun if it refuses the login. A stage works without it, so an old password must not stop one (F7)."""
-    try:
-        if (client := Session(settings).connect_nailgun(fail_fast=True)) is not None:
-            with client:
-                client.get_cluster(environment_id)
-    except AccessError as error:
-        _LOG.warning("continuing without Nailgun: %s", error)
-        return replace(settings, nailgun=None, origins={**settings.origins, "nailgun": REFUSED_LOGIN_ORIGIN})
-    except ConfigDBSyncError as error:
-        _LOG.info("cannot check the login, so the run will try again: %s", error)
-    return settings
+    return read_with_layers(layers)
 
 
 def _fetch_plugin_settings(session: Session, environment_id: int) -> PluginSection | None:

@@ -5,12 +5,13 @@ Only ``get_provider`` interprets a source's name, and only ``_parse_recorded_sou
 
 from __future__ import annotations
 
+import logging
 import os
 import re
 import socket
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterator, Sequence
-from contextlib import AbstractContextManager, closing, contextmanager, nullcontext, suppress
+from contextlib import AbstractContextManager, ExitStack, closing, contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
@@ -19,7 +20,7 @@ from typing import TYPE_CHECKING, ClassVar, NoReturn
 from configdb_sync.api.session import Session
 from configdb_sync.common.jsonvalues import Document
 from configdb_sync.common.names import natural_sort_key, sanitize_line
-from configdb_sync.errors import EnvironmentMismatchError, NodeError, SettingsError
+from configdb_sync.errors import ConfigDBError, EnvironmentMismatchError, NailgunError, NodeError, SettingsError
 from configdb_sync.inventory.discovery import iter_environment_ids
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.mcollective.bus_settings import BusLimits, BusSettings, read_config
@@ -48,6 +49,8 @@ MCOLLECTIVE = "mcollective"
 NAILGUN = "nailgun"
 """The source that reads Nailgun's deployment data."""
 
+_LOG = logging.getLogger(__name__)
+
 NoteHandler = Callable[[str], None]
 
 
@@ -73,7 +76,7 @@ class Provider(ABC):
 
     @abstractmethod
     def open(
-        self, session: Session, options: RunOptions, nailgun: NailgunClient | None, on_note: NoteHandler | None, /
+        self, session: Session, options: RunOptions, nailgun: NailgunNodes | None, on_note: NoteHandler | None, /
     ) -> AbstractContextManager[NodeSource]:
         """Connect to the nodes. See ``open_source``."""
 
@@ -99,10 +102,10 @@ class _BusProvider(Provider):
 
     @contextmanager
     def open(
-        self, session: Session, options: RunOptions, nailgun: NailgunClient | None, on_note: NoteHandler | None
+        self, session: Session, options: RunOptions, nailgun: NailgunNodes | None, on_note: NoteHandler | None
     ) -> Iterator[NodeSource]:
         environment_id, settings = options.environment, session.settings
-        roster = _fetch_roster(nailgun, environment_id)
+        roster = None if nailgun is None else nailgun.roster
 
         def report_skipped_nodes(node_ids: Sequence[str]) -> None:
             if on_note is not None:
@@ -139,14 +142,12 @@ class _NailgunProvider(Provider):
 
     @contextmanager
     def open(
-        self, _session: Session, options: RunOptions, nailgun: NailgunClient | None, _on_note: NoteHandler | None
+        self, _session: Session, _options: RunOptions, nailgun: NailgunNodes | None, _on_note: NoteHandler | None
     ) -> Iterator[NodeSource]:
-        roster = _fetch_roster(nailgun, options.environment)
-        if nailgun is None or roster is None:
+        if nailgun is None:
             raise SettingsError("Nailgun's address is not set", hint="set `nailgun` to https://<master>:8443")
-        nodes = NailgunNodes(nailgun, roster)
-        nodes.list_ids()  # Fail early if the nodes cannot be listed.
-        yield NodeSource(nodes, roster, NailgunSource(nodes))
+        nailgun.list_ids()  # Fail early if the nodes cannot be listed.
+        yield NodeSource(nailgun, nailgun.roster, NailgunSource(nailgun))
 
     def remove_backend(self, *_: object) -> NoReturn:
         raise SettingsError("Nailgun cannot change files on nodes", hint="set `source` to mcollective or a directory")
@@ -158,9 +159,9 @@ class _DirectoryProvider(Provider):
 
     @contextmanager
     def open(
-        self, session: Session, options: RunOptions, nailgun: NailgunClient | None, _on_note: NoteHandler | None
+        self, session: Session, options: RunOptions, nailgun: NailgunNodes | None, _on_note: NoteHandler | None
     ) -> Iterator[NodeSource]:
-        roster = _fetch_roster(nailgun, options.environment)
+        roster = None if nailgun is None else nailgun.roster
         nodes = DirectoryNodes(self.root, env=options.environment, writable=session.settings.writable)
         nodes.list_ids()  # Fail early if the directory cannot be listed.
         yield NodeSource(nodes if roster is None else SelectedNodes(nodes, roster, requested=options.nodes), roster)
@@ -232,14 +233,28 @@ def open_source(
     """Yield the nodes of an environment from ``mcollective``, ``nailgun``, or a directory of node trees.
 
     If the settings name Nailgun, it provides the list of nodes (U4). Raises ``SettingsError``, ``NailgunError``,
-    ``AccessError``, and ``EnvironmentMismatchError`` if Nailgun has no such environment.
+    ``AccessError``, and ``EnvironmentMismatchError`` if Nailgun has no such environment. A stage needs only the nodes'
+    files, so it continues if Nailgun cannot be used (F7, F8).
     """
-    nailgun = session.connect_nailgun()
-    with nailgun or nullcontext(), get_provider(source).open(session, options, nailgun, on_note) as node_source:
-        if nailgun is None or node_source.roster is None:
-            yield node_source
-        else:
-            yield replace(node_source, load_nailgun_data=NailgunNodes(nailgun, node_source.roster).find_data)
+    provider = get_provider(source)
+    with ExitStack() as connections:
+        nailgun, has_nailgun_failed = None, False
+        try:
+            if (client := session.connect_nailgun()) is not None:
+                connections.enter_context(client)
+                nailgun = NailgunNodes(client, _fetch_roster(client, options.environment))
+        except (NailgunError, ConfigDBError, SettingsError) as error:  # Keystone's errors are ConfigDB errors.
+            if options.stage is None or not provider.supports_writes:
+                raise
+            _LOG.warning("continuing without Nailgun: %s", error)
+            has_nailgun_failed = True
+        node_source = connections.enter_context(provider.open(session, options, nailgun, on_note))
+        if nailgun is not None:
+            node_source = replace(node_source, load_nailgun_data=nailgun.find_data)
+        elif has_nailgun_failed:
+            # This differs from having no Nailgun: it may know that a password below an override is retired.
+            node_source = replace(node_source, load_nailgun_data=lambda _: None)
+        yield node_source
 
 
 def list_nailgun_nodes(session: Session, environment_id: int, *, confirm: bool = False) -> list[Node] | None:
@@ -260,10 +275,8 @@ def list_nailgun_nodes(session: Session, environment_id: int, *, confirm: bool =
     return nodes
 
 
-def _fetch_roster(nailgun: NailgunClient | None, environment_id: int) -> Roster | None:
-    """Return Nailgun's list of an environment's nodes, or None if Nailgun is not configured."""
-    if nailgun is None:
-        return None
+def _fetch_roster(nailgun: NailgunClient, environment_id: int) -> Roster:
+    """Return Nailgun's list of an environment's nodes."""
     nodes = nailgun.list_nodes(environment_id)
     name = sanitize_line(nailgun.get_cluster(environment_id).name)
     return Roster(nailgun.url, environment_id, nodes, nailgun.get_role_tags(environment_id), name)

@@ -34,7 +34,7 @@ class NailgunNodes:
 
     def __init__(self, client: NailgunClient, roster: Roster) -> None:
         self._client = client
-        self._roster = roster
+        self.roster = roster
         self._lock = threading.Lock()
         self._has_failed = False
         self._requested_ids: set[str] = set()
@@ -48,10 +48,10 @@ class NailgunNodes:
 
     def list_ids(self) -> Sequence[str]:
         """Return the node IDs in numeric order. Raises ``NodeError`` if there are none."""
-        node_ids = [node.uid for node in self._roster.nodes if not node.pending_deletion and node.status != "removing"]
+        node_ids = [node.uid for node in self.roster.nodes if not node.pending_deletion and node.status != "removing"]
         if not node_ids:
             raise NodeError(
-                f"environment {self._roster.environment} of Nailgun {self._roster.url} has no nodes",
+                f"environment {self.roster.environment} of Nailgun {self.roster.url} has no nodes",
                 hint="add nodes to the environment first",
             )
         return node_ids
@@ -83,7 +83,7 @@ class NailgunNodes:
     def _fetch_batch(self, node_ids: Sequence[str], start: int) -> None:
         batch_ids = node_ids[start : start + NODES_PER_REQUEST]
         self._requested_ids.update(batch_ids)
-        for node_id, values in self._client.get_deployment_data(self._roster.environment, batch_ids).items():
+        for node_id, values in self._client.get_deployment_data(self.roster.environment, batch_ids).items():
             self._data_by_node[node_id] = {
                 key: self._values_by_hash.setdefault(hash_value(value), value) for key, value in values.items()
             }

@@ -31,7 +31,7 @@ _MASTER_CONFIG = "etc/fuel/astute.yaml"
 _PLUGINS_DIRECTORY = "var/www/nailgun/plugins"
 _ENVIRONMENT_KEYS = (PLUGIN_NAME, "master_ip", "plugins")
 
-REFUSED_LOGIN_ORIGIN = "not used: the login was refused"
+
 """The origin of the ``nailgun`` setting in a stage that continues without Nailgun."""
 _NO_LOGIN_ORIGIN = "not used: no user to log in as"
 _MASTER_ORIGIN = "default on a Fuel master"
@@ -461,8 +461,6 @@ def build_no_nailgun_error(settings: Settings) -> SettingsError:
     """Return the error that says why the settings have no Nailgun: its address is missing, or a valid login."""
     if settings.origins.get("nailgun") == _NO_LOGIN_ORIGIN:
         return build_no_login_error()
-    if settings.origins.get("nailgun") == REFUSED_LOGIN_ORIGIN:
-        return SettingsError("the login to Nailgun was refused", hint="run `configdb-sync doctor`")
     return SettingsError("Nailgun is not configured", hint="set `nailgun` to https://<master>:8443")
 
 
