@@ -53,7 +53,7 @@ ENVIRONMENT_BOOKKEEPING = StoredFormat("the environment's bookkeeping document i
 # The other keys are data sources, whose names cannot start with a slash.
 NODE_BOOKKEEPING = StoredFormat("the node's bookkeeping document in ConfigDB", 1, key="/version")
 RULES = StoredFormat("the rules document in ConfigDB", 1)
-LEDGER = StoredFormat("the node's ledger in ConfigDB", 1)
+LEDGER = StoredFormat("the node's ledger in ConfigDB", 2)
 
 STATE_DIRECTORY = StoredFormat("the state directory", 1)
 SERVICE_FINGERPRINTS = StoredFormat("the file of the services' fingerprints", 1)

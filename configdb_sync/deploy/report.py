@@ -175,8 +175,8 @@ class RolloutReport:
 
     @property
     def problems(self) -> tuple[ConfigDBSyncError, ...]:
-        """The distinct problems of the syncs, and then the ``errors``."""
-        return (*{str(problem): problem for sync in self.syncs for problem in sync.problems}.values(), *self.errors)
+        """The distinct failures of the syncs, and then the ``errors``."""
+        return (*{str(problem): problem for sync in self.syncs for problem in sync.failures}.values(), *self.errors)
 
     @property
     def unstarted_ids(self) -> list[str]:
@@ -187,7 +187,7 @@ class RolloutReport:
     @property
     def exit_code(self) -> ExitCode:
         """``OK`` only if everything that was asked for has been done."""
-        failure_codes = [*(sync.exit_code for sync in self.syncs if sync.problems), *map(get_exit_code, self.errors)]
+        failure_codes = [*(sync.outcome for sync in self.syncs if sync.failures), *map(get_exit_code, self.errors)]
         if failure_codes:
             return failure_codes[0]
         return ExitCode.PARTIAL if self.is_declined or self.undeployed or self.plan.left_out else ExitCode.OK

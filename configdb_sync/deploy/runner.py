@@ -270,7 +270,7 @@ class RolloutRunner:
         self._has_started = True
         self._report = replace(self._report, syncs=(*self._report.syncs, report))
         self.listener.on_sync_done(report)
-        synced_ids = {node.plan.node for node in report.nodes if not node.problems and not node.plan.is_skipped}
+        synced_ids = {node.plan.node for node in report.nodes if not node.failures and not node.plan.is_skipped}
         return [node_id for node_id in node_ids if node_id not in synced_ids]
 
     def _add_errors(self, *errors: ConfigDBSyncError) -> None:

@@ -46,6 +46,8 @@ def add_sync(keys: NodeKeys, observation: NodeObservation, stage: Stage | None, 
     new_keys = []
     for observed in observation.keys:
         old = old_keys.get(observed.key)
+        if old is not None and _was_removed_by_task(old, observed):
+            old = replace(old, digest=observed.digest)
         if old is None or old.digest != observed.digest or observation.is_new or _was_lost(observed, stage):
             former_options = observed.former_options.union(*((old.options, old.dropped_options) if old else ()))
             entry = KeyDeployment(observed.key, observed.digest, observed.is_removed, options=observed.options)
@@ -55,6 +57,14 @@ def add_sync(keys: NodeKeys, observation: NodeObservation, stage: Stage | None, 
         else:
             new_keys.append(old)
     return tuple(new_keys)
+
+
+def _was_removed_by_task(old: KeyDeployment, observed: KeyObservation) -> bool:
+    """Return whether an ended override that a sync had to leave in a file is gone now, without another write (F8).
+
+    The file's own task has replaced it, so the deployment in which that task ran counts.
+    """
+    return old.is_removed and old.digest == NOT_WRITTEN and observed.is_removed and not observed.changed_sources
 
 
 def _was_lost(observed: KeyObservation, stage: Stage | None) -> bool:

@@ -9,7 +9,15 @@ from datetime import datetime, timedelta
 
 from configdb_sync.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.common.names import natural_sort_key, sanitize_line
-from configdb_sync.errors import AccessError, BusError, ConfigDBError, ConfigDBSyncError, NailgunError, UnsafeError
+from configdb_sync.errors import (
+    AccessError,
+    BusError,
+    ConfigDBError,
+    ConfigDBSyncError,
+    NailgunError,
+    UnknownOriginError,
+    UnsafeError,
+)
 from configdb_sync.findings.model import Finding, FindingKind
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.overrides.expiry import format_time
@@ -33,19 +41,30 @@ _MAX_TEXT_LENGTH = 500
 
 def collect_plan_findings(plan: Plan, key_states: Iterable[KeyState] = ()) -> list[Finding]:
     """Return the pending and drifted files, and a plan's failures. ``overrides`` handles its warnings."""
-    undecided = find_undecided(plan.environment, plan.nodes)
-    return [*_find_pending(plan, key_states), *_find_drifted(plan), *undecided, *_find_failed(plan)]
+    undecided = find_undecided(plan.environment, plan.nodes, plan.unsafe_digest)
+    failed = find_failed(plan.environment, {node.node: node.problems for node in plan.nodes})
+    return [*_find_pending(plan, key_states), *_find_drifted(plan), *undecided, *failed]
 
 
-def find_undecided(environment_id: int, node_plans: Iterable[NodePlan]) -> Iterator[Finding]:
-    """Yield a finding for each file that a sync leaves for an operator to decide. The watch and a sync both do this."""
+def find_undecided(environment_id: int, node_plans: Iterable[NodePlan], unsafe_digest: str | None) -> Iterator[Finding]:
+    """Yield a finding for each file that waits for an operator, with the command that settles it for all nodes (F8).
+
+    ``unsafe_digest`` approves the withheld changes of all nodes. It is None if only some nodes were examined.
+    """
+    advice = f"run `configdb-sync approve {unsafe_digest}`, then `configdb-sync sync --env {environment_id}`"
+    if unsafe_digest is None:
+        advice = f"`configdb-sync plan --env {environment_id}` prints the command for all nodes"
     for node_plan in node_plans:
         for change in node_plan.unsafe_changes:
-            text = f"{change.reason}: waiting for approval"
+            text = f"{change.reason}: waiting for approval; {advice}"
             key_count = max(1, len(change.removed_keys))
             yield Finding(
                 environment_id, FindingKind.WITHHELD, text, node_plan.node, change.data_source, count=key_count
             )
+        for error in node_plan.problems:
+            if isinstance(error, UnknownOriginError):
+                text = f"{error.message}; {error.hint}"
+                yield Finding(environment_id, FindingKind.UNKNOWN_ORIGIN, text, node_plan.node, error.data_source)
 
 
 def collect_missing_node_findings(plan: Plan, *, can_forget: bool) -> list[Finding]:
@@ -130,7 +149,12 @@ def _find_pending(plan: Plan, key_states: Iterable[KeyState]) -> Iterator[Findin
         for source in entry.data_sources if entry.state is State.PENDING else ():
             keys_by_file[entry.node, source].append(format_key(entry.key))
     changes = {(node.node, change.data_source): change for node, change in plan.iter_changes()}
+    undecided_files = {
+        (error.node, error.data_source) for error in plan.problems if isinstance(error, UnknownOriginError)
+    }
     for file, keys in keys_by_file.items():
+        if file in undecided_files and file not in changes:
+            continue  # A sync would not help.
         text = f"waiting for a sync: {abbreviate_names(keys)}"
         lines = _format_changes(changes[file].file_changes if file in changes else ())
         yield Finding(plan.environment, FindingKind.PENDING, text, *file, count=len(keys), changes=lines)
@@ -175,17 +199,17 @@ def _format_changes(leaves: Sequence[LeafChange]) -> tuple[str, ...]:
     return (*lines, f"and {len(leaves) - len(lines)} more") if len(leaves) > len(lines) else lines
 
 
-def _find_failed(plan: Plan) -> Iterator[Finding]:
-    """Yield a finding for each file, or whole node, that has errors other than withheld changes."""
-    for node_plan in plan.nodes:
+def find_failed(environment_id: int, problems_by_node: Mapping[str, Sequence[ConfigDBSyncError]]) -> Iterator[Finding]:
+    """Yield a finding for each file, or whole node, that has errors other than those of ``find_undecided``."""
+    for node_id, node_problems in problems_by_node.items():
         problems_by_source = defaultdict(list)
-        for error in node_plan.problems:
-            if not isinstance(error, UnsafeError):
+        for error in node_problems:
+            if not isinstance(error, UnsafeError | UnknownOriginError):
                 problems_by_source[error.data_source].append(error)
         for source, problems in problems_by_source.items():
             suffix = f" (and {len(problems) - 1} more)" if len(problems) > 1 else ""
             text = sanitize_line(str(replace(problems[0], node=None)), _MAX_TEXT_LENGTH) + suffix
-            yield Finding(plan.environment, FindingKind.NODE_FAILED, text, node_plan.node, source, count=len(problems))
+            yield Finding(environment_id, FindingKind.NODE_FAILED, text, node_id, source, count=len(problems))
 
 
 def is_unreadable(plan: NodePlan) -> bool:

@@ -9,7 +9,8 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable
 
 from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.findings.detection import find_undecided, find_uploaded_edits, is_unreadable
+from configdb_sync.errors import DoubtError
+from configdb_sync.findings.detection import find_failed, find_undecided, find_uploaded_edits, is_unreadable
 from configdb_sync.findings.model import FILE_KINDS, Finding, FindingKind
 from configdb_sync.findings.overrides import OverrideFindings
 from configdb_sync.findings.store import DELETED, FORGOTTEN, FindingStore, WatchRound
@@ -32,7 +33,7 @@ def record_sync(run: Run, report: Report) -> None:
     """Open findings for what a finished sync has left undecided, and resolve those that it has fixed."""
     environment_id, options = report.environment, run.options
     nodes = {node.plan.node: node for node in report.nodes if not node.plan.is_skipped} if can_judge_nodes(run) else {}
-    synced_ids = {node_id for node_id, node in nodes.items() if not node.problems}
+    synced_ids = {node_id for node_id, node in nodes.items() if not node.failures}
     # The value of an expired rule stays in every file that this run left out.
     is_complete = options.stage is not Stage.PRE and synced_ids >= set(run.nodes.list_ids())
 
@@ -42,23 +43,32 @@ def record_sync(run: Run, report: Report) -> None:
         if finding.kind is FindingKind.OVERRIDE_EXPIRED:
             return is_complete
         if finding.kind in {FindingKind.PENDING, FindingKind.RUN_MISSING}:
-            return report.exit_code is ExitCode.OK and not options.is_narrowed
-        return finding.kind is FindingKind.RUN_FAILED and report.exit_code is ExitCode.OK
+            return report.outcome is ExitCode.OK and not options.is_narrowed
+        return finding.kind is FindingKind.RUN_FAILED and report.outcome is ExitCode.OK
 
     store = FindingStore(run.database, run.clock)
     if synced_ids:
         record_existence(store, environment_id)
-    undecided = find_undecided(environment_id, (node.plan for node in nodes.values()))
-    store.save(environment_id, [*undecided, *find_uploaded_edits(environment_id, nodes.values())], is_fixed)
+    unsafe_digest = None if options.is_narrowed else report.unsafe_digest
+    findings = [
+        *find_undecided(environment_id, (node.plan for node in nodes.values()), unsafe_digest),
+        *find_uploaded_edits(environment_id, nodes.values()),
+    ]
+    if options.stage is not None:
+        # Nobody reads the log of a deployment that has succeeded, so what a stage tolerates must show here (F8).
+        findings += find_failed(environment_id, {node_id: node.problems for node_id, node in nodes.items()})
+    store.save(environment_id, findings, is_fixed)
 
 
 def _is_fixed_on_node(finding: Finding, node: NodeReport, options: RunOptions) -> bool:
     """Return whether a sync of a node has fixed one of its findings."""
-    failed_sources = {problem.data_source for problem in node.problems}
+    failed_sources = {problem.data_source for problem in node.failures}
     has_failed = bool(failed_sources & {None, finding.data_source})
     is_file_synced = finding.data_source in node.plan.examined_sources and not has_failed
     if finding.kind in {FindingKind.NODE_FAILED, FindingKind.NODE_WITHOUT_RUN}:
-        return is_file_synced or not node.problems
+        return is_file_synced or not node.failures
+    if finding.kind is FindingKind.UNKNOWN_ORIGIN:
+        return is_file_synced
     if options.node_changes is ChangeHandling.KEEP:  # Such a run writes overrides, and decides nothing else.
         return finding.kind is FindingKind.PENDING and is_file_synced and not node.pending_keys
     return finding.kind in FILE_KINDS and is_file_synced
@@ -120,7 +130,9 @@ def build_recheck_filter(plan: Plan | None) -> Callable[[Finding], bool]:
     """Return a predicate for the findings that a round has checked again. ``plan`` is None if planning failed."""
     nodes = () if plan is None else plan.nodes
     unread_node_ids = {node.node for node in nodes if node.is_skipped or is_unreadable(node)}
-    failed_documents = {(node.node, error.data_source) for node in nodes for error in node.problems}
+    failed_documents = {
+        (node.node, error.data_source) for node in nodes for error in node.problems if not isinstance(error, DoubtError)
+    }
 
     def was_rechecked(finding: Finding) -> bool:
         if finding.kind in _PLAN_FAILURE_KINDS or finding.kind in _RUN_KINDS:

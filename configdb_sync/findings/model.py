@@ -18,6 +18,7 @@ class FindingKind(StrEnum):
     DRIFT = "drifted"
     EDIT_UPLOADED = "edit-uploaded"
     WITHHELD = "withheld"
+    UNKNOWN_ORIGIN = "unknown-origin"
     NODE_FAILED = "node-failed"
     NODE_WITHOUT_RUN = "node-without-run"
     OVERRIDE_EXPIRED = "override-expired"
@@ -34,7 +35,7 @@ class FindingKind(StrEnum):
     NOT_WATCHED = "not-watched"
 
 
-FILE_KINDS = frozenset({FindingKind.PENDING, FindingKind.DRIFT, FindingKind.WITHHELD})
+FILE_KINDS = frozenset({FindingKind.PENDING, FindingKind.DRIFT, FindingKind.WITHHELD, FindingKind.UNKNOWN_ORIGIN})
 """The kinds that concern one file of a node. Such a finding stays open until that file has been examined again."""
 EVENT_KINDS = frozenset({FindingKind.EDIT_UPLOADED})
 """The kinds that only record what has happened. They are stored as resolved, so they raise no alert."""
@@ -43,6 +44,7 @@ HEADLINES = {
     FindingKind.DRIFT: "files were changed on nodes",
     FindingKind.EDIT_UPLOADED: "edits from nodes were uploaded",
     FindingKind.WITHHELD: "changes are waiting for approval",
+    FindingKind.UNKNOWN_ORIGIN: "values of ended overrides are waiting for a decision",
     FindingKind.NODE_FAILED: "nodes cannot be synced",
     FindingKind.NODE_WITHOUT_RUN: "nodes have not been synced recently",
     FindingKind.OVERRIDE_EXPIRED: "expired overrides are still on nodes",
@@ -63,6 +65,7 @@ NEXT_COMMANDS = {
     FindingKind.PENDING: "sync",
     FindingKind.DRIFT: "node restore",
     FindingKind.WITHHELD: "plan",
+    FindingKind.UNKNOWN_ORIGIN: "plan",
     FindingKind.OVERRIDE_EXPIRED: "sync",
     FindingKind.GLOBALS_STALE: "deploy",
     FindingKind.NOT_DEPLOYED: "deploy",

@@ -9,6 +9,7 @@ from functools import cached_property
 from typing import NamedTuple
 
 from configdb_sync.common.names import LevelPath, format_level_path, format_names
+from configdb_sync.errors import DoubtError
 from configdb_sync.findings.model import Finding, FindingKind
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory.nodes import Node
@@ -73,7 +74,11 @@ class OverrideFindings:
     def _unexamined_nodes(self) -> dict[str, Node | None]:
         """The nodes that the plan skipped or failed on, by ID. None for a node that the inventory lacks."""
         nodes_by_id = {node.id: node for node in self.nodes}
-        return {node.node: nodes_by_id.get(node.node) for node in self.plan.nodes if node.is_skipped or node.problems}
+        return {
+            node.node: nodes_by_id.get(node.node)
+            for node in self.plan.nodes
+            if node.is_skipped or not all(isinstance(problem, DoubtError) for problem in node.problems)
+        }
 
     @cached_property
     def _unverified_overrides(self) -> set[tuple[str | None, ...]]:

@@ -65,6 +65,19 @@ class CopiedValue(NamedTuple):
     input_digest: str
 
 
+class PluginCopy(NamedTuple):
+    """A value that appeared in a plugin's file while the same key of ``input_source`` was overridden with it.
+
+    ``is_whole_block`` means that the rest of the input's top-level key came with it. See ``sync.plugin_copies``.
+    """
+
+    data_source: str
+    key: KeyPath
+    input_source: str
+    digest: str
+    is_whole_block: bool
+
+
 @dataclass(frozen=True)
 class Ledger:
     """The rendering and sync state of one node's overrides.
@@ -83,6 +96,7 @@ class Ledger:
     held_back: frozenset[HeldBackValue] = frozenset()
     copied: frozenset[CopiedValue] = frozenset()
     changed_lists: frozenset[ChangedList] = frozenset()
+    plugin_copies: frozenset[PluginCopy] = frozenset()
 
     @classmethod
     def from_document(cls, document: Document) -> Ledger:

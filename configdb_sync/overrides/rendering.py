@@ -96,6 +96,10 @@ class Rendering:
                     parts[rule.key].add((source, f"{rule.data_source or ''}:{compute_digest(value)}"))
         return parts
 
+    def list_overridden_keys(self, source: str) -> list[KeyPath]:
+        """Return the keys of a data source on which an override is in force, even if it changes nothing."""
+        return [key for key, sources in self.targets.items() if source in sources]
+
     def assume_stored(self, ledger: Ledger) -> Rendering:
         """Return the rendering as it is once its blocks and this ledger have been stored."""
         return replace(self, data=replace(self.data, rendered=self.overrides, ledger=ledger))

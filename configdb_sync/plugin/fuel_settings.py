@@ -31,8 +31,6 @@ _MASTER_CONFIG = "etc/fuel/astute.yaml"
 _PLUGINS_DIRECTORY = "var/www/nailgun/plugins"
 _ENVIRONMENT_KEYS = (PLUGIN_NAME, "master_ip", "plugins")
 
-
-"""The origin of the ``nailgun`` setting in a stage that continues without Nailgun."""
 _NO_LOGIN_ORIGIN = "not used: no user to log in as"
 _MASTER_ORIGIN = "default on a Fuel master"
 _KEYSTONE_PORT, _NAILGUN_PORT = 5000, 8443

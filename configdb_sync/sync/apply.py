@@ -162,14 +162,20 @@ class _NodeApplier:
         return NodeObservation(self.node_id, keys, is_new)
 
     def _record_stale_values(self) -> None:
-        """Store in the ledger the values that overrides hold back, or that were copied to ``globals``.
+        """Store in the ledger the values that overrides hold back, or that tasks have copied to other files.
 
         Call this before the upload, which replaces the stored values that they were detected from.
         """
         if self.work.rendering is not None:
             ledger = self.work.rendering.data.ledger
             self._update_ledger(
-                partial(replace, held_back=ledger.held_back, copied=ledger.copied, changed_lists=ledger.changed_lists)
+                partial(
+                    replace,
+                    held_back=ledger.held_back,
+                    copied=ledger.copied,
+                    changed_lists=ledger.changed_lists,
+                    plugin_copies=ledger.plugin_copies,
+                )
             )
 
     def _update_ledger(self, update: Callable[[Ledger], Ledger]) -> None:

@@ -23,7 +23,7 @@ from configdb_sync.common.jsonvalues import (
 from configdb_sync.configdb.level_merge import merge_levels
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.hiera.marker import Marker
-from configdb_sync.inventory.keys import get_value
+from configdb_sync.inventory.keys import get_value, is_overlapping
 from configdb_sync.store.records import OverriddenKey, Record
 from configdb_sync.sync.origin import Evidence, Origin, find_origin
 from configdb_sync.sync.three_way_merge import OverriddenLeaf, iter_overridden_leaves, replace_leaves, resolve_by_leaves
@@ -217,11 +217,11 @@ class Decision:
 
     Attributes:
         effective: The effective data that ConfigDB must return after the upload.
-        target: The data that the file must hold. It equals ``effective``, except that ambiguous keys and changes that
-            are not uploaded are left as they are.
+        target: The data that the file must hold. It equals ``effective``, except that ambiguous keys, undecided
+            leaves and changes that are not uploaded are left as they are.
         overridden: The keys whose content in the file is not the node's own, before or after the write.
         marker: The marker that the file must have.
-        ambiguous_keys: The keys that are left alone until the user picks a side.
+        undecided_leaves: The leaves of unknown origin whose override has ended. They stay until the user picks a side.
     """
 
     node_values: NodeValues
@@ -231,7 +231,7 @@ class Decision:
     file_action: FileAction
     overridden: Mapping[str, OverriddenKey] = field(repr=False)
     marker: Marker | None = None
-    ambiguous_keys: tuple[str, ...] = ()
+    undecided_leaves: tuple[KeyPath, ...] = ()
 
 
 def decide_document(
@@ -240,11 +240,14 @@ def decide_document(
     outer_levels: Sequence[LevelDocuments],
     overrides: Document,
     record: Record | None,
+    *,
+    keys_in_force: Collection[KeyPath] = (),
 ) -> Decision:
     """Return the decision for one document.
 
     ``file`` is None if the node has no such file. ``outer_levels`` are the levels above the node's, root first, and
-    ``overrides`` are those at the node's level.
+    ``overrides`` are those at the node's level. ``keys_in_force`` are the keys that an override applies to. They
+    reveal a rule that repeats the node's own value, which ``overrides`` omit.
     """
     if file is not None and _has_nothing_to_merge(file, node_values, outer_levels, overrides):
         values = node_values.values
@@ -254,14 +257,10 @@ def decide_document(
     effective = merge_levels([*outer_levels, (node_values.values, overrides)])
     file_values: Document = {} if file is None else file.values
     target = _add_kept_changes(effective, node_values)
-    # While a file keeps a value of unknown origin, it does not matter who wrote it. So the user is asked only now.
-    at_stake = [
-        path[0]
-        for path, value in node_values.unknown_leaves.items()
-        if not is_json_equal(get_value(target, path), value)
-    ]
-    ambiguous_keys = tuple(dict.fromkeys([*node_values.ambiguous_keys, *at_stake]))
-    if ambiguous_keys:
+    undecided_leaves = _find_undecided_leaves(node_values, target, keys_in_force)
+    if undecided_leaves:
+        target = replace_leaves(target, undecided_leaves, file_values)
+    if ambiguous_keys := node_values.ambiguous_keys:
         target = _omit_keys(target, ambiguous_keys) | _select_keys(file_values, ambiguous_keys)
     overridden = _find_overridden_keys(node_values, file_values, target)
     old_marker = None if file is None else file.marker
@@ -284,8 +283,25 @@ def decide_document(
         file_action=file_action,
         overridden=overridden,
         marker=marker,
-        ambiguous_keys=ambiguous_keys,
+        undecided_leaves=tuple(undecided_leaves),
     )
+
+
+def _find_undecided_leaves(
+    node_values: NodeValues, target: Document, keys_in_force: Collection[KeyPath]
+) -> dict[KeyPath, JsonOrAbsent]:
+    """Return the leaves of unknown origin that ``target`` would reset to the recorded value, with the file's value.
+
+    While an override is in force, it decides the value, so it does not matter who wrote the file (F8).
+    """
+    undecided_leaves = {}
+    for path, file_value in node_values.unknown_leaves.items():
+        new_value = get_value(target, path)
+        is_reset = is_json_equal(new_value, get_value(node_values.values_in_file, path))
+        is_in_force = any(is_overlapping(key, path) for key in keys_in_force)
+        if is_reset and not is_in_force and not is_json_equal(new_value, file_value):
+            undecided_leaves[path] = file_value
+    return undecided_leaves
 
 
 def _add_kept_changes(effective: Document, node_values: NodeValues) -> Document:

@@ -358,7 +358,9 @@ class RemovedNodeCleaner:
         node = removed_node.node
         if BOOKKEEPING_DATA_SOURCE in self._storage.definitions:
             if node.levels:
-                self._storage.update_ledger(node.levels, lambda ledger: Ledger(copied=ledger.copied))
+                self._storage.update_ledger(
+                    node.levels, lambda ledger: Ledger(copied=ledger.copied, plugin_copies=ledger.plugin_copies)
+                )
                 retained_sources = [
                     document.data_source for document in removed_node.documents if document.retained_keys
                 ]

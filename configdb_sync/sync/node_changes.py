@@ -27,6 +27,7 @@ from configdb_sync.sync.digest_records import EMPTY_RECORD
 from configdb_sync.sync.node_overrides import RunRules
 from configdb_sync.sync.node_work import SourceDocument
 from configdb_sync.sync.origin import Evidence, Origin, find_origin
+from configdb_sync.sync.plugin_copies import is_plugin_file
 from configdb_sync.sync.record_recovery import is_changed_externally
 from configdb_sync.sync.remote_node import RemoteNode
 from configdb_sync.sync.run_options import ChangeHandling, RunOptions, Stage
@@ -238,9 +239,14 @@ def find_unrecorded_keys(source: SourceDocument) -> list[KeyPath]:
     if source.document is None or source.document.marker is None or source.is_recorded:
         return []
     record = source.record or EMPTY_RECORD
+    recorded_keys = [record.overridden]
+    if is_plugin_file(source.data_source) and not source.has_lost_record:
+        # A plugin that copies the text of a base file copies its marker too.
+        recorded_keys += source.evidence.base_overrides
     recorded_paths = [
         path
-        for key, state in record.overridden.items()
+        for overridden in recorded_keys
+        for key, state in overridden.items()
         for value in state.written_values
         for path in find_changed_paths(state.node_value, value, (key,))
     ]

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 from datetime import datetime
+from itertools import product
 
 from configdb_sync.common.jsonvalues import Document, JsonOrAbsent, find_changed_paths, hash_value, is_json_equal
 from configdb_sync.common.masking import Masker
@@ -97,7 +98,7 @@ class RunRules:
 
 
 def add_stale_values_to_ledger(
-    data: NodeData, stored_values: Documents, records: Mapping[str, Record], rules: Iterable[Rule]
+    data: NodeData, stored_values: Documents, records: Mapping[str, Record], rules: Collection[Rule]
 ) -> Ledger:
     """Return the node's ledger, updated with the values that overrides make stale.
 
@@ -128,6 +129,16 @@ def add_stale_values_to_ledger(
                             data_source, key, value, stored_values[GLOBALS], data.values[GLOBALS]
                         )
                     )
+    for data_source, rule in product(filter(is_read_by_globals_task, stored_values), rules):
+        # If Fuel moves away from a value that a rule repeats, `globals` does not change, but now has it from the rule.
+        was_fuels, is_fuels = (
+            is_json_equal(get_value(values, (data_source, *rule.key)), rule.target)
+            for values in (stored_values, data.values)
+        )
+        if was_fuels and not is_fuels and stored_values[data_source]:
+            copies.update(
+                find_values_copied_to_globals(data_source, rule.key, rule.target, {}, data.values.get(GLOBALS, {}))
+            )
     lists = frozenset(entry for rule in rules for entry in find_changed_lists(data, rule, stored_values))
     return replace(data.ledger, held_back=frozenset(held_back), copied=frozenset(copies), changed_lists=lists)
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Protocol
+from typing import NamedTuple, Protocol
 
 from configdb_sync.common.jsonvalues import Document, Json, dumps
 from configdb_sync.configdb.client import ConfigDBClient
@@ -58,6 +58,13 @@ class SourceDocument:
     def is_rewritten(self) -> bool:
         """Whether a program has written the whole file since the last run: it has changed, and has no marker."""
         return not self.is_recorded and (self.document is None or self.document.marker is None)
+
+
+class LoadedDocument(NamedTuple):
+    """A document and the node's own values in it."""
+
+    source: SourceDocument
+    node_values: NodeValues
 
 
 @dataclass(frozen=True)

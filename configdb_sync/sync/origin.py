@@ -1,22 +1,27 @@
-"""Decide who wrote the value that a file has in place of an override (U36). See ``docs/design/sync.md``."""
+"""Decide who wrote the value that a file has in place of an override (U36). See ``docs/design/sync.md``.
+
+Fuel uploads the *base files*, and Nailgun can confirm their values. Tasks compute all other files on the node, so only
+the base files can say something about those. Where the evidence does not decide, the origin is unknown. That never
+stops a deployment (F8), so nothing here needs to guess.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum
+from typing import NamedTuple
 
 from configdb_sync.common.jsonvalues import ABSENT, Document, JsonOrAbsent, is_json_equal
-from configdb_sync.common.masking import is_secret_path
 from configdb_sync.hiera.keys import KeyPath
-from configdb_sync.inventory.keys import get_value, is_prefix, iter_leaves
+from configdb_sync.inventory.keys import get_value, is_prefix
 from configdb_sync.overrides.derived_values import contains_copy, list_input_keys
 from configdb_sync.store.records import OverriddenKey
-from configdb_sync.sync.three_way_merge import OverriddenLeaf, iter_overridden_leaves
+from configdb_sync.sync.three_way_merge import OverriddenLeaf, iter_written_leaves
 
 
 class Origin(Enum):
-    """Who wrote a value. A ``COPY`` is the override of a base file, which Fuel's task has copied to globals."""
+    """Who wrote a value. A ``COPY`` is an override too, but the value below it is that of the base file."""
 
     OVERRIDE = "override"
     COPY = "copy"
@@ -25,34 +30,47 @@ class Origin(Enum):
     UNKNOWN = "unknown"
 
 
+class RetiredSecret(NamedTuple):
+    """A secret that the base files no longer have as their own. ``new`` is ``ABSENT`` if its successor is unknown."""
+
+    old: str
+    new: JsonOrAbsent
+
+
 @dataclass(frozen=True)
 class Evidence:
     """What is known about a file, apart from its values.
 
     Attributes:
         is_rewritten: As in ``SourceDocument``.
+        is_regenerated: The file is ``globals``, and Fuel's task, which never reads the old one, has just written it.
         follows_upload: The run follows the step in which Fuel uploads the base files of the nodes that it deploys.
         load_fuel_values: Returns what Fuel makes the file from, or nothing if that is unknown: Nailgun's data for a
             base file, and the node's own values in the base files for any other. It may send requests, and returns None
             if they fail.
+        has_secret_rule_ended: For a base file, as in ``RunRules``.
         base_overrides: For any other file, the overridden keys of each base file.
         load_base_versions: For any other file, returns every known version of the base files. The file may have copies
             of their secrets.
+        load_retired_secrets: For any other file, returns the secrets that this run finds replaced in the base files.
+        load_overridden_secrets: For any other file, returns the key and text of each override of one of Fuel's secrets.
         has_new_inputs: For any other file, whether Fuel has changed the base files since the last run.
         doubtful_base_keys: For any other file, the keys of the base files that are ambiguous or of unknown origin.
-        has_secret_rule_ended: As in ``RunRules``.
     """
 
     is_rewritten: bool = False
     is_base_file: bool = False
     is_globals: bool = False
+    is_regenerated: bool = False
     follows_upload: bool = False
     load_fuel_values: Callable[[], Sequence[Document] | None] = tuple
+    has_secret_rule_ended: Callable[[KeyPath, JsonOrAbsent], bool] = lambda *_: False
     base_overrides: Sequence[Mapping[str, OverriddenKey]] = ()
     load_base_versions: Callable[[], Iterable[Document]] = tuple
+    load_retired_secrets: Callable[[], Sequence[RetiredSecret]] = tuple
+    load_overridden_secrets: Callable[[], Sequence[tuple[KeyPath, str]]] = tuple
     has_new_inputs: bool = False
     doubtful_base_keys: Sequence[KeyPath] = ()
-    has_secret_rule_ended: Callable[[KeyPath, JsonOrAbsent], bool] = lambda *_: False
 
     def get_fuel_value(self, path: KeyPath) -> JsonOrAbsent:
         """Return Fuel's value of a key, or ``ABSENT`` if it has none or is unknown."""
@@ -69,28 +87,15 @@ def find_origin(leaf: OverriddenLeaf, evidence: Evidence, *, was_unknown: bool =
     """Return who wrote the value of an overridden leaf. ``was_unknown`` means that an earlier run could not tell."""
     if not leaf.is_unchanged:
         return Origin.FUEL if evidence.is_rewritten and not _is_denied_by_nailgun(leaf, evidence) else Origin.PERSON
-    if evidence.is_globals and _mirrors_base_file(leaf, evidence):
-        # What the base file has given up must not come back here, even if the task has not written this file again.
-        if evidence.is_fuel_value(leaf.path, leaf.file_value):
-            return Origin.FUEL
-        if _is_doubtful_in_base_file(leaf.path, evidence):
-            return Origin.UNKNOWN
-    if not evidence.is_rewritten and not was_unknown:
-        is_at_stake = evidence.has_secret_rule_ended(leaf.path, leaf.file_value)
-        return _find_origin_of_ending_secret(leaf, evidence) if is_at_stake else Origin.OVERRIDE
-    # Either Fuel now has the override's very value, or a program has loaded and dumped the file.
-    if evidence.is_base_file:
+    # If a program has written our value, either Fuel now has that very value, or the file was loaded and dumped.
+    is_our_text = not evidence.is_rewritten and not was_unknown
+    if not evidence.is_base_file:
+        return _find_origin_in_computed_file(leaf, evidence, is_our_text=is_our_text)
+    if not is_our_text:
         return _find_origin_from_nailgun(leaf, evidence)
-    return _find_origin_from_base_files(leaf, evidence)
-
-
-def _find_origin_of_ending_secret(leaf: OverriddenLeaf, evidence: Evidence) -> Origin:
-    """Return whether Fuel has taken a password over without deploying this node. The one below it is retired then."""
-    if evidence.is_base_file or _mirrors_base_file(leaf, evidence):
-        if evidence.load_fuel_values() is None or _is_doubtful_in_base_file(leaf.path, evidence):
-            return Origin.UNKNOWN
-        return Origin.FUEL if evidence.is_fuel_value(leaf.path, leaf.file_value) else Origin.OVERRIDE
-    return _find_origin_from_secrets(leaf, evidence) or Origin.OVERRIDE
+    if evidence.has_secret_rule_ended(leaf.path, leaf.file_value):
+        return _find_origin_of_ending_secret(leaf, evidence)
+    return Origin.OVERRIDE
 
 
 def _is_denied_by_nailgun(leaf: OverriddenLeaf, evidence: Evidence) -> bool:
@@ -110,6 +115,55 @@ def _find_origin_from_nailgun(leaf: OverriddenLeaf, evidence: Evidence) -> Origi
     return Origin.FUEL if is_upload else Origin.UNKNOWN
 
 
+def _find_origin_of_ending_secret(leaf: OverriddenLeaf, evidence: Evidence) -> Origin:
+    """Ask Nailgun before a password is put back, because Fuel may have retired it without deploying this node."""
+    has_nailgun_failed = evidence.load_fuel_values() is None
+    if not has_nailgun_failed and evidence.get_fuel_value(leaf.path) is ABSENT:
+        return Origin.OVERRIDE
+    return _find_origin_from_nailgun(leaf, evidence)
+
+
+def _find_origin_in_computed_file(leaf: OverriddenLeaf, evidence: Evidence, *, is_our_text: bool) -> Origin:
+    """Return the origin of a leaf that still has the override's value, in a file that a task computes."""
+    hides_retired_secret = any(_contains_secret(leaf.node_value, old) for old, _ in evidence.load_retired_secrets())
+    # What the base file has given up must not come back here, even if no task has written this file again.
+    if (evidence.is_globals or hides_retired_secret) and _mirrors_base_file(leaf, evidence):
+        if evidence.is_fuel_value(leaf.path, leaf.file_value):
+            return Origin.FUEL
+        if _is_doubtful_in_base_file(leaf.path, evidence):
+            return Origin.UNKNOWN
+        if hides_retired_secret:
+            return Origin.COPY
+    if hides_retired_secret and not evidence.is_regenerated:
+        return Origin.FUEL if _differs_only_by_new_secrets(leaf, evidence) else Origin.UNKNOWN
+    if passwords := _list_overridden_passwords(leaf, evidence):
+        return _find_origin_from_passwords(leaf, passwords, evidence)
+    return Origin.OVERRIDE if is_our_text else _find_origin_from_base_files(leaf, evidence)
+
+
+def _list_overridden_passwords(leaf: OverriddenLeaf, evidence: Evidence) -> list[KeyPath]:
+    """Return the keys of Fuel's passwords whose overrides a leaf contains, as ``sql_connection`` does.
+
+    There are none if the value below the leaf is no text, or is that of the base files anyway.
+    """
+    if not isinstance(leaf.node_value, str | list) or evidence.is_fuel_value(leaf.path, leaf.node_value):
+        return []
+    return [
+        path for path, password in evidence.load_overridden_secrets() if _contains_secret(leaf.file_value, password)
+    ]
+
+
+def _find_origin_from_passwords(leaf: OverriddenLeaf, passwords: Sequence[KeyPath], evidence: Evidence) -> Origin:
+    """Let the value below a password's override return only if it has Fuel's present password.
+
+    It may have another one if a task computed it while an earlier override was in force.
+    """
+    # Several rules may have set the same password, of which the leaf stands for only one.
+    if any(_contains_secret(leaf.node_value, evidence.get_fuel_value(path)) for path in passwords):
+        return Origin.OVERRIDE
+    return Origin.COPY if evidence.is_globals and leaf.path in passwords else Origin.UNKNOWN
+
+
 def _find_origin_from_base_files(leaf: OverriddenLeaf, evidence: Evidence) -> Origin:
     # A rule may have copied a key that the file lacks from a base file, so it has Fuel's values whoever wrote it.
     may_be_our_copy = leaf.node_value is ABSENT and not evidence.is_globals
@@ -118,31 +172,34 @@ def _find_origin_from_base_files(leaf: OverriddenLeaf, evidence: Evidence) -> Or
     if _is_doubtful_in_base_file(leaf.path, evidence):
         return Origin.UNKNOWN
     if not _list_base_overrides(leaf, evidence):
-        return _find_origin_from_secrets(leaf, evidence) or Origin.UNKNOWN
+        is_computed_by_fuel = evidence.is_regenerated and not _has_overridden_input(leaf, evidence)
+        return Origin.FUEL if is_computed_by_fuel else Origin.UNKNOWN
     if evidence.is_globals:
         return Origin.COPY
     return Origin.OVERRIDE if evidence.is_fuel_value(leaf.path, leaf.node_value) else Origin.UNKNOWN
 
 
-def _find_origin_from_secrets(leaf: OverriddenLeaf, evidence: Evidence) -> Origin | None:
-    """Return the origin of a key that globals derives from a password, such as ``sql_connection``, or None.
+def _has_overridden_input(leaf: OverriddenLeaf, evidence: Evidence) -> bool:
+    """Return whether the ``globals`` task may have computed a leaf from an override in a base file."""
+    return any(key in overridden for key in list_input_keys(leaf.path[0]) for overridden in evidence.base_overrides)
 
-    It depends on which of the leaf's two values contains Fuel's password.
-    """
-    origins = set()
-    for key in list_input_keys(leaf.path[0]) if evidence.is_globals else ():
-        overridden_paths = {base_leaf.path for base_leaf in _iter_base_overrides(key, evidence)}
-        for path, secret in iter_leaves(evidence.get_fuel_value((key,)), (key,)):
-            is_in_file = contains_copy(leaf.file_value, secret)
-            if is_in_file == contains_copy(leaf.node_value, secret) or not is_secret_path(path):
-                continue
-            if _is_doubtful_in_base_file(path, evidence):
-                return Origin.UNKNOWN
-            if is_in_file:
-                origins.add(Origin.FUEL)
-            elif path in overridden_paths:
-                origins.add(Origin.OVERRIDE)
-    return Origin.UNKNOWN if len(origins) > 1 else next(iter(origins), None)
+
+def _contains_secret(value: JsonOrAbsent, secret: str) -> bool:
+    if isinstance(value, dict):
+        value = [*value, *value.values()]
+    if isinstance(value, list):
+        return any(_contains_secret(item, secret) for item in value)
+    return value == secret or contains_copy(value, secret)
+
+
+def _differs_only_by_new_secrets(leaf: OverriddenLeaf, evidence: Evidence) -> bool:
+    """Return whether the override is the node's own text, such as a database URL, with Fuel's new password in it."""
+    if not isinstance(text := leaf.node_value, str):
+        return False
+    for old, new in evidence.load_retired_secrets():
+        if isinstance(new, str):
+            text = text.replace(old, new)
+    return bool(text == leaf.file_value)
 
 
 def _mirrors_base_file(leaf: OverriddenLeaf, evidence: Evidence) -> bool:
@@ -158,15 +215,11 @@ def _is_doubtful_in_base_file(path: KeyPath, evidence: Evidence) -> bool:
 
 def _list_base_overrides(leaf: OverriddenLeaf, evidence: Evidence) -> list[OverriddenLeaf]:
     """Return the leaves of base files to which earlier runs wrote the same key and value."""
+    key = leaf.path[0]
     return [
         base_leaf
-        for base_leaf in _iter_base_overrides(leaf.path[0], evidence)
+        for overridden in evidence.base_overrides
+        if key in overridden
+        for base_leaf in iter_written_leaves(key, overridden[key])
         if base_leaf.path == leaf.path and is_json_equal(base_leaf.file_value, leaf.file_value)
     ]
-
-
-def _iter_base_overrides(key: str, evidence: Evidence) -> Iterator[OverriddenLeaf]:
-    """Yield the leaves that earlier runs wrote to a top-level key of the base files."""
-    for overridden in evidence.base_overrides:
-        for block in overridden[key].written_values if key in overridden else ():
-            yield from iter_overridden_leaves(key, overridden[key], block)

@@ -83,6 +83,9 @@ class NodePlan:
         is_skipped: The node was not examined. ``notes`` has the reason.
         is_silent: The node was skipped because it does not respond.
         inventory_node: The node's names and roles, if they are known.
+        failed_override_files: The paths of the files that could not be planned, and that have or may need an override.
+        doubtful_secret_files: The paths of the files for which ConfigDB may have a retired secret.
+        uses_hiera_backend: Puppet on the node reads ConfigDB instead of the files.
     """
 
     node: str
@@ -97,6 +100,9 @@ class NodePlan:
     is_skipped: bool = False
     is_silent: bool = False
     inventory_node: Node | None = None
+    failed_override_files: tuple[str, ...] = ()
+    doubtful_secret_files: tuple[str, ...] = ()
+    uses_hiera_backend: bool = False
 
     @property
     def has_changes(self) -> bool:

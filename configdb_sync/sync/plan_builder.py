@@ -36,6 +36,9 @@ class PlanBuilder:
     unsafe_changes: list[UnsafeChange] = field(default_factory=list)
     warnings: list[OverrideWarning] = field(default_factory=list)
     inventory_node: Node | None = None
+    failed_override_files: list[str] = field(default_factory=list)
+    doubtful_secret_files: list[str] = field(default_factory=list)
+    uses_hiera_backend: bool = False
 
     @classmethod
     def from_node_map(cls, node_id: str, fqdn: str | None, node_map: NodeMap) -> PlanBuilder:

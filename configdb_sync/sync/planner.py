@@ -6,18 +6,20 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cache, partial
-from typing import NamedTuple, TypeVar
+from typing import TypeVar
 
 from configdb_sync.common.jsonvalues import EMPTY_DIGEST, Document
 from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import LevelPath, format_names
-from configdb_sync.errors import ConfigDBSyncError, DocumentError, NodeError
+from configdb_sync.errors import ConfigDBError, ConfigDBSyncError, DocumentError, NodeError
 from configdb_sync.hiera import hierarchy
 from configdb_sync.hiera.data_sources import SUFFIX, NodeMap, map_data_sources_to_files
 from configdb_sync.hiera.documents import HieraDocument
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.hiera.layers import LayerBuilder
 from configdb_sync.hiera.layouts import NodeFacts, detect_layout, extract_facts
+from configdb_sync.hiera.marker import read_marker
+from configdb_sync.inventory.keys import get_value
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.nodes.node_files import NodeSnapshot, SkippedNode
 from configdb_sync.overrides.derived_values import GLOBALS
@@ -40,20 +42,21 @@ from configdb_sync.sync.decision import (
     Accept,
     Decision,
     FileAction,
-    NodeValues,
     decide_document,
 )
 from configdb_sync.sync.diff import DiffMemo, add_provenance
+from configdb_sync.sync.evidence import collect_evidence, iter_versions
 from configdb_sync.sync.fingerprint import compute_files_digest, decode_fingerprint
-from configdb_sync.sync.node_changes import build_unrestored_error, find_unrecorded_keys
+from configdb_sync.sync.node_changes import build_unrestored_error, find_unrecorded_keys, is_globals_due
 from configdb_sync.sync.node_hierarchy import read_hierarchy, record_hierarchy
 from configdb_sync.sync.node_identity import IdentityGuard, NodeIdentifier
 from configdb_sync.sync.node_overrides import add_stale_values_to_ledger
-from configdb_sync.sync.node_work import DocumentWork, NodeWork, RunContext, SourceDocument
+from configdb_sync.sync.node_work import DocumentWork, LoadedDocument, NodeWork, RunContext, SourceDocument
 from configdb_sync.sync.observations import hash_key_digests
 from configdb_sync.sync.origin import Evidence
 from configdb_sync.sync.plan import DocumentChange, NodePlan
 from configdb_sync.sync.plan_builder import PlanBuilder, build_document_change
+from configdb_sync.sync.plugin_copies import follow_copies
 from configdb_sync.sync.record_recovery import (
     RecordResolver,
     check_node_is_stored,
@@ -62,8 +65,13 @@ from configdb_sync.sync.record_recovery import (
 )
 from configdb_sync.sync.remote_node import RemoteNode
 from configdb_sync.sync.run_options import ChangeHandling, Stage
-from configdb_sync.sync.safety_checks import build_ambiguous_errors, build_unsafe_error, find_unsafe_change
-from configdb_sync.sync.three_way_merge import replace_leaves
+from configdb_sync.sync.safety_checks import (
+    build_ambiguous_errors,
+    build_unknown_origin_error,
+    build_unsafe_error,
+    find_unsafe_change,
+    withhold_shrunken_upload,
+)
 
 T = TypeVar("T")
 
@@ -95,13 +103,6 @@ class _NodeInputs:
             and source.data_source not in self.remote.get_records()
             and not source.has_lost_record
         )
-
-
-class _LoadedDocument(NamedTuple):
-    """A document and the node's own values in it."""
-
-    source: SourceDocument
-    node_values: NodeValues
 
 
 class NodePlanner:
@@ -246,9 +247,13 @@ class NodePlanner:
             facts, node.remote.levels, self._context.rules.rule_set.rules
         )
         plan.warnings += role_warnings
-        rule_set, rendering = self._render_rules(
-            node, plan.inventory_node, {**node_map.sources, **source_paths}, loaded_documents
-        )
+        plan.uses_hiera_backend = _uses_hiera_backend(facts)
+        loaded_documents |= self._withhold_shrunken_uploads(node, plan.inventory_node, loaded_documents)
+        data_sources = {**node_map.sources, **source_paths}
+        rule_set, rendering = self._render_rules(node, plan.inventory_node, data_sources, loaded_documents)
+        if rendering is not None and self._context.source.supports_writes:
+            rendering, corrected_documents = self._follow_plugin_copies(node, rendering, loaded_documents)
+            loaded_documents |= corrected_documents
 
         @cache  # Only documents that change need it.
         def get_masker() -> Masker:
@@ -257,7 +262,8 @@ class NodePlanner:
                 # The rule that said whether such a key is sensitive may have been lost with the record.
                 if unrecorded_keys := find_unrecorded_keys(loaded.source):
                     masker = masker.with_secrets(keys=unrecorded_keys)
-            return masker.with_secrets_in(_iter_node_documents(loaded_documents, node.remote, rendering))
+            versions = iter_versions(filter(None, loaded_documents.values()), node.remote)
+            return masker.with_secrets_in([*versions, *(rendering.effective.values() if rendering else ())])
 
         def plan_document(name: str, _path: str) -> DocumentWork | None:
             loaded = loaded_documents[name]
@@ -270,9 +276,63 @@ class NodePlanner:
         if rendering is not None and self._context.source.supports_writes:
             documents = tuple(_inherit_type_marks(rendering, documents))
             plan.warnings += self._find_override_warnings(rendering, rule_set, documents)
+        plan.failed_override_files += [
+            error.file
+            for error in plan.problems
+            if error.file
+            and error.data_source not in work_by_source
+            and _is_affected_by_overrides(node, error, rendering)
+        ]
         return rule_set, rendering, documents
 
-    def _has_written_overrides(self, node: _NodeInputs, loaded_documents: Mapping[str, _LoadedDocument | None]) -> bool:
+    def _can_withhold_upload_alone(self, source: SourceDocument) -> bool:
+        """Return whether a file that has lost most keys still gets its overrides. A base file is damaged then (F8)."""
+        is_restore = self._context.options.node_changes is ChangeHandling.UNDO
+        return self._context.source.supports_writes and not source.evidence.is_base_file and not is_restore
+
+    def _withhold_shrunken_uploads(
+        self, node: _NodeInputs, inventory_node: Node, loaded_documents: Mapping[str, LoadedDocument | None]
+    ) -> dict[str, LoadedDocument]:
+        """Note the computed files that wait for approval in the plan, and return them with the values to store."""
+        context, plan, remote = self._context, node.plan, node.remote
+        if plan.uses_hiera_backend and context.options.stage is not None:
+            return {}  # Puppet would deploy the old version that ConfigDB keeps.
+        withheld_documents = {}
+        for name, stored_values in _fetch_outdated_values(loaded_documents, remote).items():
+            loaded = loaded_documents[name]
+            if loaded is None or loaded.source.document is None or not self._can_withhold_upload_alone(loaded.source):
+                continue
+            rules = select_active_rules(context.rules.rule_set.rules, inventory_node, context.rules.now)
+            overridden_keys = {rule.key[0] for rule in rules}.union(
+                remote.get_overrides(name), *(overrides for _, overrides in remote.get_outer_levels(name))
+            )
+            withheld = withhold_shrunken_upload(
+                plan.node, loaded, stored_values, overridden_keys, context.options.unsafe_share
+            )
+            if withheld is None:
+                continue
+            document, change = withheld
+            if change not in context.approved_changes or context.options.node_changes is ChangeHandling.KEEP:
+                withheld_documents[name] = document
+                plan.unsafe_changes.append(change)
+                plan.problems.append(build_unsafe_error(change, is_upload_only=True))
+        return withheld_documents
+
+    def _follow_plugin_copies(
+        self, node: _NodeInputs, rendering: Rendering, loaded_documents: Mapping[str, LoadedDocument | None]
+    ) -> tuple[Rendering, dict[str, LoadedDocument]]:
+        """Correct the overrides that plugins have copied. Return the new rendering, and the documents that changed."""
+        documents = {name: loaded for name, loaded in loaded_documents.items() if loaded}
+        stored_values = _fetch_outdated_values(documents, node.remote)
+        copies, corrected = follow_copies(documents, stored_values, rendering, self._context.options.accept)
+        data = rendering.data
+        if not corrected and copies == data.ledger.plugin_copies:
+            return rendering, {}
+        values = {**data.values, **{name: loaded.node_values.values for name, loaded in corrected.items()}}
+        data = replace(data, values=values, ledger=replace(data.ledger, plugin_copies=copies))
+        return render(data, rendering.rules, self._context.rules.now), corrected
+
+    def _has_written_overrides(self, node: _NodeInputs, loaded_documents: Mapping[str, LoadedDocument | None]) -> bool:
         """Return whether the node's files contain overrides that runs in this environment wrote."""
         return self._context.source.supports_writes and any(
             (record := node.records.local.get(source.data_source)) is not None
@@ -298,7 +358,7 @@ class NodePlanner:
                 self._context.breaker.record_success()
         return results_by_source
 
-    def _load_documents(self, node: _NodeInputs, paths: Mapping[str, str]) -> dict[str, _LoadedDocument | None]:
+    def _load_documents(self, node: _NodeInputs, paths: Mapping[str, str]) -> dict[str, LoadedDocument | None]:
         """Load a node's documents. The base files come first, because tasks make the others from them (U36)."""
         context = self._context
         base_paths = {name: path for name, path in paths.items() if path in node.base_documents}
@@ -309,27 +369,14 @@ class NodePlanner:
             has_secret_rule_ended=context.rules.has_secret_rule_ended,
         )
         loaded = self._run_for_each_source(node, base_paths, partial(self._load_document, node, evidence))
-        base = list(filter(None, loaded.values()))
-        evidence = Evidence(
-            load_fuel_values=lambda: [node_values.values_in_file for _, node_values in base],
-            base_overrides=[source.record.overridden for source, _ in base if source.record],
-            load_base_versions=partial(_iter_node_documents, dict(loaded), node.remote, None),
-            has_new_inputs=any(
-                source.record
-                and source.record.values_digest != node_values.digest
-                and not node_values.is_changed_on_node
-                for source, node_values in base
-            ),
-            has_secret_rule_ended=context.rules.has_secret_rule_ended,
-            doubtful_base_keys=[key for _, node_values in base for key in node_values.doubtful_keys],
-        )
+        evidence = collect_evidence(list(filter(None, loaded.values())), node.remote, context.rules.masker)
         other_paths = {name: path for name, path in paths.items() if name not in base_paths}
         loaded |= self._run_for_each_source(node, other_paths, partial(self._load_document, node, evidence))
         return {name: loaded[name] for name in paths if name in loaded}
 
     def _load_document(
         self, node: _NodeInputs, evidence: Evidence, data_source: str, path: str
-    ) -> _LoadedDocument | None:
+    ) -> LoadedDocument | None:
         """Parse a document and derive the node's own values. Return None if this run must skip it."""
         context, snapshot, remote = self._context, node.snapshot, node.remote
         context.remote.check_owner_active(data_source)
@@ -351,13 +398,15 @@ class NodePlanner:
                 data_source, document, is_unknown_node=node.records.is_unknown_node
             )
         source = SourceDocument(data_source, path, snapshot.files.get(path), document, None, has_lost_record)
-        source = node.records.attach_record(source)
+        source = node.records.attach_record(source, is_stage=context.options.stage is not None)
         source = replace(
             source,
             is_new_node=node.records.is_unknown_node and not node.has_lost_records,
             is_deploying=context.roster is None or context.roster.is_deploying(node.plan.node),
             evidence=replace(evidence, is_rewritten=source.is_rewritten, is_globals=data_source == GLOBALS),
         )
+        if context.options.stage is Stage.MAIN and source.is_rewritten and is_globals_due(source):
+            source = replace(source, evidence=replace(source.evidence, is_regenerated=True))
         if node.is_new_document(source):
             node.new_sources.add(data_source)
         node_values, notes = context.source.derive_values(source, remote, context)
@@ -365,14 +414,14 @@ class NodePlanner:
         # Fetch these now, so that a failure counts against this document alone.
         remote.get_outer_levels(data_source)
         remote.get_overrides(data_source)
-        return _LoadedDocument(source, node_values)
+        return LoadedDocument(source, node_values)
 
     def _render_rules(
         self,
         node: _NodeInputs,
         inventory_node: Node,
         data_sources: Collection[str],
-        loaded_documents: Mapping[str, _LoadedDocument | None],
+        loaded_documents: Mapping[str, LoadedDocument | None],
     ) -> tuple[RuleSet, Rendering | None]:
         """Render the rules on the values that this run uploads. The rendering is None if nothing is overridden."""
         rules, remote = self._context.rules, node.remote
@@ -421,7 +470,9 @@ class NodePlanner:
     ) -> Iterator[OverrideWarning]:
         """Yield warnings about overrides that are expired, have no effect, or leave stale values on the node."""
         file_values = {work.data_source: work.document.values for work in documents if work.document}
-        yield from find_expiry_warnings(rendering, rule_set.rules, file_values, self._context.rules.now)
+        # A file with only undecided values is not written, so a sync would not make their warning go away.
+        changing_files = {work.data_source: work.document.values for work in documents if work.document and work.change}
+        yield from find_expiry_warnings(rendering, rule_set.rules, changing_files, self._context.rules.now)
         yield from find_state_warnings(rendering)
         yield from dict.fromkeys(find_gap_warnings(rendering, [*rendering.rules, *rendering.data.raw]))
         yield from find_stale_value_warnings(rendering)
@@ -465,7 +516,7 @@ class NodePlanner:
             raise error.with_context(node=snapshot.node_id, file=path) from error
 
     def _plan_document(
-        self, node: _NodeInputs, loaded: _LoadedDocument, rendering: Rendering | None, get_masker: Callable[[], Masker]
+        self, node: _NodeInputs, loaded: LoadedDocument, rendering: Rendering | None, get_masker: Callable[[], Masker]
     ) -> DocumentWork:
         """Decide what to upload and write for one document, and add the outcome to the node's plan."""
         context, remote, plan = self._context, node.remote, node.plan
@@ -477,7 +528,9 @@ class NodePlanner:
         updates_overrides = rendering is not None and rendering.is_changed(data_source)
         if rendering is not None and updates_overrides:
             overrides = rendering.update_document(data_source, overrides)
-        decision = decide_document(document, node_values, remote.get_outer_levels(data_source), overrides, record)
+        keys_in_force = rendering.list_overridden_keys(data_source) if rendering and node_values.unknown_leaves else ()
+        outer_levels = remote.get_outer_levels(data_source)
+        decision = decide_document(document, node_values, outer_levels, overrides, record, keys_in_force=keys_in_force)
         if context.source.supports_writes:
             node.guard.check(source.path, decision)
             plan.notes += _iter_document_notes(loaded, stored_digest, get_masker)
@@ -490,27 +543,41 @@ class NodePlanner:
         elif document is not None:
             # There is no file to write: assume that it holds what is uploaded, whatever the overrides are.
             decision = replace(decision, file_action=FileAction.NONE, target=document.values, overridden={})
-        # Fuel's task is about to write globals again, which settles an unknown origin. If not, the next stage asks.
-        can_wait = data_source == GLOBALS and context.options.stage is Stage.PRE
-        ambiguous_keys = node_values.ambiguous_keys if can_wait else decision.ambiguous_keys
-        plan.problems += build_ambiguous_errors(source, ambiguous_keys, plan.node, context.options.environment)
-        is_uploaded = node_values.kept_values is None
-        if (node_values.values_before_edits or not is_uploaded) and context.options.node_changes is ChangeHandling.UNDO:
-            plan.problems.append(
-                build_unrestored_error(source, plan.node, context.options.environment, is_uploaded=is_uploaded)
-            )
+        self._report_open_questions(plan, source, decision, get_masker)
         change = None
         if stored_digest != node_values.digest or decision.file_action is not FileAction.NONE or updates_overrides:
             change = build_document_change(source, remote, decision, get_masker(), self._diff_memo)
             if rendering is not None:
                 file_changes = add_provenance(change.file_changes, data_source, rendering)
                 change = replace(change, file_changes=file_changes, updates_overrides=updates_overrides)
-            if document is not None:
+            if document is not None and not self._can_withhold_upload_alone(source):
                 self._check_safety(node, change, document, decision)
             plan.changes.append(change)
         else:
             plan.unchanged_sources.append(data_source)
         return DocumentWork(data_source, source.path, source.file, document, decision, record, change)
+
+    def _report_open_questions(
+        self, plan: PlanBuilder, source: SourceDocument, decision: Decision, get_masker: Callable[[], Masker]
+    ) -> None:
+        """Add a problem to the plan for each part of a document that only the user can decide."""
+        options, node_values = self._context.options, decision.node_values
+        plan.problems += build_ambiguous_errors(source, node_values.ambiguous_keys, plan.node, options.environment)
+        if decision.undecided_leaves:
+            masker = get_masker()
+            keys = [masker.mask_path(path) for path in decision.undecided_leaves]
+            old_values = {path: get_value(node_values.values, path) for path in decision.undecided_leaves}
+            has_secret = any(masker.mask(path, value) != value for path, value in old_values.items())
+            plan.problems.append(
+                build_unknown_origin_error(source, keys, plan.node, options.environment, has_secret=has_secret)
+            )
+            if has_secret:
+                plan.doubtful_secret_files.append(source.path)
+        is_uploaded = node_values.kept_values is None
+        if (node_values.values_before_edits or not is_uploaded) and options.node_changes is ChangeHandling.UNDO:
+            plan.problems.append(
+                build_unrestored_error(source, plan.node, options.environment, is_uploaded=is_uploaded)
+            )
 
     def _check_safety(
         self, node: _NodeInputs, change: DocumentChange, document: HieraDocument, decision: Decision
@@ -529,25 +596,36 @@ class NodePlanner:
             raise build_unsafe_error(unsafe_change)
 
 
-def _iter_node_documents(
-    loaded_documents: Mapping[str, _LoadedDocument | None], remote: RemoteNode, rendering: Rendering | None
-) -> Iterator[Document]:
-    """Yield a node's documents, old and new, with and without overrides. One may hold a copy of a secret in another."""
-    for loaded in filter(None, loaded_documents.values()):
-        yield loaded.node_values.values
-        if remote.get_values_digest(loaded.source.data_source) not in {EMPTY_DIGEST, loaded.node_values.digest}:
-            yield remote.get_values(loaded.source.data_source)
-        if loaded.source.document is not None:
-            yield loaded.source.document.values
-        if loaded.source.record is not None and (edits := loaded.source.record.values_before_edits):
-            yield replace_leaves(loaded.node_values.values, edits, {})
-    if rendering is not None:
-        yield from rendering.effective.values()
+def _fetch_outdated_values(documents: Mapping[str, LoadedDocument | None], remote: RemoteNode) -> dict[str, Document]:
+    """Return ConfigDB's values of each document whose own values on the node are different."""
+    return {
+        source.data_source: remote.get_values(source.data_source)
+        for source, node_values in filter(None, documents.values())
+        if node_values.kept_values is not None or node_values.digest != remote.get_values_digest(source.data_source)
+    }
 
 
-def _iter_document_notes(
-    loaded: _LoadedDocument, stored_digest: str, get_masker: Callable[[], Masker]
-) -> Iterator[str]:
+def _uses_hiera_backend(node_facts: NodeFacts) -> bool:
+    """Return whether the plugin's settings on a node meet the condition of the task ``configdb_hiera_on``."""
+    settings = node_facts.scope.get("configdb-sync")
+    return get_value(settings, ("hiera_backend",)) is True and get_value(settings, ("configdb",)) != "embedded"
+
+
+def _is_affected_by_overrides(node: _NodeInputs, error: ConfigDBSyncError, rendering: Rendering | None) -> bool:
+    """Return whether a file that could not be planned has an override, needs one, or may hide one (F8)."""
+    data_source, file = error.data_source or "", node.snapshot.files.get(error.file or "")
+    content = b"" if file is None else file.content
+    record = node.records.local.get(data_source)
+    if read_marker(content) is not None or (file is None and record is not None and record.overridden):
+        return True
+    if rendering is None:
+        return isinstance(error, ConfigDBError) or node.remote.has_overrides(data_source)
+    # Puppet may be able to read a file that we cannot parse, so any mention of an overridden key counts.
+    is_mentioned = any(key[0].encode(errors="replace") in content for key in rendering.targets)
+    return is_mentioned or bool(rendering.list_overridden_keys(data_source))
+
+
+def _iter_document_notes(loaded: LoadedDocument, stored_digest: str, get_masker: Callable[[], Masker]) -> Iterator[str]:
     """Yield the plan's notes for a document: changes of uncertain or external origin, and the parser's warnings."""
     source, node_values = loaded
     if node_values.kept_values is not None:
@@ -558,7 +636,7 @@ def _iter_document_notes(
     if node_values.unknown_leaves:
         keys = format_names(format_key(get_masker().mask_path(path)) for path in node_values.unknown_leaves)
         yield (
-            f"{source.path}: cannot tell who owns the values of {keys}; before these change, you will be asked"
+            f"{source.path}: cannot tell who owns the values of {keys}; once their overrides end, you will be asked"
             " whether they are Fuel's own values now"
         )
     if source.record is not None and is_changed_externally(stored_digest, node_values.digest, source.record):

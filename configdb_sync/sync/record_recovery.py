@@ -56,8 +56,8 @@ class RecordResolver:
         """Whether any local record was restored from a backup."""
         return any(record.restored and record != LOST_RECORD for record in self.local.values())
 
-    def attach_record(self, source: SourceDocument) -> SourceDocument:
-        """Return a copy of the document with the record that applies to it."""
+    def attach_record(self, source: SourceDocument, *, is_stage: bool = False) -> SourceDocument:
+        """Return a copy of the document with the record that applies to it. In a stage, Fuel is deploying."""
         local_record, foreign_record = (
             None if record == LOST_RECORD else record
             for record in (self.local.get(source.data_source), self.foreign.get(source.data_source))
@@ -71,7 +71,10 @@ class RecordResolver:
         if file is None or document is None:
             return _clear_created_flag_if_rewritten(source)
         if foreign_record is not None and (local_record is None or file.sha256 not in local_record.file_digests):
-            source = _merge_foreign_record(source, foreign_record, file.sha256)
+            # Fuel reinstalls a node that it moves. If the new file has the value of an old override, it is Fuel's own.
+            is_reinstalled = is_stage and document.marker is None and file.sha256 not in foreign_record.file_digests
+            if not is_reinstalled:
+                source = _merge_foreign_record(source, foreign_record, file.sha256)
         return _clear_created_flag_if_rewritten(source)
 
     def _compare_with_published_record(self, source: SourceDocument) -> SourceDocument:

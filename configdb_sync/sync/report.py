@@ -16,6 +16,7 @@ from configdb_sync.errors import (
     BusyError,
     ConfigDBError,
     ConfigDBSyncError,
+    DoubtError,
     EnvironmentMismatchError,
     OutOfTimeError,
     PlanChangedError,
@@ -54,17 +55,22 @@ class NodeReport:
     has_kept_changes: bool = False
 
     @property
+    def failures(self) -> tuple[ConfigDBSyncError, ...]:
+        """The problems other than doubts. A node without any has every override that is in force (F8)."""
+        return tuple(problem for problem in self.problems if not isinstance(problem, DoubtError))
+
+    @property
     def journal_entry(self) -> RunNode:
         """The summary that the run's journal stores."""
-        outcome = FAILED if self.problems else DONE
+        outcome = FAILED if self.failures else DONE
         return RunNode(
-            self.plan.node, outcome, len(self.uploaded_sources), len(self.written_sources), len(self.problems)
+            self.plan.node, outcome, len(self.uploaded_sources), len(self.written_sources), len(self.failures)
         )
 
     @property
     def applied_changes(self) -> tuple[DocumentChange, ...]:
         """The plan's changes, reduced to what was actually uploaded and written."""
-        failed_sources = {problem.data_source for problem in self.problems}
+        failed_sources = {problem.data_source for problem in self.failures}
         has_node_failed = None in failed_sources  # A problem without a data source concerns the whole node.
         changes = []
         for change in self.plan.changes:
@@ -146,6 +152,11 @@ class Report:
         return (*fatal_errors, *(problem for node in self.nodes for problem in node.problems))
 
     @property
+    def failures(self) -> tuple[ConfigDBSyncError, ...]:
+        """The problems other than doubts."""
+        return tuple(problem for problem in self.problems if not isinstance(problem, DoubtError))
+
+    @property
     def totals(self) -> dict[str, int | str]:
         """The counts and the digest that the run's journal stores."""
         return {
@@ -176,10 +187,18 @@ class Report:
 
     @property
     def exit_code(self) -> ExitCode:
-        """The exit code of the run."""
+        """The exit code of ``sync``. Outside a deployment it shows doubts too, because the user can settle them now."""
+        return self._get_exit_code(self.problems) if self.stage is None else self.outcome
+
+    @property
+    def outcome(self) -> ExitCode:
+        """The result for the history and its alerts. Doubts have their own findings, and do not fail a run (F8)."""
+        return self._get_exit_code(self.failures)
+
+    def _get_exit_code(self, problems: Sequence[ConfigDBSyncError]) -> ExitCode:
         if self.fatal_error is not None and not self.nodes:
             return get_exit_code(self.fatal_error)
-        return get_run_exit_code(self.problems, successful_nodes=sum(not node.problems for node in self.nodes))
+        return get_run_exit_code(problems, successful_nodes=sum(not node.failures for node in self.nodes))
 
 
 _EXIT_PRIORITY: tuple[tuple[type[ConfigDBSyncError], ExitCode], ...] = (

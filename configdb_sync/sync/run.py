@@ -159,7 +159,7 @@ class Run:
             self.listener.on_node_done(node_id, len(outcome.problems), has_changes=outcome.plan.has_changes)
             progress.add_node(node_id, outcome)
             if not outcome.plan.is_skipped and self.journal is not None:
-                problems = [Problem(error.data_source, error.message) for error in outcome.problems]
+                problems = [Problem(error.data_source, error.message) for error in outcome.failures]
                 self.journal.record_node(outcome.journal_entry, problems)
         plans = [report.plan for report in progress.reports]
         progress.missing_ids = self._find_missing_ids(context, plans, node_ids)
@@ -384,7 +384,7 @@ class RunSession:
 
     def _record_finished_run(self, journal: RunJournal, report: Report) -> None:
         journal.finish(
-            report.exit_code, report.totals, render_for_storage(report), self.run.nodes.list_ids(), self.keep_runs
+            report.outcome, report.totals, render_for_storage(report), self.run.nodes.list_ids(), self.keep_runs
         )
         self.run.owners.mark_run_finished(self.run.options.environment)
 

@@ -1,5 +1,8 @@
 """A run as a stage of a Fuel deployment: which failures stop the deployment (U2, U14) and what is logged (F3, F5).
 
+A stage fails only if a deploying node could otherwise get wrong values, or if ConfigDB cannot be used, and then only if
+the failure policy says so (F8). This module alone decides that; ``docs/reference/plugin.md`` has the resulting table.
+
 The log is world-readable, so it contains no values. Its last line says what to do next.
 """
 
@@ -11,8 +14,19 @@ from enum import Enum
 
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.names import format_names, sanitize_line
-from configdb_sync.errors import AccessError, ConfigDBError, ConfigDBSyncError, UnavailableError
+from configdb_sync.errors import (
+    AccessError,
+    AmbiguousError,
+    ConfigDBError,
+    ConfigDBSyncError,
+    DoubtError,
+    UnavailableError,
+    UnknownOriginError,
+    UnsafeError,
+)
 from configdb_sync.nailgun.roster import DEPLOYING, READY
+from configdb_sync.overrides.derived_values import GLOBALS
+from configdb_sync.sync.decision import FileAction
 from configdb_sync.sync.render.text import summarize_outcome
 from configdb_sync.sync.render.wording import (
     find_shared_notes,
@@ -22,7 +36,7 @@ from configdb_sync.sync.render.wording import (
     format_warnings,
     group_by_line,
 )
-from configdb_sync.sync.report import Report
+from configdb_sync.sync.report import NodeReport, Report
 from configdb_sync.sync.run_options import Stage
 
 
@@ -41,7 +55,7 @@ DEFAULT_POLICY: FailurePolicy = frozenset({FailureKind.DEPLOYING, FailureKind.CO
 
 @dataclass(frozen=True)
 class StageResult:
-    """A stage's exit code, and whether it had failures that the policy tolerates."""
+    """A stage's exit code, and whether it had problems that do not stop the deployment."""
 
     exit_code: ExitCode
     has_warning: bool = False
@@ -54,9 +68,14 @@ def apply_policy_to_report(
 
     ``node_statuses`` is Nailgun's status of each node, by ID. Without it, every node counts as being deployed.
     """
-    if report.exit_code is ExitCode.OK:
+    if not report.problems:
         return StageResult(ExitCode.OK)
-    failed_ids = {node.plan.node for node in report.nodes if not all(map(_is_configdb_outage, node.problems))}
+    failed_ids = {
+        node.plan.node
+        for node in report.nodes
+        for problem in node.problems
+        if not _is_configdb_outage(problem) and may_cause_wrong_values(problem, node, stage)
+    }
     if report.fatal_error is not None and not _is_configdb_outage(report.fatal_error):
         # A timeout, a lost lock or a changed plan counts as a failure of each node that was not processed.
         failed_ids.update(report.unattempted_nodes)
@@ -64,7 +83,29 @@ def apply_policy_to_report(
             return _build_failure_result(report.exit_code, stage, policy, is_fatal=bool(policy))
     is_fatal = FailureKind.CONFIGDB in policy and any(map(_is_configdb_outage, report.problems))
     is_fatal = is_fatal or _has_fatal_node_failure(failed_ids, policy, node_statuses)
-    return _build_failure_result(report.exit_code, stage, policy, is_fatal=is_fatal)
+    return _build_failure_result(report.exit_code or ExitCode.PARTIAL, stage, policy, is_fatal=is_fatal)
+
+
+def may_cause_wrong_values(problem: ConfigDBSyncError, node: NodeReport, stage: Stage) -> bool:
+    """Return whether Puppet on a node could read wrong values if the deployment continued despite a problem (F8)."""
+    plan = node.plan
+    # The Hiera backend is off from the start of a deployment until the stage `main` has finished.
+    reads_configdb = plan.uses_hiera_backend and stage is not Stage.PRE
+    if isinstance(problem, DoubtError):
+        return reads_configdb and problem.file in plan.doubtful_secret_files
+    # What remains of these two classes is a lost state, and a base file that has lost most of its keys.
+    is_damage = isinstance(problem, AmbiguousError | UnsafeError)
+    is_whole_node = plan.inventory_node is None or (problem.data_source is None and problem.file is None)
+    if is_damage or is_whole_node or reads_configdb:
+        return True
+    if problem.data_source == GLOBALS and stage is Stage.PRE:
+        return False  # Fuel is about to write it again, which repairs it. If not, `main` finds the same problem.
+    is_write_missing = any(
+        change.data_source == problem.data_source and change.file_action is not FileAction.NONE
+        for change in plan.changes
+    )
+    # If the verification has failed, ConfigDB has an override that the plan did not know of.
+    return is_write_missing or problem.phase == "verify" or problem.file in plan.failed_override_files
 
 
 def apply_policy_to_error(
@@ -132,7 +173,7 @@ def format_stage_log(report: Report, result: StageResult) -> Iterator[str]:
     if report.exit_code is ExitCode.OK and len(skipped_plans) == len(report.nodes):
         yield f"warning: no node was synced: check the nodes with `configdb-sync doctor --env {report.environment}`"
     else:
-        yield f"{_format_status(result)}: {_suggest_next_step(report)}{_format_override_progress(report)}"
+        yield f"{_format_status(result)}: {_suggest_next_step(report, result)}{_format_override_progress(report)}"
 
 
 def _format_override_progress(report: Report) -> str:
@@ -173,25 +214,44 @@ def _format_status(result: StageResult) -> str:
     return "ok" if result.exit_code is ExitCode.OK else "failed"
 
 
-def _suggest_next_step(report: Report) -> str:
+def _suggest_settlement(report: Report) -> str:
+    """Return the commands that settle a run's doubts on all of its nodes."""
+    sync_command = f"configdb-sync sync --env {report.environment}"
+    steps = []
+    if report.unsafe_digest:
+        steps.append(
+            "ConfigDB keeps the old version of files that lost most of their keys: upload them with"
+            f" `configdb-sync approve {report.unsafe_digest}` and `{sync_command}`"
+        )
+    hints = sorted({str(problem.hint) for problem in report.problems if isinstance(problem, UnknownOriginError)})
+    if hints:
+        advice = hints[0] if len(hints) == 1 else f"see `configdb-sync plan --env {report.environment}`"
+        steps.append(f"the value of an ended override stays in a file: unless a task replaces it, {advice}")
+    return "; ".join(steps)
+
+
+def _suggest_next_step(report: Report, result: StageResult) -> str:
+    if report.problems and not report.failures:
+        return _suggest_settlement(report)
     has_omitted_nodes = report.missing_ids or any(node.plan.is_skipped for node in report.nodes)
     if report.exit_code is ExitCode.OK and has_omitted_nodes:
         outcome = sanitize_line(summarize_outcome(report), MAX_LINE_CHARS)
         return outcome.removesuffix(".") if _has_overridden_keys(report) else outcome  # The line continues.
     if report.exit_code is ExitCode.OK:
         return "all in sync" if _has_overridden_keys(report) else "all in sync, nothing to do"
-    if report.unsafe_digest:
+    if any(isinstance(failure, UnsafeError) for failure in report.failures):
         return (
             f"changes were withheld as unsafe: review them with `configdb-sync plan --env {report.environment}`,"
             f" allow them with `configdb-sync approve {report.unsafe_digest}`, and deploy again"
         )
-    failed_ids = [node.plan.node for node in report.nodes if node.problems]
+    failed_ids = [node.plan.node for node in report.nodes if node.failures]
     failed_nodes = sanitize_line(format_node_ids(failed_ids), MAX_LINE_CHARS)
+    next_step = "sync" if result.has_warning else "deploy"
     advice = {
         ExitCode.ACCESS: "ConfigDB rejected the credentials: correct them in the plugin's settings, and deploy again",
         ExitCode.CONFIGDB: "ConfigDB is unreachable or returned an error: check that it is running, and deploy again",
         ExitCode.BUSY: "another run is active: wait until it finishes, and deploy again",
         ExitCode.OUT_OF_TIME: "the time limit was reached: the next attempt continues with the remaining nodes",
         ExitCode.CHANGED: "something changed after the plan was created: review the new plan with `configdb-sync plan`",
-    }.get(report.exit_code, f"{failed_nodes} had problems: fix the errors above, and deploy again")
+    }.get(report.exit_code, f"{failed_nodes} had problems: fix the errors above, and {next_step} again")
     return f"{advice} (full report: configdb-sync history show {report.run_id})"

@@ -41,6 +41,12 @@ def iter_overridden_leaves(
     return _split_leaf(OverriddenLeaf((key,), overridden_key.node_value, overridden_key.written_values, file_value))
 
 
+def iter_written_leaves(key: str, overridden_key: OverriddenKey) -> Iterator[OverriddenLeaf]:
+    """Yield the overridden leaves of a top-level key, each with a value that a run left there as its ``file_value``."""
+    for block in overridden_key.written_values:
+        yield from iter_overridden_leaves(key, overridden_key, block)
+
+
 def _split_leaf(leaf: OverriddenLeaf) -> Iterator[OverriddenLeaf]:
     path, node_value, written_values, file_value = leaf
     # A written value that equals the node's own overrides nothing.

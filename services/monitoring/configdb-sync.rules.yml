@@ -59,14 +59,14 @@ groups:
             Review them with `configdb-sync plan --env {{ $labels.environment }}`, and apply them with
             `configdb-sync sync --env {{ $labels.environment }}`.
       - alert: ConfigDBSyncChangesWithheld
-        expr: max by (environment, tenant) (configdb_sync_findings{kind="withheld"}) > 0
+        expr: max by (environment, tenant) (configdb_sync_findings{kind=~"withheld|unknown-origin"}) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: Changes to environment {{ $labels.environment }} are waiting for approval
           description: >-
-            Review them with `configdb-sync plan --env {{ $labels.environment }}`, then run
-            `configdb-sync approve DIGEST`.
+            Review them with `configdb-sync plan --env {{ $labels.environment }}`, which prints the command that
+            settles them.
       - alert: ConfigDBSyncWithoutRun
         expr: max by (environment, tenant, kind) (configdb_sync_findings{kind=~"run-missing|node-without-run"}) > 0
         for: 1h

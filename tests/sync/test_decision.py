@@ -176,7 +176,8 @@ def test_overrides_stay_removable_after_any_sequence_of_steps(
         else:
             decision = build_decision(file, overrides, record=record, stored=stored, is_rewritten=is_rewritten)
             is_rewritten = False
-            assert not decision.ambiguous_keys
+            assert not decision.node_values.ambiguous_keys
+            assert not decision.undecided_leaves
             assert decision.node_values.values == node_values
             assert decision.target == merge_levels([(node_values, overrides)])
             stored = dict(decision.node_values.values)

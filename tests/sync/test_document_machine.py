@@ -183,7 +183,8 @@ class DocumentMachine(RuleBasedStateMachine):
             return
         self.file_text, stored_values = drop_comments(self.file_text), self.current_environment.values
         self.own_text, self.is_text_known = self.own_text or "", False
-        assert not self.run_once(Accept.NEITHER).ambiguous_keys
+        decision = self.run_once(Accept.NEITHER)
+        assert (decision.node_values.ambiguous_keys, decision.undecided_leaves) == ((), ())
         assert is_json_equal(self.current_environment.values, stored_values)
         self.run_once(Accept.NODE if is_fuels else Accept.CONFIGDB)
         if is_fuels:

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from datetime import UTC, datetime
+from pathlib import Path
 
 import pytest
 
@@ -133,3 +135,19 @@ def test_log_names_the_approve_command_for_withheld_changes() -> None:
     last_line = list(format_stage_log(report, apply_policy_to_report(report, Stage.MAIN, DEFAULT_POLICY, None)))[-1]
     assert last_line.startswith("failed: ")
     assert f"configdb-sync approve {report.unsafe_digest}" in last_line
+
+
+def test_reference_says_what_each_kind_of_error_does_to_a_stage() -> None:
+    """F8: a new kind of error needs a decision, and a row in the table."""
+    reference = (Path(__file__).parents[2] / "docs/reference/plugin.md").read_text()
+    kinds = {*errors.ConfigDBSyncError.__subclasses__(), *errors.DoubtError.__subclasses__()} - {errors.DoubtError}
+    names = [kind.__name__ for kind in kinds if kind.__module__ == errors.__name__]
+    assert [name for name in names if f"`{name}`" not in reference] == []
+
+
+@pytest.mark.parametrize(("stage", "code"), [(Stage.PRE, ExitCode.OK), (Stage.MAIN, ExitCode.PARTIAL)])
+def test_secret_in_doubt_is_fatal_only_while_puppet_reads_configdb(stage: Stage, code: ExitCode) -> None:
+    plan = NodePlan("2", uses_hiera_backend=True, doubtful_secret_files=("globals.yaml",))
+    node = NodeReport(plan, problems=(errors.UnknownOriginError("unknown", file="globals.yaml"),))
+    report = replace(build_report(), nodes=(node,))
+    assert apply_policy_to_report(report, stage, DEFAULT_POLICY, STATUSES).exit_code is code

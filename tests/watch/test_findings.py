@@ -120,9 +120,11 @@ def test_node_problems_and_withheld_changes_are_separate_findings() -> None:
         "3", "globals", "globals.yaml", removed_keys=("a", "b"), total_keys=3, before="x", after="y"
     )
     problems = (UnsafeError("it would"), NodeError("no response", node="3"), NodeError("more\nlines", node="3"))
-    findings = collect_plan_findings(build_plan(NodePlan("3", problems=problems, unsafe_changes=(unsafe_change,))))
+    plan = build_plan(NodePlan("3", problems=problems, unsafe_changes=(unsafe_change,)))
+    findings = collect_plan_findings(plan)
     assert format_findings(findings) == [
-        "withheld 3 globals 2: would remove 2 of 3 keys: waiting for approval",
+        "withheld 3 globals 2: would remove 2 of 3 keys: waiting for approval;"
+        f" run `configdb-sync approve {plan.unsafe_digest}`, then `configdb-sync sync --env {plan.environment}`",
         "node-failed 3  2: no response (and 1 more)",
     ]
 

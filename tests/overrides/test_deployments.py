@@ -1,0 +1,321 @@
+"""F8: a stage fails only if a deploying node could otherwise get wrong values."""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+from werkzeug import Response
+
+from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.errors import NodeFileError
+from configdb_sync.nodes.directory import DirectoryNodes
+from tests.overrides.deployments import (
+    COMPUTED,
+    COPIED,
+    FIRST_PASSWORD,
+    HIERARCHY,
+    PASSWORD,
+    STAGES,
+    Fuel,
+    format_url,
+    open_fuel,
+    run_computing_plugin,
+    run_copying_plugin,
+)
+from tests.overrides.interruptions import run_until_killed
+from tests.overrides.test_watch_findings import run_watch
+from tests.support.cloud import Cloud
+from tests.support.overview import assert_overview_is_sum_of_nodes
+
+pytestmark = pytest.mark.slow
+
+HOUR = 3600
+
+
+@pytest.fixture
+def server() -> str:
+    return "sqlite"
+
+
+@pytest.fixture
+def fuel(empty_cloud: Cloud) -> Iterator[Fuel]:
+    """A deployed controller and compute, with a plugin that computes a file."""
+    with open_fuel(empty_cloud, "controller", "compute") as fuel:
+        fuel.plugins[run_computing_plugin] = "main"
+        fuel.deploy()
+        yield fuel
+
+
+def set_for_an_hour(fuel: Fuel, rules: dict[str, Any]) -> None:
+    fuel.cloud.env.overrides.set_many(rules, all_nodes=True, duration="1h", new_key=True)
+
+
+def list_files_with(fuel: Fuel, text: str) -> list[str]:
+    return [source for source in HIERARCHY if text in str(fuel.cloud.read(2, source))]
+
+
+class TestEndedOverrides:
+    @pytest.mark.parametrize("force", [False, True])
+    def test_value_that_globals_now_computes_becomes_fuels_own(self, fuel: Fuel, force: bool) -> None:
+        set_for_an_hour(fuel, {"manage_volumes": True})
+        fuel.save("storage.lvm", True)
+        fuel.deploy()
+        fuel.cloud.clock.advance(HOUR)
+        fuel.deploy(force=force)
+        assert fuel.look_up_all("manage_volumes") == {True}
+        assert fuel.list_findings() == []
+
+    @pytest.mark.parametrize("stage", STAGES)
+    def test_task_replaces_what_it_computed_from_an_override(self, fuel: Fuel, stage: str) -> None:
+        fuel.plugins[run_computing_plugin] = stage
+        set_for_an_hour(fuel, {"example.mode": "remote", "endpoint": "remote.example"})
+        fuel.deploy()
+        fuel.cloud.clock.advance(HOUR)
+        fuel.deploy()
+        fuel.cloud.sync()
+        assert fuel.look_up_all("endpoint") == {"local.example"}
+        assert fuel.list_findings() == []
+
+    @pytest.mark.parametrize(("side", "low"), [("node", 7), ("configdb", 1)])
+    def test_doubt_is_a_finding_whose_command_settles_all_nodes(self, fuel: Fuel, side: str, low: int) -> None:
+        fuel.plugins = {lambda _, node_id: fuel.cloud.load_and_dump(node_id, COMPUTED): "main"}
+        set_for_an_hour(fuel, {"limits.low": 7})
+        fuel.deploy()
+        fuel.cloud.clock.advance(HOUR)
+        set_for_an_hour(fuel, {"limits.high": 9})
+
+        result = fuel.run_stage("pre")
+        assert (result.code, result.out.splitlines()[-1][:8]) == (ExitCode.OK, "warning:")
+        assert fuel.look_up(2, "limits") == {"low": 7, "high": 9}
+        assert fuel.cloud.read_effective(2, COMPUTED)["limits"] == {"low": 1, "high": 9}
+        assert [finding.node for finding in fuel.list_findings("unknown-origin")] == ["1", "2"]
+        assert {item["kind"] for item in run_watch(fuel.cloud)["findings"]} <= {
+            "unknown-origin",
+            "not-deployed",
+            "node-without-run",
+        }
+        assert_overview_is_sum_of_nodes(fuel.cloud, failed_ids=())
+
+        fuel.follow_advice(fuel.list_findings("unknown-origin")[0], f"--accept-{side}")
+        assert fuel.look_up_all("limits.low") == {low}
+        assert fuel.list_findings("unknown-origin") == []
+
+    @pytest.mark.parametrize("value", ["third.example", "local.example"], ids=["new", "the recorded one"])
+    def test_rule_in_force_replaces_a_value_of_unknown_origin(self, fuel: Fuel, value: str) -> None:
+        set_for_an_hour(fuel, {"endpoint": "remote.example"})
+        fuel.save("example.mode", "remote")
+        fuel.deploy()
+        set_for_an_hour(fuel, {"endpoint": value})
+        assert fuel.run_stage("pre").out.splitlines()[-1].startswith("ok:")
+        assert fuel.look_up_all("endpoint") == {value}
+
+    @pytest.mark.parametrize("fuel_password", ["ours-Secret", "third-Secret"])
+    @pytest.mark.parametrize("node_id", [1, 2], ids=["another node is deployed", "this node is deployed"])
+    def test_retired_password_returns_to_no_file(self, fuel: Fuel, fuel_password: str, node_id: int) -> None:
+        fuel.plugins.clear()
+        fuel.cloud.write(2, COPIED, {"nova": fuel.look_up(2, "nova")})
+        url = format_url("ours-Secret")
+        set_for_an_hour(fuel, {PASSWORD: "ours-Secret", "url": url, "sql_connection": url})
+        fuel.deploy()
+        fuel.save(PASSWORD, fuel_password)
+        fuel.deploy([node_id])
+        fuel.cloud.clock.advance(HOUR)
+        fuel.deploy([node_id])
+        assert list_files_with(fuel, FIRST_PASSWORD) == []
+        assert bool(fuel.list_findings()) == (fuel_password == "third-Secret")
+        assert "--accept-configdb`" not in str(fuel.list_findings())
+
+    def test_globals_with_a_password_that_a_rule_kept_is_reported_and_not_restored(self, fuel: Fuel) -> None:
+        set_for_an_hour(fuel, {PASSWORD: FIRST_PASSWORD})
+        fuel.save(PASSWORD, "second-Secret")
+        fuel.deploy()
+        fuel.cloud.clock.advance(HOUR)
+        assert "globals-stale" in {item["kind"] for item in run_watch(fuel.cloud)["findings"]}
+        set_for_an_hour(fuel, {PASSWORD: "ours-Secret", "sql_connection": format_url("ours-Secret")})
+        fuel.deploy()
+        fuel.cloud.clock.advance(HOUR)
+        fuel.deploy()
+        assert list_files_with(fuel, FIRST_PASSWORD) == []
+
+
+class TestShrinkingFiles:
+    @pytest.mark.parametrize("server", ["sqlite", "tuning-box"])
+    def test_configdb_keeps_the_old_version_until_it_is_approved(self, fuel: Fuel) -> None:
+        fuel.save("example.is_full", False)
+        fuel.deploy()
+        finding, _ = fuel.list_findings("withheld")
+        fuel.deploy()
+        assert fuel.cloud.path(2, COMPUTED).read_bytes() == fuel.cloud.read_original(2, COMPUTED)
+        assert len(fuel.cloud.read_effective(2, COMPUTED)) == 5
+        fuel.follow_advice(finding)
+        assert len(fuel.cloud.read_effective(2, COMPUTED)) == 2
+        assert fuel.list_findings() == []
+
+    @pytest.mark.parametrize("key", ["endpoint", "added", "limits.low"])
+    def test_rule_is_written_and_no_removed_key_returns(self, fuel: Fuel, key: str) -> None:
+        set_for_an_hour(fuel, {key: 7 if key == "limits.low" else "7"})
+        fuel.deploy()
+        fuel.plugins = {lambda _, node_id: fuel.cloud.write(node_id, COMPUTED, {"endpoint": "a", "added": "b"}): "pre"}
+        fuel.deploy()
+        assert str(fuel.look_up(2, key)) == "7"
+        assert fuel.cloud.read(2, COMPUTED).keys() == {"endpoint", "added"}
+        assert len(fuel.list_findings("withheld")) == 2
+
+    def test_node_with_the_hiera_backend_gets_the_new_version(self, fuel: Fuel) -> None:
+        fuel.save("configdb-sync.hiera_backend", True)
+        fuel.save("example.is_full", False)
+        fuel.deploy()
+        assert fuel.cloud.read_effective(2, COMPUTED) == fuel.cloud.read(2, COMPUTED)
+
+
+class TestCopies:
+    @pytest.mark.parametrize("stage", STAGES)
+    def test_copied_block_on_a_new_node_ends_with_the_rule(self, fuel: Fuel, stage: str) -> None:
+        fuel.plugins[run_copying_plugin] = stage
+        fuel.deploy()
+        fuel.cloud.env.overrides.set("storage.size", "big", all_nodes=True)
+        fuel.add_node()
+        fuel.deploy()
+        assert fuel.look_up_all("storage.size") == {"big"}
+        fuel.cloud.env.overrides.unset("storage.size", all_nodes=True)
+        fuel.deploy()
+        assert fuel.look_up_all("storage.size") == {"small"}
+        assert fuel.list_findings() == []
+
+    def test_copied_block_follows_another_tools_override(self, fuel: Fuel) -> None:
+        fuel.plugins[run_copying_plugin] = "main"
+        for size in ("big", "huge", None):
+            fuel.cloud.call_api("PUT", None, "overrides", {"storage": {"size": size, "lvm": False}} if size else {})
+            fuel.deploy(force=True)
+            assert fuel.look_up_all("storage.size") == {size or "small"}
+
+    def test_copied_text_of_a_base_file_is_no_lost_state(self, fuel: Fuel) -> None:
+        set_for_an_hour(fuel, {"storage.size": "big"})
+        fuel.cloud.sync()
+        shutil.copy(fuel.cloud.path(2), fuel.cloud.path(2, COPIED))
+        fuel.deploy()
+        fuel.cloud.clock.advance(HOUR)
+        fuel.deploy()
+        assert fuel.look_up_all("storage.size") == {"small"}
+
+    @pytest.mark.parametrize(("side", "workers"), [("node", 8), ("configdb", 2)])
+    def test_single_equal_value_is_only_reported(self, fuel: Fuel, side: str, workers: int) -> None:
+        fuel.cloud.write(1, COPIED, {"workers": 8})  # This one is older than the rule.
+        set_for_an_hour(fuel, {"workers": 8})
+        fuel.deploy()
+        fuel.cloud.write(2, COPIED, {"workers": 8})
+        fuel.cloud.clock.advance(HOUR)
+        fuel.deploy()
+        (finding,) = fuel.list_findings()
+        assert (finding.node, fuel.look_up_all("workers")) == ("2", {8})
+        fuel.follow_advice(finding, f"--accept-{side}")
+        fuel.deploy()
+        assert (fuel.look_up(1, "workers"), fuel.look_up(2, "workers"), fuel.list_findings()) == (8, workers, [])
+
+    def test_copy_ends_wherever_the_sync_is_killed(self, cloud: Cloud) -> None:
+        for kill_after in range(0, 30, 2):
+            cloud.path(2, COPIED).unlink(missing_ok=True)
+            cloud.env.overrides.set("nova.port", 7, node=2)
+            cloud.sync()
+            cloud.write(2, COPIED, {"nova": cloud.read(2)["nova"]})
+            cloud.env.overrides.unset("nova.port", node=2)
+            run_until_killed(cloud.env.sync, kill_after)
+            cloud.sync()
+            assert cloud.read(2, COPIED)["nova"]["port"] == 1, kill_after
+
+
+@pytest.mark.parametrize("server", ["tuning-box"])
+def test_files_that_differ_or_appear_later_are_stored_and_overridden(empty_cloud: Cloud) -> None:
+    """tuning-box 0.1.0 cannot add a data source to a component."""
+    empty_cloud.settings["parallel"] = 4
+    with open_fuel(empty_cloud, "controller", "controller", "controller", "compute") as fuel:
+        for node_id in fuel.node_ids:
+            empty_cloud.write(node_id, f"plugins/only-{node_id}", {"number": node_id})
+        fuel.deploy()
+        fuel.plugins[run_computing_plugin] = "main"
+        fuel.deploy()
+        set_for_an_hour(fuel, {"endpoint": "ours"})
+        assert fuel.run_stage("pre").code == ExitCode.OK
+        assert fuel.look_up_all("endpoint") == {"ours"}
+        for node_id in fuel.node_ids:
+            assert empty_cloud.read_effective(node_id, f"plugins/only-{node_id}") == {"number": node_id}
+        assert fuel.list_findings() == []
+
+
+class TestFaults:
+    @pytest.mark.parametrize("fault", ["refused login", "no login", "server error"])
+    def test_stage_continues_without_nailgun(self, fuel: Fuel, monkeypatch: pytest.MonkeyPatch, fault: str) -> None:
+        set_for_an_hour(fuel, {PASSWORD: "ours-Secret"})
+        fuel.deploy()
+        fuel.cloud.clock.advance(HOUR)
+        set_for_an_hour(fuel, {"workers": 8})
+        if fault == "refused login":
+            monkeypatch.setenv("OS_PASSWORD", "outdated")
+        elif fault == "no login":
+            monkeypatch.delenv("OS_PASSWORD")
+        else:
+            fuel.nailgun.handlers["/nodes"] = lambda _: Response("oops", 500)
+        assert fuel.run_stage("pre").code == ExitCode.OK
+        assert fuel.look_up_all("workers") == {8}
+        # Only Nailgun knows whether the earlier password is still valid.
+        assert fuel.look_up_all(PASSWORD) == {"ours-Secret"}
+        assert fuel.cloud.cli("sync").code != ExitCode.OK
+
+    @pytest.mark.parametrize(
+        ("key", "code"), [("workers", ExitCode.OK), ("endpoint", ExitCode.PARTIAL), ("nova.port", ExitCode.PARTIAL)]
+    )
+    def test_unusable_file_fails_only_if_it_concerns_an_override(self, fuel: Fuel, key: str, code: ExitCode) -> None:
+        set_for_an_hour(fuel, {key: "ours" if key == "endpoint" else 8})
+        fuel.cloud.path(2, COMPUTED).write_text("nova: [\n")
+        assert fuel.run_stage("main").code == code
+        assert [(finding.kind, finding.node) for finding in fuel.list_findings()] == [("node-failed", "2")]
+
+    def test_deployment_repairs_a_broken_globals_file(self, fuel: Fuel) -> None:
+        set_for_an_hour(fuel, {"storage.size": "big"})
+        fuel.cloud.path(2, "globals").write_text("storage: [\n")
+        assert fuel.run_stage("main").code == ExitCode.PARTIAL
+        fuel.deploy(force=True)
+        assert (fuel.look_up_all("storage.size"), fuel.list_findings()) == ({"big"}, [])
+
+    @pytest.mark.parametrize(("rules", "code"), [({}, ExitCode.OK), ({"workers": 8}, ExitCode.PARTIAL)])
+    def test_deleted_tenant_fails_only_with_overrides(self, fuel: Fuel, rules: dict[str, int], code: ExitCode) -> None:
+        if rules:
+            set_for_an_hour(fuel, rules)
+        assert fuel.cloud.cli("tenant", "delete", "admin").code == ExitCode.OK
+        assert fuel.run_stage("main").code == code
+
+    def test_rule_that_cannot_be_written_fails(self, fuel: Fuel, monkeypatch: pytest.MonkeyPatch) -> None:
+        def fail(*_: object) -> None:
+            raise NodeFileError("the disk is full")
+
+        set_for_an_hour(fuel, {"endpoint": "ours"})
+        monkeypatch.setattr(DirectoryNodes, "write", fail)
+        assert fuel.run_stage("main").code == ExitCode.PARTIAL
+
+    def test_damaged_base_file_fails(self, fuel: Fuel) -> None:
+        facts = {key: fuel.cloud.read(2)[key] for key in ("uid", "fqdn", "deployment_id", "roles")}
+        fuel.cloud.write(2, "astute", facts)
+        assert fuel.run_stage("pre").code == ExitCode.UNSAFE
+        fuel.cloud.path(2).write_text("uid: [\n")
+        assert fuel.run_stage("pre").code == ExitCode.PARTIAL
+
+    def test_lost_state_fails(self, fuel: Fuel) -> None:
+        set_for_an_hour(fuel, {"endpoint": "ours"})
+        fuel.deploy()
+        fuel.cloud.close()
+        shutil.rmtree(fuel.cloud.command_line.state)
+        fuel.cloud.settings["configdb_database"] += ".new"
+        assert fuel.run_stage("pre").code == ExitCode.PARTIAL
+
+
+def test_node_that_fuel_has_moved_may_have_the_value_of_its_old_override(cloud: Cloud) -> None:
+    cloud.env.overrides.set("workers", 8, node=2)
+    cloud.sync()
+    cloud.remove_node(1)
+    cloud.environment_id = 6
+    cloud.add_node(2, workers=8)
+    assert cloud.cli("sync", "--from", cloud.root, "--stage", "pre").code == ExitCode.OK
+    assert cloud.read_effective(2)["workers"] == 8
