@@ -533,6 +533,9 @@ class NodePlanner:
         decision = decide_document(document, node_values, outer_levels, overrides, record, keys_in_force=keys_in_force)
         if context.source.supports_writes:
             node.guard.check(source.path, decision)
+            is_withheld = any(change.data_source == data_source for change in plan.unsafe_changes)
+            if node_values.kept_values is not None and not is_withheld:
+                plan.notes.append(f"{source.path}: the changes made on the node were not uploaded")
             plan.notes += _iter_document_notes(loaded, stored_digest, get_masker)
             for leaf in node_values.edited_leaves:
                 key = get_masker().mask_path(leaf.path)
@@ -628,8 +631,6 @@ def _is_affected_by_overrides(node: _NodeInputs, error: ConfigDBSyncError, rende
 def _iter_document_notes(loaded: LoadedDocument, stored_digest: str, get_masker: Callable[[], Masker]) -> Iterator[str]:
     """Yield the plan's notes for a document: changes of uncertain or external origin, and the parser's warnings."""
     source, node_values = loaded
-    if node_values.kept_values is not None:
-        yield f"{source.path}: the changes made on the node were not uploaded"
     if node_values.taken_over_leaves:
         keys = format_names(format_key(get_masker().mask_path(path)) for path in node_values.taken_over_leaves)
         yield f"{source.path}: Fuel now has the overridden values of {keys}, so they stay without an override"

@@ -182,7 +182,7 @@ def _is_tenant_component(component: Component, expected_name: str, environment: 
     if component.name == expected_name:
         return True
     # If a recent move has not reached ConfigDB yet, the definition is still in the former owner's component.
-    if environment is None or component.id not in environment.components:
+    if environment is None or not environment.has_component(component):
         return False
     is_shortened_name = "~" in component.name  # Long names are cut, and end in ~ and a digest.
     return component.name.endswith(f"/{environment.id}") or is_shortened_name
