@@ -122,8 +122,8 @@ def _add_tenants(run: Master) -> None:
     run("tenant move admin purged --env 1 -r override/common")
     run("tenant delete purged --retention 0")
     run.clock.advance(DAY_SECONDS)
-    # The failure leaves the purge in the outbox.
-    run.cli.interceptor = lambda request: HttpResponse(501) if request.method == "DELETE" else None
+    # The failure leaves the purge in the outbox, before it has erased the reports, which must be frozen too.
+    run.cli.interceptor = lambda _: HttpResponse(501)
     run.cli("tenant", "purge", "--clock-is-right")
     run.cli.interceptor = None
 
