@@ -293,11 +293,11 @@ class NodePlanner:
     def _withhold_shrunken_uploads(
         self, node: _NodeInputs, inventory_node: Node, loaded_documents: Mapping[str, LoadedDocument | None]
     ) -> dict[str, LoadedDocument]:
-        """Note the computed files that wait for approval in the plan, and return them with the values to store."""
+        """Return the shrunken computed files with the values to store, and note in the plan which need approval."""
         context, plan, remote = self._context, node.plan, node.remote
         if plan.uses_hiera_backend and context.options.stage is not None:
             return {}  # Puppet would deploy the old version that ConfigDB keeps.
-        withheld_documents = {}
+        shrunken_documents = {}
         for name, stored_values in _fetch_outdated_values(loaded_documents, remote).items():
             loaded = loaded_documents[name]
             if loaded is None or loaded.source.document is None or not self._can_withhold_upload_alone(loaded.source):
@@ -313,10 +313,15 @@ class NodePlanner:
                 continue
             document, change = withheld
             if change not in context.approved_changes or context.options.node_changes is ChangeHandling.KEEP:
-                withheld_documents[name] = document
+                shrunken_documents[name] = document
                 plan.unsafe_changes.append(change)
                 plan.problems.append(build_unsafe_error(change, is_upload_only=True))
-        return withheld_documents
+            else:
+                # The operator has reviewed this change, so the overview must not show it as someone's edit.
+                shrunken_documents[name] = loaded._replace(
+                    node_values=replace(loaded.node_values, is_changed_on_node=False)
+                )
+        return shrunken_documents
 
     def _follow_plugin_copies(
         self, node: _NodeInputs, rendering: Rendering, loaded_documents: Mapping[str, LoadedDocument | None]
@@ -637,7 +642,7 @@ def _iter_document_notes(loaded: LoadedDocument, stored_digest: str, get_masker:
     if node_values.unknown_leaves:
         keys = format_names(format_key(get_masker().mask_path(path)) for path in node_values.unknown_leaves)
         yield (
-            f"{source.path}: cannot tell who owns the values of {keys}; once their overrides end, you will be asked"
+            f"{source.path}: cannot tell who owns the values of {keys}; without an override, you will be asked"
             " whether they are Fuel's own values now"
         )
     if source.record is not None and is_changed_externally(stored_digest, node_values.digest, source.record):

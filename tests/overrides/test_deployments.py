@@ -152,6 +152,7 @@ class TestShrinkingFiles:
         assert len(fuel.cloud.read_effective(2, COMPUTED)) == 5
         fuel.follow_advice(finding)
         assert len(fuel.cloud.read_effective(2, COMPUTED)) == 2
+        assert not assert_overview_is_sum_of_nodes(fuel.cloud)["2"].uploaded_edits
         assert fuel.list_findings() == []
 
     @pytest.mark.parametrize("key", ["endpoint", "added", "limits.low"])
