@@ -140,6 +140,8 @@ class ConfigDBClient:
         components_by_id = {component.id: component for component in components}
         definitions_by_name: dict[str, Definition] = {}
         extra_ids = [component.id for component in components if environment.has_extra_component(component)]
+        if extra_ids and self.get_capabilities().supports_updates:
+            extra_ids = []  # A newer server refuses the definitions of a component that is not attached.
         for component_id in (*environment.components, *extra_ids):
             if component_id not in components_by_id:
                 raise UnexpectedResponseError(

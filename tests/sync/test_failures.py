@@ -397,7 +397,7 @@ def test_missing_data_source_is_created_and_removed_override_is_deleted_from_the
 
 @pytest.mark.slow
 def test_data_source_that_cannot_be_added_does_not_stop_the_others(cli: CommandLine, nodes_dir: Path) -> None:
-    """U6: tuning-box 0.1.0 cannot add definitions."""
+    """U6: this server can neither add definitions, nor use those of an extra component."""
     assert sync(cli, nodes_dir).code == ExitCode.OK
     plugins = nodes_dir / "node-2/etc/hiera/plugins"
     plugins.mkdir()
