@@ -87,7 +87,9 @@ class _Schemas:
             annotations += [field.type for field in msgspec.structs.fields(route.query)]
         # msgspec only supports unions of tagged structs, so each alternative gets a separate schema.
         self._types = [member for annotation in annotations for member in _list_union_members(annotation)]
-        self._schemas, self.components = msgspec.json.schema_components(self._types, ref_template=_REFERENCE)
+        self._schemas, components = msgspec.json.schema_components(self._types, ref_template=_REFERENCE)
+        # A field's default may be a tuple, which is no JSON value.
+        self.components: JsonObject = msgspec.json.decode(msgspec.json.encode(components))
 
     def get(self, annotation: Any) -> JsonObject:
         """Return the JSON schema of a type."""
