@@ -109,6 +109,8 @@ def _explain_nodes(environment: EnvironmentStatus) -> Iterator[str]:
         run = environment.last_run
         run_id = run.id[:SHORT_RUN_ID_LENGTH]
         yield f"the last run ended with {run.outcome}. Run `configdb-sync history show {run_id}`."
+    if node_ids := environment.nodes.drifted:
+        yield f"files on {format_node_ids(node_ids)} need a decision. See `configdb-sync plan`."
     if node_ids := environment.nodes.edited:
         yield (
             f"in the last seven days, a sync uploaded edits from {format_node_ids(node_ids)}."
