@@ -81,13 +81,27 @@ def handle_node_changes(
     if is_undo and is_known:
         return _undo_edits(source, node_values, stored, replace_leaves(stored, edits, stored), rules.masker)
     if is_changed and options.node_changes is not ChangeHandling.UPLOAD:
-        node_values = replace(node_values, values=stored, digest=stored_digest, kept_values=values)
+        node_values = _keep_changes(source, node_values, stored, rules)
     elif is_changed and is_known and stored_digest == uploaded_digest:
         edits = _find_earlier_values(replace_leaves(stored, edits, stored), values)
         if options.stage is not None:
             edits = _omit_fuel_values(edits, values, evidence)
             is_changed = bool(edits)
     return replace(node_values, is_changed_on_node=is_changed, values_before_edits=edits), ()
+
+
+def _keep_changes(source: SourceDocument, node_values: NodeValues, stored: Document, rules: RunRules) -> NodeValues:
+    """Return the stored values, with the file's changes kept apart.
+
+    A plugin's task may add a key after the last stage. Rules are rendered on the stored values, so that key is uploaded
+    if a rule names it. Otherwise it would hide the rule unnoticed (F8).
+    """
+    values = dict(stored)
+    if is_plugin_file(source.data_source):
+        new_keys = {rule.key[0] for rule in rules.rule_set.rules if not rule.is_expired(rules.now)} - stored.keys()
+        values |= {key: value for key, value in node_values.values.items() if key in new_keys}
+    digest = compute_values_digest(values, source.document)
+    return replace(node_values, values=values, digest=digest, kept_values=node_values.values)
 
 
 def _discard_edits_of_equal_overrides(

@@ -186,6 +186,16 @@ class TestCopies:
         assert fuel.look_up_all("storage.size") == {"small"}
         assert fuel.list_findings() == []
 
+    def test_key_that_a_rule_added_to_a_copied_block_ends_with_it(self, fuel: Fuel) -> None:
+        fuel.plugins[run_copying_plugin] = "pre"
+        fuel.deploy()
+        set_for_an_hour(fuel, {"storage.added": "big"})
+        fuel.add_node()
+        fuel.deploy()
+        fuel.cloud.clock.advance(HOUR)
+        fuel.deploy()
+        assert (fuel.look_up_all("storage.added"), fuel.list_findings()) == ({None}, [])
+
     def test_copied_block_follows_another_tools_override(self, fuel: Fuel) -> None:
         fuel.plugins[run_copying_plugin] = "main"
         for size in ("big", "huge", None):
@@ -320,3 +330,11 @@ def test_node_that_fuel_has_moved_may_have_the_value_of_its_old_override(cloud: 
     cloud.add_node(2, workers=8)
     assert cloud.cli("sync", "--from", cloud.root, "--stage", "pre").code == ExitCode.OK
     assert cloud.read_effective(2)["workers"] == 8
+
+
+def test_command_writes_its_rule_to_a_plugins_file_that_no_sync_has_seen(cloud: Cloud) -> None:
+    cloud.write(2, COPIED, {"workers": 3, "other": 1})
+    assert cloud.cli("override", "set", "workers=8", "--node", 2, "--sync").code == ExitCode.OK
+    assert cloud.read(2, COPIED) == {"workers": 8, "other": 1}
+    assert cloud.cli("override", "unset", "workers", "--node", 2, "--sync").code == ExitCode.OK
+    assert cloud.read(2, COPIED) == {"workers": 3, "other": 1}
