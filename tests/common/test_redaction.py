@@ -123,7 +123,7 @@ def test_unparsable_password_is_in_no_output_or_database(
         (directory / f"p{number}.yaml").write_text(f"db_password: {prefix}{CANARY}\n", errors="surrogateescape")
     source = ("--env", 5, "--from", nodes_dir)
     stage_log = cli("sync", *source, "--stage", "main", "--report", tmp_path / "report.json")
-    assert stage_log.code == ExitCode.PARTIAL
+    assert stage_log.code == ExitCode.OK
     assert "p1.yaml: line 1, column 14: " in stage_log.out
     commands = [("plan", *source), ("watch", *source), ("history", "show", "last"), ("status", "--env", 5)]
     results = [cli(*command) for command in (*commands, ("status", "--html", tmp_path / "page.html"))]

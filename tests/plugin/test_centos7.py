@@ -142,8 +142,8 @@ def test_stages_connect_only_to_servers_whose_ca_is_in_the_system_store(
         ):
             result = run_stage(master, "pre", ENVIRONMENT)
             assert result.returncode != 0
-            assert UNTRUSTED in result.stdout
-            assert peer_address in result.stdout
+            log_lines = (result.stdout + result.stderr).splitlines()  # Nailgun's is only a warning.
+            assert any(UNTRUSTED in line and peer_address in line for line in log_lines), log_lines
             add_to_ca_store(master, untrusted_authority)
         deploy(master)
         assert_override_is_written(master, trees)

@@ -115,7 +115,7 @@ def test_deployment_survives_an_outdated_password_and_a_hidden_mistake(
         write_client_config(master_root, USER, "CANARY-outdated")
         assert cli(*sync, "--stage", "main").code == 0
         assert "continuing without Nailgun" in caplog.text
-        assert "the login to Nailgun was refused" in cli(*sync, "--stage", "post").out
+        assert "refused the login" in cli(*sync, "--stage", "post").out
         assert "CANARY" not in caplog.text
         result = cli(*sync)
     assert result.code != 0

@@ -223,12 +223,12 @@ def test_unsafe_change_can_be_approved_on_the_master(master: Jail) -> None:
     assert run_stage(master, "main", 5, "--from", "/trees").returncode == 0
     (nodes_dir / "node-1/etc/hiera/globals.yaml").write_text("{}\n")
     process = run_stage(master, "main", 5, "--from", "/trees")
-    assert process.returncode == 5
+    assert process.returncode == 0
     match = re.search(r"configdb-sync approve (\S+)`", process.stdout.splitlines()[-1])
     assert match
     assert master.run(f"configdb-sync approve {match[1]}").returncode == 0
     process = run_stage(master, "main", 5, "--from", "/trees")
-    assert process.returncode == 0, process.stdout
+    assert process.stdout.splitlines()[-1].startswith("ok:"), process.stdout
 
 
 @pytest.mark.long

@@ -337,7 +337,7 @@ def test_override_for_all_nodes_is_returned_by_a_lookup_on_each_node(synced_cli:
 def test_equal_documents_are_fetched_once(synced_cli: CommandLine) -> None:
     """U26: many nodes have the same documents, so a search need not download each node's."""
     synced_cli.requests.clear()
-    assert synced_cli("find", "ldap", "--parallel", 1).code == ExitCode.OK
+    assert synced_cli("find", "uid", "--parallel", 1).code == ExitCode.OK
     endpoints = [request.path.rpartition("/")[2] for request in synced_cli.requests if "/nodes/" in request.path]
     assert endpoints.count("etags") == 3 + 1  # The masker reads the values of one node, which overrides may hide.
     # Three different astute documents, two different globals, and one ldap.

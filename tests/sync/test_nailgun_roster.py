@@ -100,7 +100,7 @@ def test_node_status_decides_whether_a_failure_is_fatal(
 ) -> None:
     """U14: the failure of a ready node is only a warning."""
     nailgun.get_node("2")["status"] = status
-    (nodes_dir / "node-2/etc/hiera/globals.yaml").write_text("a: [")
+    (nodes_dir / "node-2/etc/fuel/cluster/5/astute.yaml").write_text("a: [")
     result = cli("sync", "--env", 5, "--from", nodes_dir, "--nailgun", nailgun.url, "--stage", "main")
     assert result.code == code, result.out
     assert ("warning:" in result.out.splitlines()[-1]) == (code is ExitCode.OK)

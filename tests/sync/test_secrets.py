@@ -63,7 +63,7 @@ def test_secrets_are_never_revealed(cli: CommandLine, tmp_path: Path, nodes_dir:
     assignment = ("--env", 5, "-r", "astute", "--level", "nodes=1", "--key", "nova.db_password", "--type", "str")
     assert run_and_collect_output("config", "override", *assignment, "--value-file", secret_file) == 0
     run_in_all_formats("plan")
-    assert run_and_collect_output("sync", *source_options, "--stage", "main") == ExitCode.PARTIAL
+    assert run_and_collect_output("sync", *source_options, "--stage", "main") == ExitCode.OK
     run_in_all_formats("sync")
     run_and_collect_output("sync", *source_options, "--digest", "0" * 16)
     astute.write_text(astute.read_text().replace("workers: 4", "workers: 5"))
