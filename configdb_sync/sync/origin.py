@@ -176,10 +176,7 @@ def _find_origin_from_base_files(leaf: OverriddenLeaf, evidence: Evidence) -> Or
         return Origin.FUEL if is_computed_by_fuel else Origin.UNKNOWN
     if evidence.is_globals:
         return Origin.COPY
-    is_in_fuels_block = isinstance(evidence.get_fuel_value(leaf.path[:1]), dict)
-    is_added_to_both = is_in_fuels_block and leaf.node_value is ABSENT and evidence.get_fuel_value(leaf.path) is ABSENT
-    has_same_value_below = is_added_to_both or evidence.is_fuel_value(leaf.path, leaf.node_value)
-    return Origin.OVERRIDE if has_same_value_below else Origin.UNKNOWN
+    return Origin.OVERRIDE if evidence.is_fuel_value(leaf.path, leaf.node_value) else Origin.UNKNOWN
 
 
 def _has_overridden_input(leaf: OverriddenLeaf, evidence: Evidence) -> bool:

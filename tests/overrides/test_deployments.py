@@ -186,7 +186,8 @@ class TestCopies:
         assert fuel.look_up_all("storage.size") == {"small"}
         assert fuel.list_findings() == []
 
-    def test_key_that_a_rule_added_to_a_copied_block_ends_with_it(self, fuel: Fuel) -> None:
+    def test_key_that_a_rule_added_to_a_copied_block_is_reported(self, fuel: Fuel) -> None:
+        """Such a rule goes only to the plugin's file, so no base file can say who wrote the key there."""
         fuel.plugins[run_copying_plugin] = "pre"
         fuel.deploy()
         set_for_an_hour(fuel, {"storage.added": "big"})
@@ -194,6 +195,7 @@ class TestCopies:
         fuel.deploy()
         fuel.cloud.clock.advance(HOUR)
         fuel.deploy()
+        fuel.follow_advice(fuel.list_findings("unknown-origin")[0], "--accept-configdb")
         assert (fuel.look_up_all("storage.added"), fuel.list_findings()) == ({None}, [])
 
     def test_copied_block_follows_another_tools_override(self, fuel: Fuel) -> None:
