@@ -256,7 +256,7 @@ def decide_document(
         )
     effective = merge_levels([*outer_levels, (node_values.values, overrides)])
     file_values: Document = {} if file is None else file.values
-    target = _add_kept_changes(effective, node_values)
+    target = _add_kept_changes(effective, node_values, keys_in_force)
     undecided_leaves = _find_undecided_leaves(node_values, target, keys_in_force)
     if undecided_leaves:
         target = replace_leaves(target, undecided_leaves, file_values)
@@ -304,7 +304,7 @@ def _find_undecided_leaves(
     return undecided_leaves
 
 
-def _add_kept_changes(effective: Document, node_values: NodeValues) -> Document:
+def _add_kept_changes(effective: Document, node_values: NodeValues, keys_in_force: Collection[KeyPath]) -> Document:
     """Return the effective data with the changes that stay on the node, unless an override hides them."""
     if node_values.kept_values is None:
         return effective
@@ -313,6 +313,7 @@ def _add_kept_changes(effective: Document, node_values: NodeValues) -> Document:
         for path in find_changed_paths(dict(node_values.values), dict(node_values.kept_values))
         if isinstance(get_value(effective, path[:-1]), dict)
         and is_json_equal(get_value(effective, path), get_value(node_values.values, path))
+        and not any(is_overlapping(key, path) for key in keys_in_force)
     }
     return replace_leaves(effective, leaves, effective)
 

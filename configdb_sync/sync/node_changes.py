@@ -27,15 +27,13 @@ from configdb_sync.sync.digest_records import EMPTY_RECORD
 from configdb_sync.sync.node_overrides import RunRules
 from configdb_sync.sync.node_work import SourceDocument
 from configdb_sync.sync.origin import Evidence, Origin, find_origin
-from configdb_sync.sync.plugin_copies import is_plugin_file
+from configdb_sync.sync.plugin_copies import is_operator_file, is_plugin_file, may_have_copies
 from configdb_sync.sync.record_recovery import is_changed_externally
 from configdb_sync.sync.remote_node import RemoteNode
 from configdb_sync.sync.run_options import ChangeHandling, RunOptions, Stage
 from configdb_sync.sync.three_way_merge import OverriddenLeaf, replace_leaves
 
 _MAX_KEYS_LENGTH = 1000
-_DEPLOYED_OVERRIDE_FILES = ("override/configuration", "override/plugins")
-"""The data sources below ``override/`` that belong to Fuel and its plugins. The others are there for operators."""
 
 Leaves = Mapping[KeyPath, JsonOrAbsent]
 
@@ -80,8 +78,13 @@ def handle_node_changes(
     is_undo = options.node_changes is ChangeHandling.UNDO
     if is_undo and is_known:
         return _undo_edits(source, node_values, stored, replace_leaves(stored, edits, stored), rules.masker)
-    if is_changed and options.node_changes is not ChangeHandling.UPLOAD:
+    if is_changed and is_undo:
+        digest = compute_values_digest(stored, source.document)
+        node_values = replace(node_values, values=stored, digest=digest, kept_values=values)
+    elif is_changed and options.node_changes is ChangeHandling.KEEP:
         node_values = _keep_changes(source, node_values, stored, rules)
+        if is_known and node_values.digest != stored_digest:
+            edits = _find_earlier_values(replace_leaves(stored, edits, stored), node_values.values)
     elif is_changed and is_known and stored_digest == uploaded_digest:
         edits = _find_earlier_values(replace_leaves(stored, edits, stored), values)
         if options.stage is not None:
@@ -93,14 +96,19 @@ def handle_node_changes(
 def _keep_changes(source: SourceDocument, node_values: NodeValues, stored: Document, rules: RunRules) -> NodeValues:
     """Return the stored values, with the file's changes kept apart.
 
-    A plugin's task may add a key after the last stage. Rules are rendered on the stored values, so that key is uploaded
-    if a rule names it. Otherwise it would hide the rule unnoticed (F8).
+    The stored top-level keys decide which files a rule goes to. If a rule names a key that is new in the file, that key
+    is therefore uploaded, or it would hide the rule. So is the removal of such a key by a plugin's task after the last
+    stage, or the rule would bring back the outdated block (F8).
     """
-    values = dict(stored)
+    rule_keys = {rule.key[0] for rule in rules.rule_set.rules if not rule.is_expired(rules.now)}
+    moved_keys = node_values.values.keys() - stored.keys()
     if is_plugin_file(source.data_source):
-        new_keys = {rule.key[0] for rule in rules.rule_set.rules if not rule.is_expired(rules.now)} - stored.keys()
-        values |= {key: value for key, value in node_values.values.items() if key in new_keys}
+        moved_keys |= stored.keys() - node_values.values.keys()
+    blocks: Leaves = {(key,): node_values.values.get(key, ABSENT) for key in sorted(moved_keys & rule_keys)}
+    values = replace_leaves(stored, blocks, stored)
     digest = compute_values_digest(values, source.document)
+    if digest == node_values.digest:
+        return node_values
     return replace(node_values, values=values, digest=digest, kept_values=node_values.values)
 
 
@@ -137,10 +145,7 @@ def _is_written_by_deployment(source: SourceDocument, stage: Stage | None) -> bo
     if stage is Stage.POST:
         # A node is ready again after its last task, so its status says nothing. Nailgun can vouch for a base file.
         return source.is_rewritten and (source.is_deploying or not source.evidence.is_base_file)
-    is_hand_written = source.data_source.startswith("override/") and not source.data_source.startswith(
-        _DEPLOYED_OVERRIDE_FILES
-    )
-    if is_hand_written and stage is Stage.PRE:
+    if is_operator_file(source.data_source) and stage is Stage.PRE:
         return False
     if source.data_source == GLOBALS:
         return source.is_deploying and stage is Stage.MAIN and source.is_rewritten
@@ -254,8 +259,8 @@ def find_unrecorded_keys(source: SourceDocument) -> list[KeyPath]:
         return []
     record = source.record or EMPTY_RECORD
     recorded_keys = [record.overridden]
-    if is_plugin_file(source.data_source) and not source.has_lost_record:
-        # A plugin that copies the text of a base file copies its marker too.
+    if may_have_copies(source.data_source) and not source.has_lost_record:
+        # Whoever copies the text of a base file copies its marker too.
         recorded_keys += source.evidence.base_overrides
     recorded_paths = [
         path

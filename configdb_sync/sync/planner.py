@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
@@ -317,10 +318,10 @@ class NodePlanner:
                 plan.unsafe_changes.append(change)
                 plan.problems.append(build_unsafe_error(change, is_upload_only=True))
             else:
-                # The operator has reviewed this change, so the overview must not show it as someone's edit.
-                shrunken_documents[name] = loaded._replace(
-                    node_values=replace(loaded.node_values, is_changed_on_node=False)
-                )
+                # The operator has reviewed this change, so it is no edit to show in the overview or to restore.
+                earlier_edits = {} if loaded.source.record is None else loaded.source.record.values_before_edits
+                approved = replace(loaded.node_values, is_changed_on_node=False, values_before_edits=earlier_edits)
+                shrunken_documents[name] = loaded._replace(node_values=approved)
         return shrunken_documents
 
     def _follow_plugin_copies(
@@ -533,7 +534,8 @@ class NodePlanner:
         updates_overrides = rendering is not None and rendering.is_changed(data_source)
         if rendering is not None and updates_overrides:
             overrides = rendering.update_document(data_source, overrides)
-        keys_in_force = rendering.list_overridden_keys(data_source) if rendering and node_values.unknown_leaves else ()
+        may_keep_file_values = bool(node_values.unknown_leaves) or node_values.kept_values is not None
+        keys_in_force = rendering.list_overridden_keys(data_source) if rendering and may_keep_file_values else ()
         outer_levels = remote.get_outer_levels(data_source)
         decision = decide_document(document, node_values, outer_levels, overrides, record, keys_in_force=keys_in_force)
         if context.source.supports_writes:
@@ -628,9 +630,15 @@ def _is_affected_by_overrides(node: _NodeInputs, error: ConfigDBSyncError, rende
         return True
     if rendering is None:
         return isinstance(error, ConfigDBError) or node.remote.has_overrides(data_source)
-    # Puppet may be able to read a file that we cannot parse, so any mention of an overridden key counts.
-    is_mentioned = any(key[0].encode(errors="replace") in content for key in rendering.targets)
-    return is_mentioned or bool(rendering.list_overridden_keys(data_source))
+    # Puppet may be able to read a file that we cannot parse, so only its text can show what it hides.
+    may_hide_override = any(_may_define_key(content, key[0]) for key in rendering.targets)
+    return may_hide_override or bool(rendering.list_overridden_keys(data_source))
+
+
+def _may_define_key(content: bytes, key: str) -> bool:
+    """Return whether YAML text has a key at any depth. ``lma::debug`` and ``debug_level`` are not ``debug``."""
+    pattern = rf"""(?<![\w:./-]){re.escape(key)}["']?\s*:(?!:)"""
+    return re.search(pattern, content.decode(errors="replace")) is not None
 
 
 def _iter_document_notes(loaded: LoadedDocument, stored_digest: str, get_masker: Callable[[], Masker]) -> Iterator[str]:

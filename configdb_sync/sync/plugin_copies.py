@@ -6,7 +6,8 @@ task again after the rule has ended does not help, because its lookup finds its 
 
 So the node's ledger notes each value that appears in a plugin's file while we have written the same one to another
 file, the *input*. When the input changes, the copy follows it if the plugin took the whole block. A single equal value
-may be a coincidence, so it stays in the file as one of unknown origin.
+may be a coincidence, so it stays in the file as one of unknown origin. So does any copy in an operator's file, such as
+``override/common``, because it may be there to make the override permanent.
 """
 
 from __future__ import annotations
@@ -15,6 +16,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
 from configdb_sync.common.jsonvalues import ABSENT, JsonOrAbsent, is_json_equal
+from configdb_sync.hiera.layers import is_caller_specific
 from configdb_sync.inventory.keys import get_value, is_prefix
 from configdb_sync.overrides.ledger import PluginCopy, compute_digest
 from configdb_sync.overrides.node_data import Documents
@@ -28,6 +30,17 @@ from configdb_sync.sync.three_way_merge import iter_written_leaves, replace_leav
 def is_plugin_file(data_source: str) -> bool:
     """Return whether a data source is one that the tasks of plugins write."""
     return data_source.startswith("plugins/") or data_source == "override/plugins"
+
+
+def is_operator_file(data_source: str) -> bool:
+    """Return whether a data source is one that Fuel leaves to operators. Some plugins write there too."""
+    is_deployed = data_source.startswith(("override/configuration", "override/plugins"))
+    return data_source.startswith("override/") and not is_deployed
+
+
+def may_have_copies(data_source: str) -> bool:
+    """Return whether a data source is written by someone other than Fuel, who may have looked up an override."""
+    return is_plugin_file(data_source) or is_operator_file(data_source) or is_caller_specific(data_source)
 
 
 def follow_copies(
@@ -52,7 +65,7 @@ def follow_copies(
         for copy in (*new_copies, *sorted(rendering.data.ledger.plugin_copies))
         if _has_value(copy, own_values, copy.data_source)
         and not _has_value(copy, own_values, copy.input_source)  # Otherwise it is Fuel's own value by now.
-        and (copy.is_whole_block or accept is not Accept.NODE)
+        and (_is_certain(copy) or accept is not Accept.NODE)
     }
     # A corrected copy stays listed until the next run, in case this one is killed before it writes the file.
     ledger_copies = set(current_copies.values())
@@ -62,21 +75,21 @@ def follow_copies(
             continue
         value = get_value(rendering.effective, (copy.input_source, *copy.key))
         document = corrected.get(copy.data_source, documents[copy.data_source])
-        is_certain = copy.is_whole_block or accept is Accept.CONFIGDB
+        is_certain = _is_certain(copy) or accept is Accept.CONFIGDB
         corrected[copy.data_source] = _replace_copy(document, copy, value, is_certain=is_certain)
         ledger_copies.add(copy._replace(digest=compute_digest(value)))  # The new value may be an override too.
     return frozenset(ledger_copies), corrected
 
 
 def _find_new_copies(documents: Mapping[str, LoadedDocument], stored_values: Documents) -> Iterator[PluginCopy]:
-    """Yield the values that are new in a plugin's file, and that earlier runs wrote to the same key of another file."""
+    """Yield the values that are new in a file, and that earlier runs wrote to the same key of another file."""
     inputs = [
         (name, key, state)
         for name, (source, _) in documents.items()
         if source.record is not None
         for key, state in source.record.overridden.items()
     ]
-    for name in filter(is_plugin_file, stored_values):
+    for name in filter(may_have_copies, stored_values):
         before, after = stored_values[name], documents[name].node_values.values_in_file
         for input_source, key, state in inputs:
             if input_source == name or key not in after:
@@ -88,6 +101,11 @@ def _find_new_copies(documents: Mapping[str, LoadedDocument], stored_values: Doc
                 # Plugins often write a part of a block, so a missing key means something only in a whole one.
                 if is_new and is_json_equal(value, leaf.file_value) and (is_whole_block or value is not ABSENT):
                     yield PluginCopy(name, leaf.path, input_source, compute_digest(value), is_whole_block)
+
+
+def _is_certain(copy: PluginCopy) -> bool:
+    """Return whether a copy may follow its input without asking the operator."""
+    return copy.is_whole_block and is_plugin_file(copy.data_source)
 
 
 def _is_copy_of_block(block: JsonOrAbsent, state: OverriddenKey) -> bool:

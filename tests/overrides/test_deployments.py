@@ -53,6 +53,12 @@ def set_for_an_hour(fuel: Fuel, rules: dict[str, Any]) -> None:
     fuel.cloud.env.overrides.set_many(rules, all_nodes=True, duration="1h", new_key=True)
 
 
+def enable_data_source(cloud: Cloud, source: str) -> None:
+    """Sync one of the default data sources that a ``Cloud`` omits for speed."""
+    cloud.close()
+    cloud.settings["data_sources"] = [entry for entry in cloud.settings["data_sources"] if entry != f"-{source}"]
+
+
 def list_files_with(fuel: Fuel, text: str) -> list[str]:
     return [source for source in HIERARCHY if text in str(fuel.cloud.read(2, source))]
 
@@ -154,6 +160,8 @@ class TestShrinkingFiles:
         assert len(fuel.cloud.read_effective(2, COMPUTED)) == 2
         assert not assert_overview_is_sum_of_nodes(fuel.cloud)["2"].uploaded_edits
         assert fuel.list_findings() == []
+        fuel.cloud.sync(node_changes="undo")
+        assert len(fuel.cloud.read(2, COMPUTED)) == 2
 
     @pytest.mark.parametrize("key", ["endpoint", "added", "limits.low"])
     def test_rule_is_written_and_no_removed_key_returns(self, fuel: Fuel, key: str) -> None:
@@ -228,6 +236,38 @@ class TestCopies:
         fuel.deploy()
         assert (fuel.look_up(1, "workers"), fuel.look_up(2, "workers"), fuel.list_findings()) == (8, workers, [])
 
+    @pytest.mark.parametrize("source", ["override/common", "override/node"])
+    @pytest.mark.parametrize(("side", "size"), [("node", "big"), ("configdb", "small")])
+    @pytest.mark.parametrize("has_marker", [False, True])
+    def test_copy_in_an_operators_file_is_only_reported(
+        self, fuel: Fuel, source: str, side: str, size: str, has_marker: bool
+    ) -> None:
+        enable_data_source(fuel.cloud, source)
+        set_for_an_hour(fuel, {"storage.size": "big"})
+        fuel.deploy()
+        fuel.cloud.write(2, source, {"storage": fuel.look_up(2, "storage")})
+        if has_marker:
+            shutil.copy(fuel.cloud.path(2), fuel.cloud.path(2, source))
+        fuel.deploy()
+        fuel.cloud.clock.advance(HOUR)
+        fuel.deploy()
+        (finding,) = fuel.list_findings("unknown-origin")
+        assert (finding.data_source, fuel.cloud.read(2, source)["storage"]["size"]) == (source, "big")
+        fuel.follow_advice(finding, f"--accept-{side}")
+        fuel.deploy()
+        assert (fuel.cloud.read(2, source)["storage"]["size"], fuel.list_findings("unknown-origin")) == (size, [])
+
+    def test_option_that_fuel_has_taken_over_is_no_copy(self, fuel: Fuel) -> None:
+        enable_data_source(fuel.cloud, "override/configuration/cluster")
+        set_for_an_hour(fuel, {"nova.conf:DEFAULT/debug": "True"})
+        fuel.deploy()
+        options = fuel.cloud.read(2, "override/node")
+        fuel.cloud.write(2, "override/configuration/cluster", options)
+        fuel.cloud.clock.advance(HOUR)
+        fuel.deploy()
+        assert fuel.cloud.read_effective(2, "override/configuration/cluster") == options
+        assert fuel.list_findings("unknown-origin") == []
+
     def test_copy_ends_wherever_the_sync_is_killed(self, cloud: Cloud) -> None:
         for kill_after in range(0, 30, 2):
             cloud.path(2, COPIED).unlink(missing_ok=True)
@@ -286,6 +326,13 @@ class TestFaults:
         assert fuel.run_stage("main").code == code
         assert [(finding.kind, finding.node) for finding in fuel.list_findings()] == [("node-failed", "2")]
 
+    def test_unusable_file_hides_only_keys_of_the_same_name(self, fuel: Fuel) -> None:
+        set_for_an_hour(fuel, {"workers": 8})
+        other_keys = ["api_workers: 1", "workers_max: 1", "lma::workers: 1", "workers::max: 1", "kind: workers"]
+        for line in [*other_keys, "workers: 1", '"workers" : 1', "<<: {workers: 1}"]:
+            fuel.cloud.path(2, COMPUTED).write_text(f"{line}\nlimit: .inf\n")
+            assert fuel.run_stage("main").code == (ExitCode.OK if line in other_keys else ExitCode.PARTIAL), line
+
     def test_deployment_repairs_a_broken_globals_file(self, fuel: Fuel) -> None:
         set_for_an_hour(fuel, {"storage.size": "big"})
         fuel.cloud.path(2, "globals").write_text("storage: [\n")
@@ -334,9 +381,49 @@ def test_node_that_fuel_has_moved_may_have_the_value_of_its_old_override(cloud: 
     assert cloud.read_effective(2)["workers"] == 8
 
 
-def test_command_writes_its_rule_to_a_plugins_file_that_no_sync_has_seen(cloud: Cloud) -> None:
-    cloud.write(2, COPIED, {"workers": 3, "other": 1})
-    assert cloud.cli("override", "set", "workers=8", "--node", 2, "--sync").code == ExitCode.OK
-    assert cloud.read(2, COPIED) == {"workers": 8, "other": 1}
-    assert cloud.cli("override", "unset", "workers", "--node", 2, "--sync").code == ExitCode.OK
-    assert cloud.read(2, COPIED) == {"workers": 3, "other": 1}
+class TestChangesThatNoSyncHasSeen:
+    """``--sync`` and ``watch --apply`` do not upload a node's changes, but no such change may hide an override."""
+
+    @pytest.mark.parametrize("source", [COPIED, "override/common", "override/node", "globals"])
+    @pytest.mark.parametrize("is_known_file", [False, True])
+    def test_rule_is_written_to_a_new_key(self, cloud: Cloud, source: str, is_known_file: bool) -> None:
+        enable_data_source(cloud, source)
+        cloud.path(2, source).unlink(missing_ok=True)
+        if is_known_file:
+            cloud.write(2, source, {"other": 0})
+        cloud.sync()
+        cloud.write(2, source, {"workers": 3, "other": 1})
+        assert cloud.cli("override", "set", "workers=8", "--node", 2, "--sync").code == ExitCode.OK
+        assert cloud.read(2, source) == {"workers": 8, "other": 1}
+        assert cloud.read_effective(2, source).get("other") != 1
+        assert cloud.cli("override", "unset", "workers", "--node", 2, "--sync").code == ExitCode.OK
+        assert cloud.read(2, source) == {"workers": 3, "other": 1}
+        if is_known_file:
+            cloud.sync(node_changes="undo")
+            assert cloud.read(2, source) == {"other": 0}
+
+    def test_rule_is_written_to_a_new_key_in_a_known_block(self, cloud: Cloud) -> None:
+        cloud.write(2, COPIED, {"nova": {"other": 0}})
+        cloud.sync()
+        cloud.write(2, COPIED, {"nova": {"other": 1, "port": 3}})
+        assert cloud.cli("override", "set", "nova.port=8", "--node", 2, "--sync").code == ExitCode.OK
+        assert cloud.read(2, COPIED) == {"nova": {"other": 1, "port": 8}}
+
+    @pytest.mark.parametrize("is_raw", [False, True])
+    def test_override_that_repeats_the_stored_value_hides_an_edit(self, cloud: Cloud, is_raw: bool) -> None:
+        cloud.write(2, "astute", cloud.read(2) | {"workers": 3})
+        if is_raw:
+            cloud.call_api("PUT", None, "overrides", {"workers": 2})
+        else:
+            cloud.env.overrides.set("workers", 2, node=2)
+        for _ in range(2):
+            cloud.sync(node_changes="keep")
+            assert cloud.read(2)["workers"] == 2
+
+    def test_rule_brings_back_no_block_that_a_plugin_has_dropped(self, cloud: Cloud) -> None:
+        other_values = dict.fromkeys("abcd", 1)
+        cloud.write(2, COPIED, {"nova": cloud.read(2)["nova"], **other_values})
+        cloud.sync()
+        cloud.write(2, COPIED, other_values)
+        assert cloud.cli("override", "set", "nova.port=8", "--node", 2, "--sync").code == ExitCode.OK
+        assert (cloud.read(2, COPIED), cloud.read(2)["nova"]["port"]) == (other_values, 8)
