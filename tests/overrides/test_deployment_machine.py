@@ -8,7 +8,8 @@ from __future__ import annotations
 
 import shutil
 import tempfile
-from contextlib import ExitStack, closing
+from collections.abc import Iterator
+from contextlib import ExitStack, closing, contextmanager
 from functools import partial
 from itertools import count
 from pathlib import Path
@@ -133,7 +134,10 @@ class DeploymentMachine(RuleBasedStateMachine):
 
     @rule(index=INDEXES, node_changes=st.sampled_from(["upload", "keep"]))
     def sync_one_node(self, index: int, node_changes: Any) -> None:
-        assert not self.cloud.env.sync(node=self.pick_node(index), node_changes=node_changes).failures
+        node_id = self.pick_node(index)
+        with self.expect_no_retired_password():
+            assert not self.cloud.env.sync(node=node_id, node_changes=node_changes).failures
+        assert self.look_up_overridden_keys(node_id) == self.overrides
 
     @rule()
     def return_to_fuels_values(self) -> None:
@@ -216,15 +220,24 @@ class DeploymentMachine(RuleBasedStateMachine):
             file for file, path in paths.items() if path.exists() and any(text in path.read_text() for text in texts)
         }
 
-    def run_stage(self, stage: str, only_id: int | None = None) -> Result:
-        """Run a stage, and check that it writes every rule in force and no retired password."""
+    def look_up_overridden_keys(self, node_id: int) -> dict[str, Any]:
+        return {key: self.fuel.look_up(node_id, key) for key in self.overrides}
+
+    @contextmanager
+    def expect_no_retired_password(self) -> Iterator[None]:
+        """Check that the block writes a retired password to no file that lacked one."""
         retired_passwords = [password for password in self.fuel_passwords[:-1] if password not in str(self.overrides)]
         files_before = self.find_files_with(*retired_passwords)
-        result = self.fuel.run_stage(stage, *(("--node", only_id) if only_id else ()))
+        yield
         assert self.find_files_with(*retired_passwords) <= files_before
+
+    def run_stage(self, stage: str, only_id: int | None = None) -> Result:
+        """Run a stage, and check that it writes every rule in force and no retired password."""
+        with self.expect_no_retired_password():
+            result = self.fuel.run_stage(stage, *(("--node", only_id) if only_id else ()))
         if stage != "pre":  # That stage creates no files.
             for node_id in [only_id] if only_id else self.fuel.node_ids:
-                assert {key: self.fuel.look_up(node_id, key) for key in self.overrides} == self.overrides, result.out
+                assert self.look_up_overridden_keys(node_id) == self.overrides, result.out
         return result
 
 
