@@ -25,8 +25,6 @@ class Capabilities:
     """The server lists the digests of all documents at a level."""
     supports_empty_component_deletion: bool = True
     """The server can delete a component on the condition that it is empty."""
-    supports_concurrent_first_requests: bool = True
-    """Two clients can safely send the first request for a level at the same time."""
 
 
 EMBEDDED = Capabilities("configdb-sync")
@@ -36,7 +34,6 @@ TUNING_BOX_MASTER = Capabilities(
     supports_history=False,
     supports_etags=False,
     supports_empty_component_deletion=False,
-    supports_concurrent_first_requests=False,
 )
 
 TUNING_BOX_0_1 = Capabilities(
@@ -48,5 +45,4 @@ TUNING_BOX_0_1 = Capabilities(
     supports_history=False,
     supports_etags=False,
     supports_empty_component_deletion=False,
-    supports_concurrent_first_requests=False,
 )

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 from configdb_sync.configdb import api_paths
 from configdb_sync.configdb.client import ConfigDBClient
+from configdb_sync.configdb.connection import SerializingTransport
 from configdb_sync.configdb.model import ChangeAuthor
 from configdb_sync.errors import NotFoundError, SettingsError, UnexpectedResponseError
 from configdb_sync.http import tokens, urls
@@ -100,7 +101,7 @@ def connect(
     from configdb_sync.http.connections import HttpTransport
 
     trust = Trust(ca_file) if ca_file is not None or insecure else get_default_trust(base_url)
-    transport = HttpTransport(
+    http_transport = HttpTransport(
         base_url,
         limits=limits,
         workers=workers,
@@ -110,6 +111,7 @@ def connect(
         ca_option=CONFIGDB.ca_option,
         upgrade_to_tls=True,
     )
+    transport = SerializingTransport(http_transport, timeout=(limits or TransferLimits()).read)
     client = open_client(transport, token_source, author, policy, timing, load_login=load_login if environ else None)
     if catalog_error is not None:
         _verify_fallback_url(client, catalog_error)

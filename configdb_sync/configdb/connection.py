@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import re
 import threading
-from collections.abc import Callable, Hashable, Iterator
-from contextlib import contextmanager, nullcontext
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from typing import TypeVar
 
 from configdb_sync.common.jsonvalues import Json, hash_document
@@ -15,6 +15,7 @@ from configdb_sync.configdb.capabilities import EMBEDDED, TUNING_BOX_0_1, TUNING
 from configdb_sync.configdb.model import Component, Definition, EnvironmentBody, StoredEnvironment, parse_document
 from configdb_sync.errors import (
     ConfigDBError,
+    ConnectionLostError,
     NotFoundError,
     UnexpectedResponseError,
     UnknownNameError,
@@ -22,7 +23,7 @@ from configdb_sync.errors import (
 )
 from configdb_sync.http import json_bodies
 from configdb_sync.http.session import ApiCall, ApiSession
-from configdb_sync.http.transport import HttpResponse
+from configdb_sync.http.transport import HttpRequest, HttpResponse, Transport
 
 T = TypeVar("T")
 
@@ -36,7 +37,6 @@ class ServerConnection:
         self._session = session
         self._capabilities: Capabilities | None = None
         self._detection_lock = threading.Lock()
-        self._first_request_lock = FirstRequestLock()
 
     @property
     def base_url(self) -> str:
@@ -149,16 +149,9 @@ class ServerConnection:
 
     @contextmanager
     def guard_level_request(self, env_id: int, levels: LevelPath, definition_id: int | None) -> Iterator[None]:
-        """Wrap a request for the documents at a level.
-
-        Until one request for the level has succeeded, requests are sent one at a time, unless the server is known to
-        handle them concurrently. A 404 becomes an ``UnknownNameError`` that names the missing object.
-        """
-        allows_concurrency = self._capabilities is not None and self._capabilities.supports_concurrent_first_requests
-        lock_key = (env_id, levels) if levels else (env_id, levels, definition_id)
+        """Turn the 404 of a request for a level's documents into an ``UnknownNameError`` that names what is missing."""
         try:
-            with nullcontext() if allows_concurrency else self._first_request_lock.hold(lock_key):
-                yield
+            yield
         except NotFoundError as error:
             raise self._explain_not_found(error, env_id, levels, definition_id) from None
 
@@ -198,27 +191,39 @@ def _is_embedded_server(response: HttpResponse) -> bool:
     return _EMBEDDED_SERVER_HEADER.match(response.headers.get("server-product", "")) is not None
 
 
-class FirstRequestLock:
-    """Serializes requests with the same key until one of them succeeds.
+class SerializingTransport:
+    """Sends one request at a time, until the server identifies itself as the embedded one (U6, R1). Thread-safe.
 
-    tuning-box corrupts its data if the first two requests for a level arrive at the same time (U6, R1).
+    tuning-box inserts missing rows without a lock, even for a GET. On PostgreSQL, overlapping requests leave duplicate
+    rows, which break a level for good. On SQLite, they fail with "database is locked", even for different nodes.
+
+    A request waits at most ``timeout`` seconds for its turn, so that the timeouts of a hung server do not add up.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, transport: Transport, timeout: float) -> None:
+        self._transport = transport
+        self._timeout = timeout
         self._lock = threading.Lock()
-        self._completed_keys: set[Hashable] = set()
-        self._locks: dict[Hashable, threading.RLock] = {}
+        self._allows_concurrency = False
 
-    @contextmanager
-    def hold(self, key: Hashable) -> Iterator[None]:
-        """Hold the reentrant lock for ``key``, unless a request with this key has already succeeded."""
-        with self._lock:
-            lock = None if key in self._completed_keys else self._locks.setdefault(key, threading.RLock())
-        if lock is None:
-            yield
-            return
-        with lock:
-            yield
-            with self._lock:
-                self._completed_keys.add(key)
-                self._locks.pop(key, None)
+    @property
+    def base_url(self) -> str:
+        """The server's URL, without credentials."""
+        return self._transport.base_url
+
+    def send(self, request: HttpRequest) -> HttpResponse:
+        """Send a request; see ``Transport.send``. Raises ``ConnectionLostError`` if its turn does not come in time."""
+        if self._allows_concurrency:
+            return self._transport.send(request)
+        if not self._lock.acquire(timeout=self._timeout):
+            raise ConnectionLostError(f"{self.base_url}: still busy with earlier requests after {self._timeout:g} s")
+        try:
+            response = self._transport.send(request)
+            self._allows_concurrency |= _is_embedded_server(response)
+            return response
+        finally:
+            self._lock.release()
+
+    def close(self) -> None:
+        """Close the pooled connections."""
+        self._transport.close()

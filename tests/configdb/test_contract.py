@@ -28,6 +28,7 @@ from configdb_sync.errors import (
     SettingsError,
     UnsupportedError,
 )
+from configdb_sync.http.session import NO_RETRIES
 from tests.configdb.support import NODE
 
 _UNIQUE_IDS = itertools.count(100)
@@ -213,6 +214,24 @@ def test_concurrent_first_writes_to_a_new_node_are_all_stored(
         list(pool.map(write, [*definition_ids] * 4))
     for name, definition_id in definition_ids.items():
         assert client.get_effective(env_id, (("nodes", "77"),), definition_id) == {"a": name}
+
+
+def test_concurrent_writes_to_nodes_of_a_new_rack_need_no_retry(
+    client: ConfigDBClient, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """If they overlapped, tuning-box would find SQLite locked, or store the rack twice in PostgreSQL."""
+    monkeypatch.setattr(client._connection._session, "_policy", NO_RETRIES)
+    env_id = next(_UNIQUE_IDS)
+    component = client.create_component(f"component-{env_id}", [f"globals-{env_id}"])
+    client.create_environment(env_id, [component.id], ["racks", "nodes"])
+
+    def write_and_read(number: int) -> object:
+        levels = (("racks", str(number // 8)), ("nodes", str(number)))
+        client.put_values(env_id, levels, component.definitions[0].id, {"number": number})
+        return client.get_values(env_id, levels, component.definitions[0].id)["number"]
+
+    with ThreadPoolExecutor(8) as pool:
+        assert list(pool.map(write_and_read, range(16))) == list(range(16))
 
 
 def test_definitions_are_added_and_components_attached(
