@@ -133,6 +133,8 @@ class ConfigDBClient:
     ) -> dict[str, Definition]:
         """Return an environment's definitions by name. Pass the server's ``components`` to save a request.
 
+        The first call after an upgrade of tuning-box 0.1.0 attaches the environment's extra components (F8).
+
         Raises ``ConfigDBError`` if two definitions share a name, because the server then fails every access by name.
         """
         if components is None:
@@ -140,8 +142,7 @@ class ConfigDBClient:
         components_by_id = {component.id: component for component in components}
         definitions_by_name: dict[str, Definition] = {}
         extra_ids = [component.id for component in components if environment.has_extra_component(component)]
-        if extra_ids and self.get_capabilities().supports_updates:
-            extra_ids = []  # A newer server refuses the definitions of a component that is not attached.
+        self._attach_extra_components(environment, extra_ids)
         for component_id in (*environment.components, *extra_ids):
             if component_id not in components_by_id:
                 raise UnexpectedResponseError(
@@ -158,6 +159,12 @@ class ConfigDBClient:
                         data_source=definition.name,
                     )
         return definitions_by_name
+
+    def _attach_extra_components(self, environment: StoredEnvironment, component_ids: Sequence[int]) -> None:
+        """Attach the components if the server can, because such a server refuses even to read their documents."""
+        for component_id in component_ids:
+            if component_id not in environment.components and self.get_capabilities().supports_updates:
+                self.attach_component(environment, component_id)
 
     def add_definition(self, component_id: int, name: str) -> Definition:
         """Add a definition to a component unless one with this name exists, and return it.

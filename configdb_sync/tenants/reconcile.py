@@ -67,8 +67,8 @@ def reconcile_owners(client: ConfigDBClient, owners: DesiredOwners) -> list[str]
     component_by_definition = {
         definition.id: component.name
         for component in components
-        # An extra component is left unattached only by a server that cannot move its definition either.
-        if component.id in environment.components or not environment.has_extra_component(component)
+        # On a server that cannot move definitions, an extra component is the right place for one.
+        if not environment.has_extra_component(component) or client.get_capabilities().supports_updates
         for definition in component.definitions
     }
     actions: list[str] = []
@@ -205,20 +205,20 @@ def find_adoptable_definitions(
     Raises ``UnknownNameError`` if ConfigDB does not have the environment. Raises ``SettingsError`` if a definition is
     shared with other environments, which would lose it to the tenant's component.
     """
-    component_ids = require_environment(client, environment_id).components
+    environment = require_environment(client, environment_id)
     environments_by_component: dict[int, list[int]] = {}
     for remote_environment in client.list_environments():
         for component_id in remote_environment.components:
             environments_by_component.setdefault(component_id, []).append(remote_environment.id)
     adoptable_definitions: list[AdoptableDefinition] = []
     for component in client.list_components():
-        if component.id not in component_ids:
+        if not environment.has_component(component):
             continue
         definitions = [definition for definition in component.definitions if definition.name not in owned_names]
         if component.name == format_bookkeeping_component_name(environment_id):
             definitions = [definition for definition in definitions if definition.name != BOOKKEEPING_DATA_SOURCE]
         other_environment_ids = [
-            other_id for other_id in environments_by_component[component.id] if other_id != environment_id
+            other_id for other_id in environments_by_component.get(component.id, ()) if other_id != environment_id
         ]
         if definitions and other_environment_ids:
             id_list = ", ".join(map(str, [environment_id, *other_environment_ids]))
