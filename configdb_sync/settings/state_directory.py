@@ -75,7 +75,7 @@ class StateDirectory:
         return self.path / "mask.key"
 
     def read_mask_key(self) -> bytes:
-        """Return the HMAC key for masking secrets, generating it on first use."""
+        """Return the key for masking secrets and for the status page's cookies, generating it on first use."""
         return _read_or_create_secret(self.mask_key_file)
 
     @property

@@ -165,7 +165,8 @@ class _Authentication:
         """Return the sign-in for operators, or None if the pages need none."""
         if self.options.auth == "keystone":
             environ, in_slot = self.session.environ, self.admin_bulkhead.take_slot()
-            cloud, secret_key = clouds.read(environ), self.session.state.read_tenants_key()
+            # This key exists before the service starts. One that a worker created would look like a changed setting.
+            cloud, secret_key = clouds.read(environ), self.session.state.read_mask_key()
             return KeystoneSessions(cloud, access, secret_key, in_slot(log_in), in_slot(partial(revoke, environ)))
         operator_access = self._create_operator_access()
         return TokenSessions(operator_access) if isinstance(operator_access, TokenAccess) else None

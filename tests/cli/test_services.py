@@ -12,6 +12,7 @@ import socket
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
+from typing import Any
 from unittest.mock import Mock
 
 import pytest
@@ -22,6 +23,7 @@ from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.plugin.fuel_settings import Master
 from configdb_sync.plugin.units import Systemd
 from configdb_sync.settings.loader import read_settings
+from configdb_sync.tenant_service.startup import TenantServiceOptions, _build_service
 from tests.lab.certificates import create_master_certificate
 from tests.nailgun.conftest import create_small_nailgun
 from tests.peers import fuel_master
@@ -190,6 +192,24 @@ login: {{auth_url: "{nailgun.url}/keystone/v3", default_domain_name: fuel, usern
     fingerprint_file = machine.command_line.state / "services.json"
     assert fingerprint_file.stat().st_mode & 0o777 == 0o600
     assert "CANARY" not in fingerprint_file.read_text() + machine.read_drop_in(TENANTS)
+
+
+@pytest.mark.parametrize("auth", ["keystone", "token"])
+def test_restart_by_an_upgrade_leaves_the_service_up_to_date(machine: FakeMachine, nailgun: Nailgun, auth: Any) -> None:
+    nailgun.keystone.users["lcm"] = ("secret", {})
+    machine.write_settings(f"""
+services:
+  tenants: {{enabled: true, auth: {auth}}}
+login: {{auth_url: "{nailgun.url}/keystone/v3", default_domain_name: fuel, username: lcm, password: secret}}
+""")
+    run_services("apply")
+    # The fake systemd starts nothing, so set up the sign-in as each worker does.
+    service_session = session.open_service_session()
+    service = _build_service(service_session, TenantServiceOptions(auth=auth))
+    with contextlib.closing(service_session.open_registry(connections=1)) as registry:
+        assert service.status_page is not None
+        assert service.status_page(registry).sessions(service.access()) is not None
+    assert "tenants: on in the settings, running, up to date" in run_services("status")
 
 
 def test_fingerprints_of_a_newer_version_are_refused(machine: FakeMachine) -> None:

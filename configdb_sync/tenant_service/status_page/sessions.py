@@ -215,7 +215,7 @@ class KeystoneSessions(Sessions):
             raise build_unauthorized_error() from None
 
     def _create_cipher(self) -> Fernet:
-        # The tenants' tokens are HMACs under the same secret, so the label goes into the other argument.
+        # Masked values are HMACs under the same secret, so the label goes into the other argument.
         return Fernet(base64.urlsafe_b64encode(hmac.digest(b"status page", self.secret_key, "sha256")))
 
 
