@@ -16,11 +16,11 @@ from configdb_sync.errors import ConfigDBError, ConfigDBSyncError, DocumentError
 from configdb_sync.hiera import hierarchy
 from configdb_sync.hiera.data_sources import SUFFIX, NodeMap, map_data_sources_to_files
 from configdb_sync.hiera.documents import HieraDocument
-from configdb_sync.hiera.keys import format_key
+from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.hiera.layers import LayerBuilder
 from configdb_sync.hiera.layouts import NodeFacts, detect_layout, extract_facts
 from configdb_sync.hiera.marker import read_marker
-from configdb_sync.inventory.keys import get_value
+from configdb_sync.inventory.keys import get_value, is_overlapping
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.nodes.node_files import NodeSnapshot, SkippedNode
 from configdb_sync.overrides.derived_values import GLOBALS
@@ -534,8 +534,7 @@ class NodePlanner:
         updates_overrides = rendering is not None and rendering.is_changed(data_source)
         if rendering is not None and updates_overrides:
             overrides = rendering.update_document(data_source, overrides)
-        may_keep_file_values = bool(node_values.unknown_leaves) or node_values.kept_values is not None
-        keys_in_force = rendering.list_overridden_keys(data_source) if rendering and may_keep_file_values else ()
+        keys_in_force = _list_keys_in_force(loaded, rendering)
         outer_levels = remote.get_outer_levels(data_source)
         decision = decide_document(document, node_values, outer_levels, overrides, record, keys_in_force=keys_in_force)
         if context.source.supports_writes:
@@ -613,6 +612,22 @@ def _fetch_outdated_values(documents: Mapping[str, LoadedDocument | None], remot
         for source, node_values in filter(None, documents.values())
         if node_values.kept_values is not None or node_values.digest != remote.get_values_digest(source.data_source)
     }
+
+
+def _list_keys_in_force(loaded: LoadedDocument, rendering: Rendering | None) -> list[KeyPath]:
+    """Return the overridden keys at which a file may keep neither a change nor a value of unknown origin (F8)."""
+    source, node_values = loaded
+    if rendering is None or (not node_values.unknown_leaves and node_values.kept_values is None):
+        return []
+    keys = rendering.list_overridden_keys(source.data_source)
+    # If the recorded values lack a key, its rule goes to another file. A value that stayed here could hide it.
+    hiding_paths = [
+        path
+        for path in node_values.unknown_leaves
+        for rule in rendering.applied.get(path[0], ())
+        if rule.data_source is None and is_overlapping(rule.key, path)
+    ]
+    return [*keys, *hiding_paths]
 
 
 def _uses_hiera_backend(node_facts: NodeFacts) -> bool:

@@ -15,7 +15,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
-from configdb_sync.common.jsonvalues import ABSENT, JsonOrAbsent, is_json_equal
+from configdb_sync.common.jsonvalues import ABSENT, Document, JsonOrAbsent, is_json_equal
 from configdb_sync.hiera.layers import is_caller_specific
 from configdb_sync.inventory.keys import get_value, is_prefix
 from configdb_sync.overrides.ledger import PluginCopy, compute_digest
@@ -128,7 +128,9 @@ def _has_value(copy: PluginCopy, documents: Documents, data_source: str) -> bool
 def _is_outdated(copy: PluginCopy, rendering: Rendering) -> bool:
     """Return whether neither the input nor an override of the plugin's file still has the copied value."""
     is_overridden = any(is_prefix(key, copy.key) for key in rendering.list_overridden_keys(copy.data_source))
-    if is_overridden and _has_value(copy, rendering.effective, copy.data_source):
+    # The rule of an added key moves to the plugin's file once that has the key. Then there is no input to follow.
+    has_rule_moved = copy.key[0] not in rendering.effective.get(copy.input_source, {})
+    if is_overridden and (has_rule_moved or _has_value(copy, rendering.effective, copy.data_source)):
         return False
     return not _has_value(copy, rendering.effective, copy.input_source)
 
@@ -141,9 +143,13 @@ def _replace_copy(
     if not is_certain and source.document is not None:
         file_value = get_value(source.document.values, copy.key)
         node_values = replace(node_values, unknown_leaves={**node_values.unknown_leaves, copy.key: file_value})
+    # A block that stays in the file must stay in its values, if only empty, so that rules on its other keys go there.
+    kept_blocks: Document = {copy.key[0]: {}} if not is_certain else {}
     if node_values.kept_values is not None:
-        node_values = replace(node_values, kept_values=replace_leaves(node_values.kept_values, {copy.key: value}, {}))
+        node_values = replace(
+            node_values, kept_values=replace_leaves(node_values.kept_values, {copy.key: value}, kept_blocks)
+        )
     if _has_value(copy, {copy.data_source: node_values.values}, copy.data_source):
-        values = replace_leaves(node_values.values, {copy.key: value}, {})
+        values = replace_leaves(node_values.values, {copy.key: value}, kept_blocks)
         node_values = replace(node_values, values=values, digest=compute_values_digest(values, source.document))
     return LoadedDocument(source, node_values)

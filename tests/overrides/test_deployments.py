@@ -268,6 +268,35 @@ class TestCopies:
         assert fuel.cloud.read_effective(2, "override/configuration/cluster") == options
         assert fuel.list_findings("unknown-origin") == []
 
+    @pytest.mark.parametrize("has_ended", [False, True])
+    def test_copy_of_an_added_key_does_not_hide_the_next_rule(self, fuel: Fuel, has_ended: bool) -> None:
+        set_for_an_hour(fuel, {"added": "first"})
+        fuel.deploy()
+        fuel.cloud.write(2, COPIED, {"added": "first", "other": 1})
+        fuel.deploy()
+        if has_ended:
+            fuel.cloud.clock.advance(HOUR)
+            fuel.deploy()
+        set_for_an_hour(fuel, {"added": "second"})
+        fuel.deploy()
+        assert (fuel.look_up_all("added"), fuel.list_findings()) == ({"second"}, [])
+        fuel.cloud.clock.advance(HOUR)
+        fuel.deploy()
+        assert fuel.look_up(2, "added") == (None if has_ended else "second")
+        assert len(fuel.list_findings("unknown-origin")) == (0 if has_ended else 1)
+
+    def test_copy_of_an_added_block_does_not_hide_a_rule_on_another_of_its_keys(self, fuel: Fuel) -> None:
+        set_for_an_hour(fuel, {"added.first": 1})
+        fuel.deploy()
+        fuel.cloud.write(2, COPIED, {"added": {"first": 1}, "other": 1})
+        fuel.deploy()
+        fuel.cloud.clock.advance(HOUR)
+        fuel.deploy()
+        set_for_an_hour(fuel, {"added.second": 2})
+        fuel.deploy()
+        assert fuel.look_up_all("added.second") == {2}
+        assert fuel.look_up(2, "added.first") == 1
+
     def test_copy_ends_wherever_the_sync_is_killed(self, cloud: Cloud) -> None:
         for kill_after in range(0, 30, 2):
             cloud.path(2, COPIED).unlink(missing_ok=True)
