@@ -34,9 +34,12 @@ from configdb_sync.store.schema import (
 
 DONE = "done"
 FAILED = "failed"
+WAITING = "waiting"
+"""In place of a node's outcome: the run has selected the node, and has neither processed it nor ended."""
 DIED = "DIED"
 INTERRUPTED = "INTERRUPTED"
 RUNNING = "RUNNING"
+IS_WAITING = RUN_NODES.c.outcome == WAITING
 _FLUSH_INTERVAL_SECONDS = 1.0
 _MAX_MESSAGE_LENGTH = 1000
 _HAS_SYNCED_A_NODE = sa.exists().where(
@@ -125,6 +128,12 @@ class RunJournal:
         last_run_numbers: dict[str, int] = {row.node: row.number for row in rows}
         return sorted(node_ids, key=lambda node_id: last_run_numbers.get(node_id, 0))
 
+    def record_selection(self, node_ids: Iterable[str]) -> None:
+        """Record the nodes that the run will process, so that its progress or death says nothing about others (S8)."""
+        waiting_nodes = (RunNode(node_id, WAITING, uploads=0, writes=0, problems=0) for node_id in node_ids)
+        if rows := [{"run": self._run_info.id, **asdict(run_node)} for run_node in waiting_nodes]:
+            self._database.write(lambda connection: connection.execute(sa.insert(RUN_NODES), rows))
+
     def record_node(self, run_node: RunNode, problems: Sequence[Problem]) -> None:
         """Record a node's result. Results are written in batches."""
         with self._lock:
@@ -191,6 +200,7 @@ class RunJournal:
     ) -> None:
         run_id, finished_at = self._run_info.id, self._clock.now().timestamp()
         connection.execute(sa.update(RUNS).where(RUNS.c.id == run_id).values(finished=finished_at, **run_columns))
+        connection.execute(sa.delete(RUN_NODES).where(RUN_NODES.c.run == run_id, IS_WAITING))
         connection.execute(sa.delete(RUN_REPORTS).where(RUN_REPORTS.c.run == run_id))
         connection.execute(sa.insert(RUN_REPORTS).values(run=run_id, body=compress_json(report, chunk_depth=3)))
 
@@ -364,8 +374,13 @@ class RunStore:
 
     def get_node_outcomes(self, run_id: str) -> dict[str, str]:
         """Return ``DONE`` or ``FAILED`` for each node that a run has processed, by node ID."""
-        query = sa.select(RUN_NODES.c.node, RUN_NODES.c.outcome).where(RUN_NODES.c.run == run_id)
+        query = sa.select(RUN_NODES.c.node, RUN_NODES.c.outcome).where(RUN_NODES.c.run == run_id, ~IS_WAITING)
         return {row.node: row.outcome for row in self._fetch_rows(query)}
+
+    def get_waiting_ids(self, run_id: str) -> frozenset[str]:
+        """Return the IDs of the nodes that an active or dead run has selected but not processed."""
+        query = sa.select(RUN_NODES.c.node).where(RUN_NODES.c.run == run_id, IS_WAITING)
+        return frozenset(row.node for row in self._fetch_rows(query))
 
     def find_running(self, environment_id: int) -> StoredRun | None:
         """Return the environment's active run, or None."""
@@ -393,7 +408,9 @@ class RunStore:
 
     def list_nodes(self, run_id: str) -> list[RunNode]:
         """Return a run's result for each node that it has processed."""
-        query = sa.select(*(RUN_NODES.c[column.name] for column in fields(RunNode))).where(RUN_NODES.c.run == run_id)
+        query = sa.select(*(RUN_NODES.c[column.name] for column in fields(RunNode))).where(
+            RUN_NODES.c.run == run_id, ~IS_WAITING
+        )
         run_nodes = [RunNode(*row) for row in self._fetch_rows(query)]
         return sorted(run_nodes, key=lambda run_node: natural_sort_key(run_node.node))
 

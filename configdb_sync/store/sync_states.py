@@ -15,7 +15,7 @@ from sqlalchemy import Connection
 
 from configdb_sync.common.names import natural_sort_key, sanitize_line
 from configdb_sync.store.database import Database
-from configdb_sync.store.runs import DIED, FAILED, RUNNING, Problem, RunStore, StoredRun
+from configdb_sync.store.runs import DIED, FAILED, IS_WAITING, RUNNING, Problem, RunStore, StoredRun
 from configdb_sync.store.schema import NODES, OPEN_PROBLEMS, RECORDS, RUN_NODES
 
 _MAX_PROBLEMS_LISTED = 3
@@ -110,12 +110,14 @@ class MatrixInput:
     """The input of ``build_matrix``.
 
     The mappings are keyed by node ID. ``runs`` is newest first, and has each run's outcome for each node.
+    ``waiting_ids`` are the nodes that the latest run has selected but not processed.
     """
 
     fqdns: Mapping[str, str | None]
     documents: Mapping[str, tuple[str, ...]]
     problems: Mapping[str, Sequence[Problem]]
     runs: Sequence[tuple[StoredRun, Mapping[str, str]]]
+    waiting_ids: Collection[str] = ()
 
 
 def read_matrix_version(database: Database, run_store: RunStore, environment_id: int) -> tuple[object, ...]:
@@ -130,7 +132,8 @@ def read_matrix_version(database: Database, run_store: RunStore, environment_id:
         for table in (RECORDS, NODES, OPEN_PROBLEMS)
     ]
     latest_run_id = latest_runs[0].id if latest_runs else ""
-    count_queries.append(sa.select(sa.func.count()).select_from(RUN_NODES).where(RUN_NODES.c.run == latest_run_id))
+    selected_count = sa.select(sa.func.count()).select_from(RUN_NODES).where(RUN_NODES.c.run == latest_run_id)
+    count_queries += [selected_count, selected_count.where(IS_WAITING)]
     query = sa.select(*(count_query.scalar_subquery() for count_query in count_queries))
     return (*latest_runs, *database.read(lambda connection: tuple(connection.execute(query).one())))
 
@@ -153,15 +156,18 @@ def read_matrix(
         fqdns.setdefault(node_id, None)
         failed_sources = {problem.data_source for problem in problems.setdefault(node_id, [])}
         problems[node_id] += [problem for problem in node_problems if problem.data_source not in failed_sources]
-    inputs = MatrixInput(fqdns, documents, problems, _list_last_runs_of_nodes(run_store, environment_id, set(fqdns)))
+    runs = _list_last_runs_of_nodes(run_store, environment_id, set(fqdns))
+    latest_run = next((run for run, _ in runs), None)
+    waiting_ids = () if latest_run is None else run_store.get_waiting_ids(latest_run.id)
+    inputs = MatrixInput(fqdns, documents, problems, runs, waiting_ids)
     return build_matrix(environment_id, inputs, data_sources)
 
 
 def build_matrix(environment_id: int, inputs: MatrixInput, data_sources: Collection[str] = ()) -> SyncMatrix:
     """Build the matrix from what the state holds about an environment.
 
-    A document is BUILD if an active run has not processed its node yet. It is ERROR if the document or its node failed
-    when last processed, or if the latest run died before reaching the node. Otherwise it is ACTIVE.
+    A document is BUILD if its node is waiting for an active run. It is ERROR if the document or its node failed
+    when last processed, or if the latest run died while the node was waiting. Otherwise it is ACTIVE.
     """
     data_source_names = set(data_sources)
     data_source_names |= {name for documents in set(inputs.documents.values()) for name in documents}
@@ -199,11 +205,11 @@ def _build_row(
     """Return a node's row. ``compute_states`` takes its data sources, the failed ones, and a state for all, or None."""
     documents, problems = inputs.documents.get(node_id, ()), tuple(inputs.problems.get(node_id, ()))
     node_state = None
-    if inputs.runs:
-        latest_run, processed_nodes = inputs.runs[0]
-        if node_id not in processed_nodes and latest_run.outcome == RUNNING:
+    if node_id in inputs.waiting_ids:
+        latest_run, _ = inputs.runs[0]
+        if latest_run.outcome == RUNNING:
             node_state = SyncState.BUILD
-        elif node_id not in processed_nodes and latest_run.outcome == DIED:
+        elif latest_run.outcome == DIED:
             node_state = SyncState.ERROR
             problems += (Problem(None, f"run {latest_run.id} died before it finished this node"),)
     failed_sources = frozenset(problem.data_source for problem in problems) if problems else _NO_FAILURES

@@ -137,6 +137,8 @@ class Run:
         if self.journal is not None:
             node_ids = self.journal.sort_by_last_sync(node_ids)
         context, node_ids = self._create_context_and_select_nodes(node_ids, approved_changes)
+        if self.journal is not None:
+            self.journal.record_selection(node_ids)
         if self.tracker is not None:
             context = replace(context, tracked_keys=self.tracker.load_digests())
         planner = NodePlanner(context)

@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+import os
+import signal
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -138,3 +142,25 @@ def test_fuels_own_change_is_no_uploaded_edit(cloud: Cloud) -> None:
     cloud.rewrite(2, workers=3)
     cloud.sync(stage=Stage.PRE)
     assert assert_overview_is_sum_of_nodes(cloud)["2"].uploaded_edits == []
+
+
+@pytest.mark.parametrize(
+    ("command", "failed_ids"),
+    [
+        ("sync --node 2", [2]),
+        ("sync --role compute --stage main", [2, 3]),
+        ("override set workers=9 --node 3 --sync", [3]),
+        ("sync", NODE_IDS),
+    ],
+)
+def test_killed_run_fails_only_its_own_nodes(cloud: Cloud, command: str, failed_ids: list[int]) -> None:
+    assert_overview_is_sum_of_nodes(cloud, failed_ids=[])
+    state = cloud.command_line.state
+    variables = {"CONFIGDB_SYNC_SETTINGS": str(state.with_suffix(".yaml")), "CONFIGDB_SYNC_FAILPOINT": "run-started"}
+    arguments = [sys.executable, "-m", "configdb_sync", *command.split(), "--state", str(state)]
+    assert subprocess.run(arguments, env=os.environ | variables, check=False).returncode == -signal.SIGKILL
+    assert_overview_is_sum_of_nodes(cloud, node_ids=NODE_IDS, failed_ids=failed_ids)
+    run_id = cloud.cli("status", "-f", "json").json["environments"][0]["last_run"]["id"]
+    assert cloud.cli("history", "show", run_id, "-f", "json").json["node_results"] == []
+    cloud.sync()
+    assert_overview_is_sum_of_nodes(cloud, failed_ids=[])

@@ -62,7 +62,7 @@ def test_document_problem_affects_one_document_and_node_problem_affects_all() ->
 
 def test_active_run_marks_unprocessed_nodes_as_build() -> None:
     inputs = MatrixInput(
-        FQDNS, DOCUMENTS, {}, [(build_run("r2", "RUNNING"), {"10": "done"}), (build_run("r1"), {"2": "done"})]
+        FQDNS, DOCUMENTS, {}, [(build_run("r2", "RUNNING"), {"10": "done"}), (build_run("r1"), {"2": "done"})], {"2"}
     )
     matrix = build_matrix(5, inputs)
     assert get_states(matrix) == {"2": (BUILD, BUILD), "10": (ACTIVE, None)}
@@ -70,7 +70,7 @@ def test_active_run_marks_unprocessed_nodes_as_build() -> None:
 
 
 def test_dead_run_marks_unprocessed_nodes_as_error() -> None:
-    matrix = build_matrix(5, MatrixInput(FQDNS, DOCUMENTS, {}, [(build_run("r2", "DIED"), {"10": "done"})]))
+    matrix = build_matrix(5, MatrixInput(FQDNS, DOCUMENTS, {}, [(build_run("r2", "DIED"), {"10": "done"})], {"2"}))
     assert get_states(matrix) == {"2": (ERROR, ERROR), "10": (ACTIVE, None)}
     assert "died" in matrix.rows[0].problems[0].message
     assert matrix.rows[1].problems == ()
