@@ -1,4 +1,4 @@
-"""Make the commands that a message suggests work on a master with several environments.
+"""Make the commands that a message suggests work as they are printed, also with several environments.
 
 A hint is written without ``--env``. Whatever shows it knows the environment, and passes it through ``add_environment``:
 the command line, a report, a finding, a notification or a page.
@@ -8,6 +8,9 @@ from __future__ import annotations
 
 import re
 
+from configdb_sync.common.names import sanitize_line
+
+MAX_MESSAGE_LENGTH = 600
 SUGGESTED_COMMAND = re.compile(r"`(?P<command>configdb-sync\s(?P<arguments>[^`]+))`")
 _COMMAND_FOR_ONE_ENVIRONMENT = re.compile(
     r"(plan|sync|deploy|watch|doctor|lookup|find|diff|override|history|node|config|admin (dump|hiera-backend))\b"
@@ -25,3 +28,20 @@ def add_environment(text: str, environment_id: int | None) -> str:
         return f"`{match['command']} --env {environment_id}`"
 
     return text if environment_id is None else SUGGESTED_COMMAND.sub(complete, text)
+
+
+def shorten_message(text: str, max_length: int = MAX_MESSAGE_LENGTH) -> str:
+    """Return a message as one printable line of at most ``max_length`` characters.
+
+    A message starts with its location and ends with its advice, so the middle is left out. A command is kept or left
+    out as a whole, because a part of it could do something else.
+    """
+    line = sanitize_line(text)
+    if len(line) <= max_length:
+        return line
+    kept_length = (max_length - 1) // 2
+    gap_start, gap_end = kept_length, len(line) - kept_length
+    for command in SUGGESTED_COMMAND.finditer(line):
+        if command.start() < gap_end and command.end() > gap_start:
+            gap_start, gap_end = min(gap_start, command.start()), max(gap_end, command.end())
+    return f"{line[:gap_start]}…{line[gap_end:]}"

@@ -8,6 +8,7 @@ from dataclasses import replace
 from datetime import datetime, timedelta
 
 from configdb_sync.common.exit_codes import ExitCode, get_exit_code
+from configdb_sync.common.hints import shorten_message
 from configdb_sync.common.names import natural_sort_key, sanitize_line
 from configdb_sync.errors import (
     AccessError,
@@ -36,7 +37,6 @@ _MAX_LISTED_NAMES = 5
 _MAX_NAME_LENGTH = 60
 _MAX_CHANGE_LINES = 20
 _MAX_LINE_LENGTH = 200
-_MAX_TEXT_LENGTH = 500
 
 
 def collect_plan_findings(plan: Plan, key_states: Iterable[KeyState] = ()) -> list[Finding]:
@@ -110,7 +110,7 @@ def build_error_finding(environment_id: int, error: ConfigDBSyncError) -> Findin
         kind = FindingKind.CONFIGDB_UNAVAILABLE
     elif isinstance(error, (BusError, NailgunError)):
         kind = FindingKind.NODES_UNAVAILABLE
-    return Finding(environment_id, kind, sanitize_line(str(error), _MAX_TEXT_LENGTH))
+    return Finding(environment_id, kind, shorten_message(str(error)))
 
 
 def collect_deployment_findings(environment_id: int, summary: DeploymentSummary) -> list[Finding]:
@@ -208,7 +208,7 @@ def find_failed(environment_id: int, problems_by_node: Mapping[str, Sequence[Con
                 problems_by_source[error.data_source].append(error)
         for source, problems in problems_by_source.items():
             suffix = f" (and {len(problems) - 1} more)" if len(problems) > 1 else ""
-            text = sanitize_line(str(replace(problems[0], node=None)), _MAX_TEXT_LENGTH) + suffix
+            text = shorten_message(str(replace(problems[0], node=None))) + suffix
             yield Finding(environment_id, FindingKind.NODE_FAILED, text, node_id, source, count=len(problems))
 
 

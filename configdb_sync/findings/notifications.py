@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from datetime import timedelta
 from itertools import groupby
 
-from configdb_sync.common.hints import add_environment
+from configdb_sync.common.hints import add_environment, shorten_message
 from configdb_sync.common.names import sanitize_line
 from configdb_sync.findings.detection import abbreviate_names
 from configdb_sync.findings.model import HEADLINES, Finding, FindingKind
@@ -54,7 +54,7 @@ def format_notification(kind: FindingKind, findings: Sequence[Finding], environm
 def _format_subjects(findings: Sequence[Finding]) -> str:
     """Return the nodes or keys that the findings concern or, if they name neither, the first finding's text."""
     node_ids = list(dict.fromkeys(finding.node for finding in findings if finding.node))
-    description = sanitize_line(findings[0].text, _MAX_TEXT_LENGTH)
+    description = shorten_message(findings[0].text, _MAX_TEXT_LENGTH)
     if len(node_ids) > 1:
         return abbreviate_names(f"node {node_id}" for node_id in node_ids)
     if node_ids:

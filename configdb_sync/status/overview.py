@@ -10,7 +10,7 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from datetime import timedelta
 
-from configdb_sync.common.names import sanitize_line
+from configdb_sync.common.hints import shorten_message
 from configdb_sync.findings.model import Finding, FindingKind, StoredFinding
 from configdb_sync.findings.store import FindingStore
 from configdb_sync.overrides.states import State
@@ -21,7 +21,6 @@ from configdb_sync.sync.render.wording import format_count
 
 RECENT_PERIOD = timedelta(days=7)
 """How long uploaded edits and resolved findings are shown."""
-_MAX_DETAILS_LENGTH = 500
 
 
 def list_uploaded_edits(store: FindingStore, environment_id: int) -> list[StoredFinding]:
@@ -62,4 +61,4 @@ def describe_failures(matrix: SyncMatrix) -> str | None:
     if not rows:
         return None
     others = f" (and {format_count(len(rows) - 1, 'more node')})" if len(rows) > 1 else ""
-    return sanitize_line(f"node {rows[0].node}{others}: {rows[0].problems[0].message}", _MAX_DETAILS_LENGTH)
+    return shorten_message(f"node {rows[0].node}{others}: {rows[0].problems[0].message}")

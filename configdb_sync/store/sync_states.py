@@ -13,13 +13,13 @@ from typing import NamedTuple
 import sqlalchemy as sa
 from sqlalchemy import Connection
 
-from configdb_sync.common.names import natural_sort_key, sanitize_line
+from configdb_sync.common.hints import shorten_message
+from configdb_sync.common.names import natural_sort_key
 from configdb_sync.store.database import Database
 from configdb_sync.store.runs import DIED, FAILED, IS_WAITING, RUNNING, Problem, RunStore, StoredRun
 from configdb_sync.store.schema import NODES, OPEN_PROBLEMS, RECORDS, RUN_NODES
 
 _MAX_PROBLEMS_LISTED = 3
-_MAX_DETAILS_LENGTH = 500
 _MAX_RUNS_SEARCHED = 20
 """How many runs to search for the last one that processed a node."""
 
@@ -75,7 +75,7 @@ def read_source_states(database: Database, run_store: RunStore, environment_id: 
             or (problem.data_source is None and node_id in node_ids_by_data_source[data_source])
         ]
         suffix = f" ... ({len(problem_texts)})" if len(problem_texts) > _MAX_PROBLEMS_LISTED else ""
-        details = sanitize_line("; ".join(problem_texts[:_MAX_PROBLEMS_LISTED]) + suffix, _MAX_DETAILS_LENGTH)
+        details = shorten_message("; ".join(problem_texts[:_MAX_PROBLEMS_LISTED]) + suffix)
         states[data_source] = SourceState(SyncState.ERROR if problem_texts else SyncState.ACTIVE, details)
     return states
 

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from enum import Enum
 
 from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.common.hints import shorten_message
 from configdb_sync.common.names import format_names, sanitize_line
 from configdb_sync.errors import (
     AccessError,
@@ -137,7 +138,6 @@ def _has_fatal_node_failure(
 
 
 MAX_LOGGED_PROBLEMS = 10
-MAX_LINE_CHARS = 300
 _MAX_DETAIL_CHARS = 100
 
 
@@ -160,16 +160,16 @@ def format_stage_log(report: Report, result: StageResult) -> Iterator[str]:
         if change.node_changes and change.data_source in node.uploaded_sources
     )
     for warning in warnings[:MAX_LOGGED_PROBLEMS]:
-        yield sanitize_line(f"note: {warning}", MAX_LINE_CHARS)
+        yield shorten_message(f"note: {warning}")
     if len(warnings) > MAX_LOGGED_PROBLEMS:
         yield f"note: ... and {len(warnings) - MAX_LOGGED_PROBLEMS} more: configdb-sync history show {report.run_id}"
     problems = format_problems(report.problems)
     for problem in problems[:MAX_LOGGED_PROBLEMS]:
-        yield sanitize_line(problem, MAX_LINE_CHARS)
+        yield shorten_message(problem)
     if len(problems) > MAX_LOGGED_PROBLEMS:
         yield f"... and {len(problems) - MAX_LOGGED_PROBLEMS} more: configdb-sync history show {report.run_id}"
     if report.unattempted_nodes:
-        yield f"not processed: {sanitize_line(format_names(report.unattempted_nodes), MAX_LINE_CHARS)}"
+        yield f"not processed: {shorten_message(format_names(report.unattempted_nodes))}"
     if report.exit_code is ExitCode.OK and len(skipped_plans) == len(report.nodes):
         yield f"warning: no node was synced: check the nodes with `configdb-sync doctor --env {report.environment}`"
     else:
@@ -183,7 +183,7 @@ def _format_override_progress(report: Report) -> str:
         return ""
     text = f"; overridden keys: {summary.progress}"
     if summary.unknown_reason:
-        return f"{text} ({sanitize_line(summary.unknown_reason, _MAX_DETAIL_CHARS)})"
+        return f"{text} ({shorten_message(summary.unknown_reason, _MAX_DETAIL_CHARS)})"
     if names := summary.list_waiting_names():
         return (
             f"{text}; not deployed yet: {sanitize_line(format_names(names), _MAX_DETAIL_CHARS)}; after this deployment,"
@@ -198,14 +198,12 @@ def _has_overridden_keys(report: Report) -> bool:
 
 def format_note_log_line(node_ids: Collection[str], note: str) -> str:
     """Return the log line for a note that applies to each of the given nodes."""
-    return sanitize_line(
-        f"note: {'node' if len(node_ids) == 1 else 'nodes'} {format_names(node_ids)}: {note}", MAX_LINE_CHARS
-    )
+    return shorten_message(f"note: {'node' if len(node_ids) == 1 else 'nodes'} {format_names(node_ids)}: {note}")
 
 
 def format_stage_error(error: ConfigDBSyncError, result: StageResult) -> Iterator[str]:
     """Yield the log line for an error that stopped the run before any node was processed."""
-    yield f"{_format_status(result)}: {sanitize_line(str(error), MAX_LINE_CHARS)}"
+    yield f"{_format_status(result)}: {shorten_message(str(error))}"
 
 
 def _format_status(result: StageResult) -> str:
@@ -235,7 +233,7 @@ def _suggest_next_step(report: Report, result: StageResult) -> str:
         return _suggest_settlement(report)
     has_omitted_nodes = report.missing_ids or any(node.plan.is_skipped for node in report.nodes)
     if report.exit_code is ExitCode.OK and has_omitted_nodes:
-        outcome = sanitize_line(summarize_outcome(report), MAX_LINE_CHARS)
+        outcome = shorten_message(summarize_outcome(report))
         return outcome.removesuffix(".") if _has_overridden_keys(report) else outcome  # The line continues.
     if report.exit_code is ExitCode.OK:
         return "all in sync" if _has_overridden_keys(report) else "all in sync, nothing to do"
@@ -245,7 +243,7 @@ def _suggest_next_step(report: Report, result: StageResult) -> str:
             f" allow them with `configdb-sync approve {report.unsafe_digest}`, and deploy again"
         )
     failed_ids = [node.plan.node for node in report.nodes if node.failures]
-    failed_nodes = sanitize_line(format_node_ids(failed_ids), MAX_LINE_CHARS)
+    failed_nodes = shorten_message(format_node_ids(failed_ids))
     next_step = "sync" if result.has_warning else "deploy"
     advice = {
         ExitCode.ACCESS: "ConfigDB rejected the credentials: correct them in the plugin's settings, and deploy again",

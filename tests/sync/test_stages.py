@@ -10,8 +10,11 @@ import pytest
 
 from configdb_sync import errors
 from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.common.hints import shorten_message
+from configdb_sync.findings.detection import build_error_finding, find_failed
 from configdb_sync.store.approvals import UnsafeChange
 from configdb_sync.sync.plan import EnvironmentChange, NodePlan
+from configdb_sync.sync.render.markdown import render_report_markdown
 from configdb_sync.sync.report import NodeReport, Report
 from configdb_sync.sync.run_options import Stage
 from configdb_sync.sync.stages import (
@@ -151,3 +154,27 @@ def test_secret_in_doubt_is_fatal_only_while_puppet_reads_configdb(stage: Stage,
     node = NodeReport(plan, problems=(errors.UnknownOriginError("unknown", file="globals.yaml"),))
     report = replace(build_report(), nodes=(node,))
     assert apply_policy_to_report(report, stage, DEFAULT_POLICY, STATUSES).exit_code is code
+
+
+@pytest.mark.parametrize("length", [200, 400, 550, 5000])
+def test_long_message_keeps_its_advice_wherever_it_is_shortened(length: int) -> None:
+    command = "configdb-sync sync --env 5 --node 2"
+    hint = f"choose with `{command} --accept-node` or `{command} --accept-configdb`"
+    error = errors.AmbiguousError("x" * length, hint=hint)
+    report = build_report(("2", error))
+    for lines in (
+        format_stage_log(report, WARNING_RESULT),
+        format_stage_error(error, WARNING_RESULT),
+        render_report_markdown(report),
+        [build_error_finding(5, error).text],
+        [finding.text for finding in find_failed(5, {"2": [error]})],
+    ):
+        assert any(hint in line and len(line) < 700 for line in lines)
+
+
+def test_command_is_never_cut() -> None:
+    command = "`configdb-sync sync --node 12`"
+    for max_length in range(1, 150):
+        line = shorten_message(f"..{command}.." * 4, max_length)
+        assert len(line) <= max_length
+        assert set(line.replace(command, "")) <= {".", "…"}

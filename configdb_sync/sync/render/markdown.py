@@ -10,6 +10,7 @@ import re
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
+from configdb_sync.common.hints import shorten_message
 from configdb_sync.common.names import format_names, sanitize_line
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.sync.decision import FileAction
@@ -35,9 +36,9 @@ MAX_SECTION_LINES = 100
 _MAX_CODE_LENGTH = 300
 
 
-def format_code(text: str) -> str:
+def format_code(text: str, max_length: int | None = _MAX_CODE_LENGTH) -> str:
     """Return a single-line code span that displays the text literally."""
-    content = sanitize_line(text, _MAX_CODE_LENGTH) or " "
+    content = sanitize_line(text, max_length) or " "
     max_backticks = max(map(len, re.findall("`+", content)), default=0)
     fence = "`" * (max_backticks + 1)
     padding = " " if content.strip(" ") and (content[0] in "` " or content[-1] in "` ") else ""
@@ -158,6 +159,6 @@ def _render_section(title: str, lines: Sequence[str]) -> Iterator[str]:
         yield f"### {title} ({len(lines)})"
         yield ""
         for line in lines[:MAX_SECTION_LINES]:
-            yield f"- {format_code(line)}"
+            yield f"- {format_code(shorten_message(line), max_length=None)}"
         if len(lines) > MAX_SECTION_LINES:
             yield f"- ... and {len(lines) - MAX_SECTION_LINES} more"
