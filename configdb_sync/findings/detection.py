@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import replace
 from datetime import datetime, timedelta
 
 from configdb_sync.common.exit_codes import ExitCode, get_exit_code
@@ -25,7 +24,7 @@ from configdb_sync.overrides.expiry import format_time
 from configdb_sync.overrides.progress import DeploymentSummary, KeyState
 from configdb_sync.overrides.rules import DamagedRulesError
 from configdb_sync.overrides.states import State
-from configdb_sync.store.runs import RUNNING, StoredRun
+from configdb_sync.store.runs import RUNNING, Problem, StoredRun
 from configdb_sync.sync.diff import LeafChange
 from configdb_sync.sync.plan import NodePlan, Plan
 from configdb_sync.sync.render.wording import format_leaf_change, format_node_ids
@@ -208,7 +207,7 @@ def find_failed(environment_id: int, problems_by_node: Mapping[str, Sequence[Con
                 problems_by_source[error.data_source].append(error)
         for source, problems in problems_by_source.items():
             suffix = f" (and {len(problems) - 1} more)" if len(problems) > 1 else ""
-            text = shorten_message(str(replace(problems[0], node=None))) + suffix
+            text = Problem.from_error(problems[0], environment_id).message + suffix
             yield Finding(environment_id, FindingKind.NODE_FAILED, text, node_id, source, count=len(problems))
 
 

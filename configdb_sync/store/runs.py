@@ -8,18 +8,19 @@ from __future__ import annotations
 import socket
 import threading
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from dataclasses import asdict, dataclass, field, fields
+from dataclasses import asdict, dataclass, field, fields, replace
 from datetime import UTC, datetime
-from typing import Any
+from typing import Any, Self
 
 import sqlalchemy as sa
 from sqlalchemy import Connection, Row
 
 from configdb_sync.common.clock import Clock
 from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.common.hints import add_environment, shorten_message
 from configdb_sync.common.jsonvalues import compress_json, decompress_json
 from configdb_sync.common.names import natural_sort_key
-from configdb_sync.errors import SettingsError
+from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.store.database import Database
 from configdb_sync.store.lease import LEASE_SECONDS, process_exists
 from configdb_sync.store.schema import (
@@ -41,7 +42,6 @@ INTERRUPTED = "INTERRUPTED"
 RUNNING = "RUNNING"
 IS_WAITING = RUN_NODES.c.outcome == WAITING
 _FLUSH_INTERVAL_SECONDS = 1.0
-_MAX_MESSAGE_LENGTH = 1000
 _HAS_SYNCED_A_NODE = sa.exists().where(
     RUN_NODES.c.run == RUNS.c.id,
     sa.or_(RUN_NODES.c.outcome == DONE, RUN_NODES.c.uploads > 0, RUN_NODES.c.writes > 0),
@@ -73,6 +73,12 @@ class Problem:
 
     data_source: str | None
     message: str
+
+    @classmethod
+    def from_error(cls, error: ConfigDBSyncError, environment_id: int) -> Self:
+        """Describe a node's error with its file and its advice, whether a sync or the watch has found it."""
+        text = add_environment(str(replace(error, node=None)), environment_id)
+        return cls(error.data_source, shorten_message(text))
 
 
 @dataclass(frozen=True)
@@ -221,7 +227,7 @@ class RunJournal:
                 "node": run_node.node,
                 "number": number,
                 "data_source": problem.data_source,
-                "message": problem.message[:_MAX_MESSAGE_LENGTH],
+                "message": problem.message,
                 "run": run_info.id,
             }
             for run_node, problems in results

@@ -161,7 +161,7 @@ class Run:
             self.listener.on_node_done(node_id, len(outcome.problems), has_changes=outcome.plan.has_changes)
             progress.add_node(node_id, outcome)
             if not outcome.plan.is_skipped and self.journal is not None:
-                problems = [Problem(error.data_source, error.message) for error in outcome.failures]
+                problems = [Problem.from_error(error, options.environment) for error in outcome.failures]
                 self.journal.record_node(outcome.journal_entry, problems)
         plans = [report.plan for report in progress.reports]
         progress.missing_ids = self._find_missing_ids(context, plans, node_ids)

@@ -164,3 +164,12 @@ def test_killed_run_fails_only_its_own_nodes(cloud: Cloud, command: str, failed_
     assert cloud.cli("history", "show", run_id, "-f", "json").json["node_results"] == []
     cloud.sync()
     assert_overview_is_sum_of_nodes(cloud, failed_ids=[])
+
+
+@pytest.mark.parametrize("finder", ["watch", "sync", "sync --stage main"])
+@pytest.mark.parametrize("source", ["plugins/backup", "astute"])
+def test_status_names_the_broken_file_whoever_found_it(cloud: Cloud, finder: str, source: str) -> None:
+    cloud.write(3, source, {})
+    cloud.path(3, source).write_text("a: [")
+    cloud.cli(*finder.split())
+    assert f"node 3: file {source}.yaml" in cloud.cli("status").err
