@@ -5,7 +5,7 @@ from __future__ import annotations
 import shlex
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import ExitStack, contextmanager, nullcontext
+from contextlib import ExitStack, closing, contextmanager, nullcontext
 from dataclasses import dataclass, field, replace
 from itertools import islice
 from pathlib import Path
@@ -17,6 +17,8 @@ from configdb_sync.common.names import LevelPath, format_names
 from configdb_sync.configdb import changes, model
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.errors import ConfigDBSyncError, DocumentError, NodeError, SettingsError, UnknownNameError
+from configdb_sync.findings.model import DIFFERING_FILE_KINDS
+from configdb_sync.findings.store import FindingStore
 from configdb_sync.hiera import hierarchy
 from configdb_sync.hiera.documents import HieraReader
 from configdb_sync.hiera.keys import KeyPath, format_key, get_option_title
@@ -38,7 +40,10 @@ from configdb_sync.readers.model import ReaderMap
 
 @dataclass
 class _StoredNodes:
-    """The selected nodes of an environment in ConfigDB. ``notes`` names those that are missing or unusable."""
+    """The selected nodes of an environment in ConfigDB. ``notes`` names those that are missing or unusable.
+
+    ``file_warning`` is a clause about the files that are known to differ from ConfigDB, if there are any.
+    """
 
     client: ConfigDBClient
     environment: model.StoredEnvironment
@@ -46,6 +51,7 @@ class _StoredNodes:
     layer_builder: LayerBuilder
     parallel: int
     notes: list[str] = field(default_factory=list)
+    file_warning: str | None = None
 
     def iter_settings(self) -> Iterator[NodeSettings]:
         """Yield one node at a time: the settings of all nodes may not fit into memory."""
@@ -77,6 +83,8 @@ class _StoredNodes:
             f"This may be incomplete for node {format_names(node_ids)}: {description}."
             for description, node_ids in node_ids_by_gap.items()
         ]
+        if self.file_warning:
+            self.notes.append(f"The nodes may have other values: {self.file_warning}.")
 
     def read_documents(self, key: KeyPath | None, base: Masker) -> tuple[dict[str, comparison.NodeDocuments], Masker]:
         """Return the effective data by node ID, and a masker for it. With ``key``, keep only its top-level key."""
@@ -116,11 +124,13 @@ class Queries:
         strategy = None if merge is None else _parse_merge_strategy(merge)
         custom_hierarchy = None if hiera_yaml is None else _read_hierarchy(hiera_yaml)
         notes: list[str] = []
+        file_warning = None
         with ExitStack() as stack:
             if files is None:
                 stored_nodes = stack.enter_context(self._open_stored_nodes())
                 layer_builder = replace(stored_nodes.layer_builder, hierarchy=custom_hierarchy, caller=caller)
                 notes += stored_nodes.notes
+                file_warning = stored_nodes.file_warning
                 nodes = replace(stored_nodes, layer_builder=layer_builder, notes=notes).iter_settings()
                 client, environment = stored_nodes.client, stored_nodes.environment
             else:
@@ -152,6 +162,8 @@ class Queries:
                 raise SettingsError(
                     f"{format_key(key)}: {error}", hint="the same lookup fails in Hiera on the node"
                 ) from None
+        if file_warning:
+            lookup = replace(lookup, unevaluated=(*lookup.unevaluated, file_warning))
         return replace(lookup, notes=tuple(notes))
 
     def find(self, pattern: Pattern, *, max_matches: int | None = None) -> SearchResult[KeyMatch]:
@@ -257,7 +269,26 @@ class Queries:
                 LayerBuilder(self.session.settings.data_sources or inventory.data_sources),
                 self.session.reader_threads,
                 self._describe_missing_nodes(inventory, nodes),
+                self._describe_differing_files(nodes),
             )
+
+    def _describe_differing_files(self, nodes: Iterable[Node]) -> str | None:
+        """Return a clause about these nodes' files that differ from ConfigDB according to an open finding, or None.
+
+        A finding does not list all keys that its file has gained or changed, so it casts doubt on every key.
+        """
+        selected_ids = {node.id for node in nodes}
+        with closing(self.session.open_database()) as database:
+            findings = FindingStore(database, self.session.clock).list_open(self.environment_id)
+        node_ids_by_file = defaultdict(list)
+        for finding in findings:
+            if finding.kind in DIFFERING_FILE_KINDS and finding.node and finding.node in selected_ids:
+                node_ids_by_file[finding.data_source, finding.kind].append(finding.node)
+        files = format_names(
+            f"{source} on node {format_names(node_ids)} ({kind})"
+            for (source, kind), node_ids in node_ids_by_file.items()
+        )
+        return f"ConfigDB differs from {files}; see `configdb-sync plan --env {self.environment_id}`" if files else None
 
     def _load_reader_map(self) -> ReaderMap | None:
         # Deferred: only an explanation needs the manifests and Nailgun's tasks.

@@ -37,6 +37,8 @@ class FindingKind(StrEnum):
 
 FILE_KINDS = frozenset({FindingKind.PENDING, FindingKind.DRIFT, FindingKind.WITHHELD, FindingKind.UNKNOWN_ORIGIN})
 """The kinds that concern one file of a node. Such a finding stays open until that file has been examined again."""
+DIFFERING_FILE_KINDS = FILE_KINDS - {FindingKind.PENDING}
+"""The kinds that say that a file has values which ConfigDB does not know."""
 EVENT_KINDS = frozenset({FindingKind.EDIT_UPLOADED})
 """The kinds that only record what has happened. They are stored as resolved, so they raise no alert."""
 HEADLINES = {

@@ -173,3 +173,27 @@ def test_status_names_the_broken_file_whoever_found_it(cloud: Cloud, finder: str
     cloud.path(3, source).write_text("a: [")
     cloud.cli(*finder.split())
     assert f"node 3: file {source}.yaml" in cloud.cli("status").err
+
+
+@pytest.mark.parametrize("kind", ["withheld", "unknown-origin", "drifted"])
+def test_queries_warn_while_a_file_is_known_to_differ(cloud: Cloud, kind: str) -> None:
+    source = "plugins/backup"
+    cloud.write(2, source, dict.fromkeys("abcde", 1))
+    cloud.sync()
+    if kind == "withheld":
+        cloud.write(2, source, {"a": 7, "new": 1})
+    elif kind == "drifted":
+        cloud.edit(2, source, "a: 1", "a: 7")
+    else:
+        cloud.env.overrides.set("a", 7, node=2)
+        cloud.sync()
+        cloud.load_and_dump(2, source)
+        cloud.env.overrides.unset("a", node=2)
+    cloud.cli("watch" if kind == "drifted" else "sync")
+    for command in ("lookup a --node 2 --quiet", "lookup new --node 2", "find a", "find new", "diff --key a"):
+        assert f"{source} on node 2 ({kind})" in cloud.cli(*command.split()).err, command
+    for command in ("lookup debug --node 1", "find a --node 1,3", f"lookup a --node 2 --from {cloud.root}"):
+        assert "ConfigDB differs" not in cloud.cli(*command.split()).err, command
+    cloud.write(2, source, dict.fromkeys("abcde", 1))
+    cloud.sync()
+    assert "ConfigDB differs" not in cloud.cli("find", "a").err
