@@ -144,6 +144,7 @@ def approve(session: Session, *, digest: str) -> None:
     change_count = Workspace.from_session(session).approve(digest)
     if change_count is None:
         show_message(f"Approved digest {digest}. No sync has withheld these changes yet.")
+        show_note("The sync must select the same nodes as the plan that printed the digest.")
     else:
         show_message(f"Approved {format_count(change_count, 'change')}.")
     show_note(f"Now sync or deploy again. The approval expires after {APPROVAL_LIFETIME_RUNS} runs.")

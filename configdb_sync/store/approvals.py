@@ -98,7 +98,6 @@ class Approvals:
 
     def record_withheld(self, environment_id: int, run_id: str, changes: Sequence[UnsafeChange]) -> None:
         """Record the changes that a finished run withheld, and delete expired entries."""
-        now = self._clock.now().timestamp()
         in_environment = sa.or_(WITHHELD.c.environment == environment_id, WITHHELD.c.environment.is_(None))
         digest = hash_unsafe_changes(changes) if changes else None
         if digest is None and not self._has_rows(in_environment):
@@ -109,19 +108,49 @@ class Approvals:
             connection.execute(sa.update(WITHHELD).where(in_environment).values(runs=WITHHELD.c.runs + 1))
             connection.execute(sa.delete(WITHHELD).where(in_environment, WITHHELD.c.runs >= APPROVAL_LIFETIME_RUNS))
             if digest is not None:
-                is_replaceable = sa.or_(WITHHELD.c.approved_at.is_(None), WITHHELD.c.consumed_by.is_not(None))
-                connection.execute(sa.delete(WITHHELD).where(has_digest, is_replaceable))
-                if not connection.execute(sa.select(WITHHELD.c.id).where(has_digest)).first():
-                    row = {
-                        "digest": digest,
-                        "environment": environment_id,
-                        "run": run_id,
-                        "recorded_at": now,
-                        "runs": 0,
-                    }
-                    connection.execute(sa.insert(WITHHELD).values(**row, changes=encode_changes(changes)))
+                self._store_changes(connection, has_digest, environment_id, run_id, changes)
 
         self._database.write(record_and_expire)
+
+    def record_planned(self, environment_id: int, changes: Sequence[UnsafeChange]) -> None:
+        """Record the changes behind a digest that the watch prints, so that its approval also covers a part of them.
+
+        They replace those of the previous round, unless these were approved. This does not count as a run.
+        """
+        is_from_previous_round = sa.and_(
+            WITHHELD.c.environment == environment_id, WITHHELD.c.run.is_(None), WITHHELD.c.approved_at.is_(None)
+        )
+
+        def replace_changes(connection: Connection) -> None:
+            has_digest = _build_digest_filter(connection, hash_unsafe_changes(changes))
+            connection.execute(sa.delete(WITHHELD).where(is_from_previous_round))
+            self._store_changes(connection, has_digest, environment_id, None, changes)
+
+        if changes:
+            self._database.write(replace_changes)
+
+    def _store_changes(
+        self,
+        connection: Connection,
+        has_digest: sa.ColumnElement[bool],
+        environment_id: int,
+        run_id: str | None,
+        changes: Sequence[UnsafeChange],
+    ) -> None:
+        """Store changes under their digest. An unused approval stays, and so does a run's entry if the watch calls."""
+        is_replaceable: sa.ColumnElement[bool] = WITHHELD.c.consumed_by.is_not(None)
+        if run_id is not None:
+            is_replaceable |= WITHHELD.c.approved_at.is_(None)
+        connection.execute(sa.delete(WITHHELD).where(has_digest, is_replaceable))
+        if not connection.execute(sa.select(WITHHELD.c.id).where(has_digest)).first():
+            row = {
+                "digest": hash_unsafe_changes(changes),
+                "environment": environment_id,
+                "run": run_id,
+                "recorded_at": self._clock.now().timestamp(),
+                "runs": 0,
+            }
+            connection.execute(sa.insert(WITHHELD).values(**row, changes=encode_changes(changes)))
 
     def _has_rows(self, condition: sa.ColumnElement[bool]) -> bool:
         """Return whether any row matches. This check lets most runs skip the write."""

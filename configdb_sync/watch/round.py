@@ -34,6 +34,7 @@ from configdb_sync.findings.overrides import OverrideFindings
 from configdb_sync.findings.store import SKIPPED, FindingStore, WatchRound
 from configdb_sync.overrides.manager import OverrideManager
 from configdb_sync.overrides.progress import DeploymentSummary, KeyCheck, KeyState
+from configdb_sync.store.approvals import Approvals
 from configdb_sync.store.database import Database
 from configdb_sync.store.lease import Lease
 from configdb_sync.store.runs import RUNNING, RunStore, StoredRun
@@ -138,6 +139,8 @@ class Watch:
         run_findings = collect_run_findings(environment_id, last_run, node_sync_times, now, self.limits.max_run_age)
         deployment_findings = collect_deployment_findings(environment_id, self.refresh_deployments(environment_id))
         findings = [*plan_findings.findings, *run_findings, *deployment_findings]
+        if overrides is not None:
+            Approvals(self.database, self.clock).record_planned(environment_id, overrides.plan.unsafe_changes)
         record_check(self._store, environment_id, findings, overrides, has_judged_nodes=plan_findings.has_judged_nodes)
 
         exit_code = get_findings_exit_code(findings, plan_findings.failure)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -197,3 +198,37 @@ def test_queries_warn_while_a_file_is_known_to_differ(cloud: Cloud, kind: str) -
     cloud.write(2, source, dict.fromkeys("abcde", 1))
     cloud.sync()
     assert "ConfigDB differs" not in cloud.cli("find", "a").err
+
+
+def shrink_files(cloud: Cloud) -> None:
+    for node_id in NODE_IDS:
+        cloud.write(node_id, "globals", dict.fromkeys(["debug", *"abcd"], False))
+    cloud.sync()
+    for node_id in NODE_IDS:
+        cloud.write(node_id, "globals", {"debug": False})
+
+
+def approve_printed_digest(cloud: Cloud, *command: object) -> str:
+    (digest,) = set(re.findall(r"approve ([0-9a-f]{12})", cloud.cli(*command).out))
+    return cloud.cli("approve", digest).err
+
+
+@pytest.mark.parametrize("finder", ["watch", "sync"])
+def test_approval_can_be_used_node_by_node_for_exactly_its_changes(cloud: Cloud, finder: str) -> None:
+    shrink_files(cloud)
+    approve_printed_digest(cloud, finder)
+    for node_id in (1, 2):
+        cloud.cli("watch")
+        cloud.sync(node=node_id)
+    cloud.write(3, "globals", {"debug": True})
+    assert cloud.cli("sync", "--node", 3).code == ExitCode.UNSAFE
+    shrink_files(cloud)
+    cloud.cli("watch")
+    assert cloud.cli("sync", "--node", 1).code == ExitCode.UNSAFE, "an approval works once"
+
+
+def test_sync_of_other_nodes_than_the_approved_plan_prints_a_digest_that_works(cloud: Cloud) -> None:
+    shrink_files(cloud)
+    assert "same nodes" in approve_printed_digest(cloud, "plan")
+    approve_printed_digest(cloud, "sync", "--node", 1)
+    cloud.sync(node=1)
