@@ -25,7 +25,7 @@ from configdb_sync.cli.output import (
     can_show_bar,
     output_option,
     show_escaped_lines,
-    show_json,
+    show_json_with_hints,
     show_notes,
 )
 from configdb_sync.common.exit_codes import ExitCode
@@ -220,7 +220,7 @@ def deploy(
         if is_text:
             show_escaped_lines(render_rollout_plan(plan))
         else:
-            show_json(RolloutPlanOutput.from_plan(plan))
+            show_json_with_hints(RolloutPlanOutput.from_plan(plan), env.id)
         return ExitCode.OK
 
     def confirm(plan: RolloutPlan) -> bool:
@@ -250,5 +250,5 @@ def deploy(
     if is_text:
         show_escaped_lines(render_rollout_report(report))
     else:
-        show_json(RolloutReportOutput.from_report(report))
+        show_json_with_hints(RolloutReportOutput.from_report(report), env.id)
     return report.exit_code

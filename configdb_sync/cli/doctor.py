@@ -13,7 +13,7 @@ from configdb_sync.api.session import Session
 from configdb_sync.cli.admin.services import SERVICE_DEFINITIONS
 from configdb_sync.cli.help import command, replace_parameter_names
 from configdb_sync.cli.options import SETTING_OPTIONS, env_option, selection_options, with_session
-from configdb_sync.cli.output import output_option, show_json, show_message
+from configdb_sync.cli.output import output_option, show_json_with_hints, show_message
 from configdb_sync.common.exit_codes import ExitCode
 
 _RESULT_LABELS = {"ok": "ok", "failed": "FAIL", "skipped": "-"}
@@ -52,7 +52,7 @@ def doctor(session: Session, *, environment: int | None, output_format: str, **s
         checks = _show_checks(results)
     else:
         checks = list(results)
-        show_json(DoctorReport(settings, checks), output_format)
+        show_json_with_hints(DoctorReport(settings, checks), environment_id, output_format)
     return next((check.exit_code for check in checks if check.result == "failed"), ExitCode.OK)
 
 

@@ -230,7 +230,7 @@ def _show_run(details: RunDetails, output: TableOutput) -> None:
     _warn_about_unreadable_changes(details.errors)
     if not output.is_text:
         row_fields = msgspec.structs.asdict(_build_run_row(run))
-        json_report = None if report is None else ReportOutput.from_stored(report["json"])
+        json_report = None if report is None else ReportOutput.from_stored(report["json"], run.environment)
         _show_structured_details(
             RunDetailsOutput(**row_fields, node_results=list(details.nodes), report=json_report), output
         )

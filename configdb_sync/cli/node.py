@@ -33,6 +33,7 @@ from configdb_sync.cli.output import (
     output_option,
     show_escaped_lines,
     show_json,
+    show_json_with_hints,
     show_lines,
     show_masking_note,
 )
@@ -250,7 +251,7 @@ def forget_nodes(
     if output_format == "text":
         show_lines(map(sanitize_line, _format_forget_result(env.id, result)))
     else:
-        show_json(_build_forget_output(env.id, result), output_format)
+        show_json_with_hints(_build_forget_output(env.id, result), env.id, output_format)
     return ExitCode.PARTIAL if result.errors else ExitCode.OK
 
 

@@ -25,6 +25,7 @@ import msgspec
 
 from configdb_sync.cli.help import add_options_to_suggestions, is_quiet
 from configdb_sync.common.clock import SystemClock
+from configdb_sync.common.hints import add_environment_to_fields
 from configdb_sync.common.jsonvalues import OUTPUT_VERSION
 from configdb_sync.common.masking import contains_mask
 from configdb_sync.common.names import Note, sanitize_line
@@ -86,6 +87,11 @@ def output_option(output_type: Any, *, formats: Sequence[str] = ("text", *DATA_F
 def show_json(output: Any, output_format: str = "json") -> None:
     """Print a command's output as a JSON or YAML object, with the ``version`` of the output format."""
     click.echo(format_json(output, output_format))
+
+
+def show_json_with_hints(output: Any, environment_id: int | None, output_format: str = "json") -> None:
+    """Like ``show_json``, for output with messages. The commands that they suggest get the environment."""
+    show_json(add_environment_to_fields(msgspec.to_builtins(output), environment_id), output_format)
 
 
 def format_json(output: Any, output_format: str = "json") -> str:

@@ -14,7 +14,14 @@ from configdb_sync.api.environment import Environment
 from configdb_sync.api.override_file import check_overrides_file
 from configdb_sync.cli.help import DocumentedCommand
 from configdb_sync.cli.options import file_option, read_text, reason_option, show_secrets_option, with_environment
-from configdb_sync.cli.output import output_option, show_json, show_message, show_note, show_notes, write_output_file
+from configdb_sync.cli.output import (
+    output_option,
+    show_json_with_hints,
+    show_message,
+    show_note,
+    show_notes,
+    write_output_file,
+)
 from configdb_sync.cli.override_options import (
     READ_SETTINGS,
     RULE_SETTINGS,
@@ -127,7 +134,9 @@ def apply_overrides(
     """
     result = env.overrides.apply(file, dry_run=dry_run, **options)
     if output_format != "text":
-        show_json(_build_apply_output(file.content.name, env.id, result, dry_run=dry_run), output_format)
+        show_json_with_hints(
+            _build_apply_output(file.content.name, env.id, result, dry_run=dry_run), env.id, output_format
+        )
     else:
         show_rule_change(result, dry_run=dry_run)
     show_notes(_format_notes(result))

@@ -26,7 +26,7 @@ from configdb_sync.cli.output import (
     output_option,
     show_data,
     show_escaped_lines,
-    show_json,
+    show_json_with_hints,
     show_lines,
     show_masking_note,
     show_note,
@@ -141,7 +141,7 @@ def lookup_key(env: Environment, *, key: str, output_format: str, **options: Any
     elif output_format == "text":
         show_lines(map(sanitize_line, _format_explanation(lookup.explanation)))
     else:
-        show_json(lookup.explanation, output_format)
+        show_json_with_hints(lookup.explanation, env.id, output_format)
     # Not a note, because --quiet must not hide that the value is in doubt.
     show_escaped_lines((f"Hiera may give another result: {clause}." for clause in lookup.unevaluated), err=True)
     show_notes(lookup.notes)

@@ -200,7 +200,7 @@ def _build_watched_environment(check: EnvironmentCheck) -> WatchedEnvironment:
         started=watch_round.started,
         finished=watch_round.finished,
         outcome=watch_round.outcome,
-        text=watch_round.text,
+        text=add_environment(watch_round.text, watch_round.environment),
         last_completed=watch_round.last_completed,
         nodes=watch_round.nodes,
         overrides=watch_round.overrides,

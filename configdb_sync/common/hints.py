@@ -7,6 +7,7 @@ the command line, a report, a finding, a notification or a page.
 from __future__ import annotations
 
 import re
+from typing import Any
 
 from configdb_sync.common.names import sanitize_line
 
@@ -16,6 +17,7 @@ _COMMAND_FOR_ONE_ENVIRONMENT = re.compile(
     r"(plan|sync|deploy|watch|doctor|lookup|find|diff|override|history|node|config|admin (dump|hiera-backend))\b"
 )
 """The other commands have no ``--env``, or are suggested for what they say about all environments."""
+_MESSAGE_FIELDS = frozenset({"message", "hint", "notes", "warnings", "errors", "left_out", "unevaluated"})
 
 
 def add_environment(text: str, environment_id: int | None) -> str:
@@ -28,6 +30,20 @@ def add_environment(text: str, environment_id: int | None) -> str:
         return f"`{match['command']} --env {environment_id}`"
 
     return text if environment_id is None else SUGGESTED_COMMAND.sub(complete, text)
+
+
+def add_environment_to_fields(output: Any, environment_id: int | None, *, is_message: bool = False) -> Any:
+    """Apply ``add_environment`` to the messages in JSON output. A ``value`` is the user's data, and stays as it is."""
+    if isinstance(output, dict):
+        return {
+            name: member
+            if name == "value"
+            else add_environment_to_fields(member, environment_id, is_message=is_message or name in _MESSAGE_FIELDS)
+            for name, member in output.items()
+        }
+    if isinstance(output, list | tuple):
+        return [add_environment_to_fields(item, environment_id, is_message=is_message) for item in output]
+    return add_environment(output, environment_id) if is_message and isinstance(output, str) else output
 
 
 def shorten_message(text: str, max_length: int = MAX_MESSAGE_LENGTH) -> str:

@@ -16,6 +16,7 @@ from typing import TypeVar
 import msgspec
 
 from configdb_sync.common.clock import Clock, SystemClock
+from configdb_sync.common.hints import add_environment
 from configdb_sync.configdb.addresses import Addresses
 from configdb_sync.configdb.model import DocumentAddress
 from configdb_sync.errors import ConfigDBSyncError, NotFoundError, SettingsError
@@ -304,7 +305,7 @@ class StatusReader:
             key_count=len(matches),
             keys=list(page.items),
             keys_next=_build_next_url(f"{build_environment_url(environment_id)}/search", query, page.marker),
-            notes=list(notes),
+            notes=[add_environment(note, environment_id) for note in notes],
         )
 
     def list_runs(self, environment_id: int, query: NumberedPageQuery) -> RunPage:
@@ -325,7 +326,7 @@ class StatusReader:
         if run is None:
             raise StatusNotFoundError(f"run not found in environment {environment_id}")
         stored_report = self.history.runs.get_report(run_id)
-        report = None if stored_report is None else ReportOutput.from_stored(stored_report["json"])
+        report = None if stored_report is None else ReportOutput.from_stored(stored_report["json"], environment_id)
         (run_item,) = self._build_run_items([run])
         return representations.build_run_view(
             run_item, self.history.runs.list_nodes(run_id), report, load_fqdns(self.history.database, environment_id)

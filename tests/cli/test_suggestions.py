@@ -19,7 +19,7 @@ import pytest
 
 from configdb_sync.cli.main import cli as root_command
 from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.common.hints import add_environment
+from configdb_sync.common.hints import add_environment, add_environment_to_fields
 from tests.cli.test_help import ALL_COMMANDS
 from tests.support.command_line import CommandLine, create_command_line
 from tests.support.trees import create_node_trees
@@ -246,6 +246,7 @@ def test_suggestions_work_wherever_a_report_or_finding_is_shown(cli: CommandLine
         f"plan --from {cloud} -f json",
         f"sync --from {cloud} --report {tmp_path}/report.txt",
         "history show last",
+        "history show last -f json",
         "status",
         "watch -f json",
         "watch --last",
@@ -253,6 +254,13 @@ def test_suggestions_work_wherever_a_report_or_finding_is_shown(cli: CommandLine
         result = cli(*command.split())
         run_suggestions(cli, result.out + result.err)
     run_suggestions(cli, (tmp_path / "report.txt").read_text())
+
+
+def test_environment_is_added_to_messages_but_not_to_data() -> None:
+    hint = "`configdb-sync sync`"
+    data = {"value": {"message": hint}, "reason": hint}
+    output = add_environment_to_fields({"nodes": [{"notes": [hint], **data}]}, 1)
+    assert output == {"nodes": [{"notes": ["`configdb-sync sync --env 1`"], **data}]}
 
 
 def test_environment_is_added_to_exactly_the_commands_that_take_one() -> None:

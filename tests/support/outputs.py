@@ -13,6 +13,7 @@ from jsonschema import Draft202012Validator  # type: ignore[import-untyped]
 
 from configdb_sync.cli.main import cli
 from configdb_sync.cli.schema import build_schema
+from configdb_sync.common.hints import add_environment
 
 MAX_CHECKED_LENGTH = 500_000
 """Longer outputs, such as those of a thousand nodes, take too long to validate."""
@@ -42,7 +43,9 @@ def get_validator(command_name: str) -> Draft202012Validator:
 
 
 def check(arguments: Sequence[str], stdout: str) -> None:
-    """Fail if a command printed JSON that does not match its schema. Other output is ignored."""
+    """Fail if a command printed JSON that does not match its schema, or that suggests a command without --env."""
     is_json = any(pair in {("--format", "json"), ("-f", "json")} for pair in itertools.pairwise(arguments))
     if is_json and 0 < len(stdout) < MAX_CHECKED_LENGTH and not {"--column", "-c", "--stage"} & {*arguments}:
         get_validator(get_command_name(arguments)).validate(json.loads(stdout))
+        if arguments[0] != "doctor" or "--env" in arguments:
+            assert [line for line in stdout.splitlines() if add_environment(line, 1) != line] == []

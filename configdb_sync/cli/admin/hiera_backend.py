@@ -20,7 +20,7 @@ from configdb_sync.cli.options import (
     target_option,
     with_environment,
 )
-from configdb_sync.cli.output import output_option, show_json, show_message
+from configdb_sync.cli.output import output_option, show_json_with_hints, show_message
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.names import natural_sort_key
 
@@ -68,7 +68,7 @@ def remove(env: Environment, *, source: str, dry_run: bool, output_format: str, 
         _show_summary(removals, dry_run=dry_run)
     else:
         removals.sort(key=lambda removal: natural_sort_key(removal.node))
-        show_json(BackendRemovalReport(env.id, dry_run, removals), output_format)
+        show_json_with_hints(BackendRemovalReport(env.id, dry_run, removals), env.id, output_format)
     return ExitCode.PARTIAL if any(removal.result == "failed" for removal in removals) else ExitCode.OK
 
 

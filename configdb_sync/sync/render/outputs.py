@@ -9,6 +9,7 @@ from typing import Any, Self
 import msgspec
 from msgspec import UNSET, Struct, UnsetType
 
+from configdb_sync.common.hints import add_environment_to_fields
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.hiera.keys import KeyedOutput
 from configdb_sync.overrides.rules import Provenance
@@ -191,10 +192,10 @@ class ReportOutput(Struct, frozen=True):
         )
 
     @classmethod
-    def from_stored(cls, fields: Any) -> Self | None:
-        """Parse the ``json`` member of a stored report. Return None if it has another shape."""
+    def from_stored(cls, fields: Any, environment_id: int) -> Self | None:
+        """Parse the ``json`` member of a stored report, and complete its hints. Return None if it has another shape."""
         try:
-            return msgspec.convert(fields, cls)
+            return msgspec.convert(add_environment_to_fields(fields, environment_id), cls)
         except msgspec.ValidationError:
             return None
 
