@@ -12,7 +12,7 @@ from markdown_it.token import Token
 
 from configdb_sync import errors
 from configdb_sync.cli.output import format_json
-from configdb_sync.common.names import sanitize_line
+from configdb_sync.common.hints import shorten_message
 from configdb_sync.overrides.warnings import OverrideWarning, WarningKind
 from configdb_sync.sync.decision import FileAction
 from configdb_sync.sync.diff import LeafChange
@@ -46,7 +46,7 @@ def parse_tokens(markdown: str) -> list[Token]:
 @pytest.mark.slow
 @given(hostile_text)
 def test_code_span_displays_its_text_literally(text: str) -> None:
-    expected = sanitize_line(text, 300) or " "
+    expected = shorten_message(text) or " "
     code_spans = [token for token in parse_tokens(f"- x {format_code(text)} y") if token.type == "code_inline"]
     assert [token.content for token in code_spans] == [expected]
 

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from configdb_sync.common.hints import shorten_message
-from configdb_sync.common.names import format_names, sanitize_line
+from configdb_sync.common.names import format_names
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.sync.decision import FileAction
 from configdb_sync.sync.diff import LeafChange
@@ -33,12 +33,11 @@ from configdb_sync.sync.report import Report
 MAX_NODES = 50
 MAX_CHANGES = 20
 MAX_SECTION_LINES = 100
-_MAX_CODE_LENGTH = 300
 
 
-def format_code(text: str, max_length: int | None = _MAX_CODE_LENGTH) -> str:
+def format_code(text: str) -> str:
     """Return a single-line code span that displays the text literally."""
-    content = sanitize_line(text, max_length) or " "
+    content = shorten_message(text) or " "
     max_backticks = max(map(len, re.findall("`+", content)), default=0)
     fence = "`" * (max_backticks + 1)
     padding = " " if content.strip(" ") and (content[0] in "` " or content[-1] in "` ") else ""
@@ -159,6 +158,6 @@ def _render_section(title: str, lines: Sequence[str]) -> Iterator[str]:
         yield f"### {title} ({len(lines)})"
         yield ""
         for line in lines[:MAX_SECTION_LINES]:
-            yield f"- {format_code(shorten_message(line), max_length=None)}"
+            yield f"- {format_code(line)}"
         if len(lines) > MAX_SECTION_LINES:
             yield f"- ... and {len(lines) - MAX_SECTION_LINES} more"
