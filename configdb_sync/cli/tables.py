@@ -5,8 +5,6 @@ from __future__ import annotations
 import csv
 import functools
 import io
-import os
-import shutil
 import sys
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -16,7 +14,15 @@ from typing import Any
 import click
 import msgspec
 
-from configdb_sync.cli.output import DATA_FORMATS, F, output_option, show_data, show_json, show_message
+from configdb_sync.cli.output import (
+    DATA_FORMATS,
+    F,
+    get_terminal_width,
+    output_option,
+    show_data,
+    show_json,
+    show_message,
+)
 from configdb_sync.common.jsonvalues import ABSENT, JsonOrAbsent, dumps
 from configdb_sync.common.names import sanitize_line
 from configdb_sync.errors import SettingsError
@@ -151,16 +157,15 @@ def format_table(
     the row continues on a second line, as in the output of ``df``. An ID that would not fit the terminal there gets a
     line to itself. It is never split, so that it can be copied.
 
-    Without ``fit``, the table is a regular grid of any width. So it is in a pipe, where ``grep`` needs whole rows,
-    unless ``COLUMNS`` asks for a width.
+    Without ``fit``, the table is a regular grid of any width. So it is in a pipe, where ``grep`` needs whole rows.
     """
     # Deferred: most commands print no table.
     from rich.cells import cell_len, set_cell_size
 
     text_rows = [[sanitize_line(_format_table_cell(value)) for value in row] for row in rows]
     is_truncatable = [heading in truncate for heading in headings]
-    has_width = sys.stdout.isatty() or bool(os.environ.get("COLUMNS"))
-    max_width = shutil.get_terminal_size().columns if fit and has_width else sys.maxsize
+    terminal_width = get_terminal_width(sys.stdout)
+    max_width = terminal_width if fit and terminal_width else sys.maxsize
     available_width = max_width - len(_COLUMN_GAP) * (len(headings) - 1)
     column_lengths = [[cell_len(cells[index]) for cells in text_rows] for index in range(len(headings))]
     column_widths = _compute_column_widths(headings, column_lengths, is_truncatable, available_width)

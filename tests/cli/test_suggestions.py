@@ -18,6 +18,7 @@ import click
 import pytest
 
 from configdb_sync.cli.main import cli as root_command
+from configdb_sync.cli.output import get_terminal_width
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.hints import add_environment, add_environment_to_fields
 from tests.cli.test_help import ALL_COMMANDS
@@ -305,7 +306,8 @@ def test_node_commands_take_nodes_either_way(cli: CommandLine, command: str) -> 
 
 @pytest.mark.slow
 def test_piped_table_has_whole_rows(cli: CommandLine, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.delenv("COLUMNS")
+    monkeypatch.setenv("COLUMNS", "40")
+    monkeypatch.setattr("configdb_sync.cli.tables.get_terminal_width", get_terminal_width)
     cli("override", "set", "nova.conf:DEFAULT/cpu_allocation_ratio=4", "--all", "--for", "1h", "--env", 1)
     cli("sync", "--env", 1, "--node", 2)
     assert re.search("cpu_allocation_ratio.*2 pending, 1 synced", cli("override", "list", "--env", 1).out)

@@ -53,7 +53,7 @@ def run_list(*arguments: str) -> str:
 
 @pytest.fixture(autouse=True)
 def narrow_terminal(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("COLUMNS", "80")
+    monkeypatch.setattr("configdb_sync.cli.tables.get_terminal_width", lambda _stream: 80)
 
 
 def test_default_table_has_default_columns() -> None:
@@ -78,7 +78,7 @@ def test_row_continues_under_its_heading_after_a_long_id() -> None:
 @pytest.mark.parametrize("columns", [40, 60, 80])
 @pytest.mark.parametrize("key_length", [30, 42, 50])
 def test_cells_start_under_their_headings(monkeypatch: pytest.MonkeyPatch, columns: int, key_length: int) -> None:
-    monkeypatch.setenv("COLUMNS", str(columns))
+    monkeypatch.setattr("configdb_sync.cli.tables.get_terminal_width", lambda _stream: columns)
     headings = ["source", "key", "nodes", "value"]
     rows = [["S" * 4, "K" * key_length, "N" * 8, "V" * 19]] * 3 + [["S" * 7, "K" * 15, "N" * 8, "V" * 19]] * 7
     heading, *lines = format_table(headings, rows, truncate=["nodes", "value"])
@@ -100,7 +100,7 @@ def test_rare_wide_id_does_not_split_the_other_rows() -> None:
 
 
 def test_table_too_wide_even_when_narrowed_keeps_one_line_per_row(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("COLUMNS", "40")
+    monkeypatch.setattr("configdb_sync.cli.tables.get_terminal_width", lambda _stream: 40)
     headings = ["env", "status", "last run", "outcome", "nodes", "findings"]
     rows = [["7", "ACTIVE", "2030-01-02 03:04", "OK", "3", "0"]]
     assert format_table(headings, rows) == format_table(headings, rows, fit=False)

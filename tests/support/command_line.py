@@ -128,6 +128,8 @@ def create_command_line(state: Path, patch: pytest.MonkeyPatch) -> CommandLine:
         if name != "CONFIGDB_SYNC_FIXTURES":
             patch.delenv(name)
     patch.setenv("COLUMNS", "80")
+    # Tables are laid out as on a terminal, although the output is captured.
+    patch.setattr("configdb_sync.cli.tables.get_terminal_width", lambda _stream: 80)
     # Otherwise `doctor` would check the MCollective installation of the machine that runs the tests.
     patch.setattr(doctor, "_is_bus_configured", lambda session: session.settings.origins["mco_config"] != "default")
     cli = CommandLine(state)
