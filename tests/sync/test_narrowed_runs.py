@@ -84,3 +84,27 @@ def test_nailgun_can_give_a_level_to_another_node(cloud: Cloud) -> None:
         cloud.settings["nailgun"] = url
         assert "share data" not in str(cloud.env.sync(node=2))
     assert cloud.call_api("GET", 2, "values")["uid"] == "2"
+
+
+@pytest.mark.parametrize(("fact", "has_nailgun", "code"), [("uid", False, 0), ("uid", True, 3), ("fqdn", False, 3)])
+def test_false_fqdn_stops_a_stage_if_it_is_a_level_or_nailgun_denies_it(
+    tmp_path: Path, cli: CommandLine, fact: str, has_nailgun: bool, code: int
+) -> None:
+    """F8: otherwise the node keeps its own documents, and nothing shows which of the two nodes is right."""
+    settings = {**DEFAULT_SETTINGS, "levels": f"nodes=%{{{fact}}}", "failure_policy": "deploying,ready"}
+    with (
+        closing(Cloud(tmp_path / "trees", cli, settings)) as cloud,
+        serve_with_login(create_nailgun("9.2", cloud.environment_id, {1: ["compute"], 2: ["compute"]})) as url,
+    ):
+        if has_nailgun:
+            cloud.settings["nailgun"] = url
+        cloud.add_node(1)
+        cloud.add_node(2)
+        cloud.env.sync()
+        cloud.env.overrides.set("workers", 9, node=2)
+        cloud.sync()
+        claim_fqdn(cloud)
+        for selection in (("--node", 1), ()):
+            assert cloud.cli("sync", "--stage", "main", *selection).code == code
+        assert cloud.read_key("workers") == [2, 9]
+        assert cloud.call_api("GET", 2, "values")["uid"] == "2"
