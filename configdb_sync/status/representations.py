@@ -22,7 +22,7 @@ from configdb_sync.overrides.results import OverrideOutput
 from configdb_sync.overrides.states import State
 from configdb_sync.queries.explanation import Explanation
 from configdb_sync.status.queries import EnvironmentHoldings, SourceOwner, VersionChanges
-from configdb_sync.store.runs import RUNNING, RunNode, StoredRun
+from configdb_sync.store.runs import DIED, RUNNING, RunNode, StoredRun
 from configdb_sync.store.sync_states import NodeRow, SyncState
 from configdb_sync.sync.effective_leaves import Leaf
 from configdb_sync.sync.render.outputs import ProblemOutput, ReportOutput, UnsafeChangeOutput
@@ -416,6 +416,9 @@ def build_environment_status(
     environment_id, counts = environment.environment_id, environment.counts
     url = build_environment_url(environment_id)
     status, details = format_status(counts.status), counts.details or "no node files synced"
+    if status == "BUILD" and last_run is not None and last_run.outcome == DIED:
+        # Only the tenant service corrects the registry after a killed run, and it may not be running (S8).
+        status, details = "ERROR", f"run {last_run.id} died"
     if failure_details and status != "BUILD":  # The registry knows only what syncs have found.
         status, details = "ERROR", failure_details
     return EnvironmentStatus(
