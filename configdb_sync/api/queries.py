@@ -10,6 +10,8 @@ from dataclasses import dataclass, field, replace
 from itertools import islice
 from pathlib import Path
 
+import msgspec
+
 from configdb_sync.api.arguments import Selection
 from configdb_sync.api.session import Session
 from configdb_sync.common.masking import Masker
@@ -124,13 +126,13 @@ class Queries:
         strategy = None if merge is None else _parse_merge_strategy(merge)
         custom_hierarchy = None if hiera_yaml is None else _read_hierarchy(hiera_yaml)
         notes: list[str] = []
-        file_warning = None
+        file_warnings: tuple[str, ...] = ()
         with ExitStack() as stack:
             if files is None:
                 stored_nodes = stack.enter_context(self._open_stored_nodes())
                 layer_builder = replace(stored_nodes.layer_builder, hierarchy=custom_hierarchy, caller=caller)
                 notes += stored_nodes.notes
-                file_warning = stored_nodes.file_warning
+                file_warnings = (stored_nodes.file_warning,) if stored_nodes.file_warning else ()
                 nodes = replace(stored_nodes, layer_builder=layer_builder, notes=notes).iter_settings()
                 client, environment = stored_nodes.client, stored_nodes.environment
             else:
@@ -147,7 +149,7 @@ class Queries:
                     f"the variable {name} is unknown, and is treated as empty"
                     for name in explanation.mask_variable_names(unknown_variables, first_node, masker)
                 )
-                lookup = replace(lookup, unevaluated=(*lookup.unevaluated, *variable_clauses))
+                lookup = replace(lookup, unevaluated=(*lookup.unevaluated, *variable_clauses, *file_warnings))
                 if lookup.exists:
                     lookup = replace(
                         lookup, display_value=explanation.look_up_masked(first_node, key, strategy, masker)
@@ -156,14 +158,13 @@ class Queries:
                     details = explanation.explain(
                         client, environment, first_node, key, strategy, key_readers=key_readers, masker=masker
                     )
+                    details = msgspec.structs.replace(details, unevaluated=(*details.unevaluated, *file_warnings))
                     unevaluated = tuple(dict.fromkeys([*lookup.unevaluated, *details.unevaluated]))
                     lookup = replace(lookup, explanation=details, unevaluated=unevaluated)
             except HieraLookupError as error:
                 raise SettingsError(
                     f"{format_key(key)}: {error}", hint="the same lookup fails in Hiera on the node"
                 ) from None
-        if file_warning:
-            lookup = replace(lookup, unevaluated=(*lookup.unevaluated, file_warning))
         return replace(lookup, notes=tuple(notes))
 
     def find(self, pattern: Pattern, *, max_matches: int | None = None) -> SearchResult[KeyMatch]:

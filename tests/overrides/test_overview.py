@@ -193,6 +193,7 @@ def test_queries_warn_while_a_file_is_known_to_differ(cloud: Cloud, kind: str) -
     cloud.cli("watch" if kind == "drifted" else "sync")
     for command in ("lookup a --node 2 --quiet", "lookup new --node 2", "find a", "find new", "diff --key a"):
         assert f"{source} on node 2 ({kind})" in cloud.cli(*command.split()).err, command
+    assert kind in cloud.cli("lookup", "a", "--node", 2, "--explain", "-f", "json").json["unevaluated"][-1]
     for command in ("lookup debug --node 1", "find a --node 1,3", f"lookup a --node 2 --from {cloud.root}"):
         assert "ConfigDB differs" not in cloud.cli(*command.split()).err, command
     cloud.write(2, source, dict.fromkeys("abcde", 1))
