@@ -134,11 +134,23 @@ class RunJournal:
         last_run_numbers: dict[str, int] = {row.node: row.number for row in rows}
         return sorted(node_ids, key=lambda node_id: last_run_numbers.get(node_id, 0))
 
-    def record_selection(self, node_ids: Iterable[str]) -> None:
-        """Record the nodes that the run will process, so that its progress or death says nothing about others (S8)."""
+    def record_selection(self, node_ids: Collection[str]) -> None:
+        """Record the nodes that the run will process, so that its progress or death says nothing about others (S8).
+
+        They stop waiting for a run that has died, so a node waits for at most one run.
+        """
         waiting_nodes = (RunNode(node_id, WAITING, uploads=0, writes=0, problems=0) for node_id in node_ids)
-        if rows := [{"run": self._run_info.id, **asdict(run_node)} for run_node in waiting_nodes]:
-            self._database.write(lambda connection: connection.execute(sa.insert(RUN_NODES), rows))
+        rows = [{"run": self._run_info.id, **asdict(run_node)} for run_node in waiting_nodes]
+        is_abandoned = RUN_NODES.c.run.in_(
+            sa.select(RUNS.c.id).where(RUNS.c.environment == self._run_info.environment, RUNS.c.outcome == DIED)
+        )
+
+        def replace_rows(connection: Connection) -> None:
+            connection.execute(sa.delete(RUN_NODES).where(is_abandoned, IS_WAITING, RUN_NODES.c.node.in_(node_ids)))
+            connection.execute(sa.insert(RUN_NODES), rows)
+
+        if rows:
+            self._database.write(replace_rows)
 
     def record_node(self, run_node: RunNode, problems: Sequence[Problem]) -> None:
         """Record a node's result. Results are written in batches."""
@@ -383,10 +395,15 @@ class RunStore:
         query = sa.select(RUN_NODES.c.node, RUN_NODES.c.outcome).where(RUN_NODES.c.run == run_id, ~IS_WAITING)
         return {row.node: row.outcome for row in self._fetch_rows(query)}
 
-    def get_waiting_ids(self, run_id: str) -> frozenset[str]:
-        """Return the IDs of the nodes that an active or dead run has selected but not processed."""
-        query = sa.select(RUN_NODES.c.node).where(RUN_NODES.c.run == run_id, IS_WAITING)
-        return frozenset(row.node for row in self._fetch_rows(query))
+    def get_awaited_runs(self, environment_id: int) -> dict[str, StoredRun]:
+        """Return the active or dead run that has selected a node but not processed it, by node ID."""
+        is_unfinished = sa.or_(RUNS.c.outcome.is_(None), RUNS.c.outcome == DIED)
+        runs_query = sa.select(RUNS).where(RUNS.c.environment == environment_id, is_unfinished)
+        runs = {run.id: run for run in self._fetch_runs(runs_query)}
+        if not runs:
+            return {}
+        query = sa.select(RUN_NODES.c.node, RUN_NODES.c.run).where(RUN_NODES.c.run.in_(list(runs)), IS_WAITING)
+        return {row.node: runs[row.run] for row in self._fetch_rows(query)}
 
     def find_running(self, environment_id: int) -> StoredRun | None:
         """Return the environment's active run, or None."""

@@ -110,14 +110,14 @@ class MatrixInput:
     """The input of ``build_matrix``.
 
     The mappings are keyed by node ID. ``runs`` is newest first, and has each run's outcome for each node.
-    ``waiting_ids`` are the nodes that the latest run has selected but not processed.
+    ``awaited_runs`` has the run that has selected a node but not processed it.
     """
 
     fqdns: Mapping[str, str | None]
     documents: Mapping[str, tuple[str, ...]]
     problems: Mapping[str, Sequence[Problem]]
     runs: Sequence[tuple[StoredRun, Mapping[str, str]]]
-    waiting_ids: Collection[str] = ()
+    awaited_runs: Mapping[str, StoredRun] = field(default_factory=dict)
 
 
 def read_matrix_version(database: Database, run_store: RunStore, environment_id: int) -> tuple[object, ...]:
@@ -157,9 +157,7 @@ def read_matrix(
         failed_sources = {problem.data_source for problem in problems.setdefault(node_id, [])}
         problems[node_id] += [problem for problem in node_problems if problem.data_source not in failed_sources]
     runs = _list_last_runs_of_nodes(run_store, environment_id, set(fqdns))
-    latest_run = next((run for run, _ in runs), None)
-    waiting_ids = () if latest_run is None else run_store.get_waiting_ids(latest_run.id)
-    inputs = MatrixInput(fqdns, documents, problems, runs, waiting_ids)
+    inputs = MatrixInput(fqdns, documents, problems, runs, run_store.get_awaited_runs(environment_id))
     return build_matrix(environment_id, inputs, data_sources)
 
 
@@ -167,7 +165,7 @@ def build_matrix(environment_id: int, inputs: MatrixInput, data_sources: Collect
     """Build the matrix from what the state holds about an environment.
 
     A document is BUILD if its node is waiting for an active run. It is ERROR if the document or its node failed
-    when last processed, or if the latest run died while the node was waiting. Otherwise it is ACTIVE.
+    when last processed, or if the last run that selected the node died before it. Otherwise it is ACTIVE.
     """
     data_source_names = set(data_sources)
     data_source_names |= {name for documents in set(inputs.documents.values()) for name in documents}
@@ -205,13 +203,12 @@ def _build_row(
     """Return a node's row. ``compute_states`` takes its data sources, the failed ones, and a state for all, or None."""
     documents, problems = inputs.documents.get(node_id, ()), tuple(inputs.problems.get(node_id, ()))
     node_state = None
-    if node_id in inputs.waiting_ids:
-        latest_run, _ = inputs.runs[0]
-        if latest_run.outcome == RUNNING:
+    if awaited_run := inputs.awaited_runs.get(node_id):
+        if awaited_run.outcome == RUNNING:
             node_state = SyncState.BUILD
-        elif latest_run.outcome == DIED:
+        else:
             node_state = SyncState.ERROR
-            problems += (Problem(None, f"run {latest_run.id} died before it finished this node"),)
+            problems += (Problem(None, f"run {awaited_run.id} died before it finished this node"),)
     failed_sources = frozenset(problem.data_source for problem in problems) if problems else _NO_FAILURES
     if node_state is None and None in failed_sources:
         node_state = SyncState.ERROR

@@ -163,6 +163,8 @@ def test_killed_run_fails_only_its_own_nodes(cloud: Cloud, command: str, failed_
     assert_overview_is_sum_of_nodes(cloud, node_ids=NODE_IDS, failed_ids=failed_ids)
     run_id = cloud.cli("status", "-f", "json").json["environments"][0]["last_run"]["id"]
     assert cloud.cli("history", "show", run_id, "-f", "json").json["node_results"] == []
+    cloud.sync(node=1)
+    assert_overview_is_sum_of_nodes(cloud, failed_ids=set(failed_ids) - {1})
     cloud.sync()
     assert_overview_is_sum_of_nodes(cloud, failed_ids=[])
 

@@ -61,16 +61,16 @@ def test_document_problem_affects_one_document_and_node_problem_affects_all() ->
 
 
 def test_active_run_marks_unprocessed_nodes_as_build() -> None:
-    inputs = MatrixInput(
-        FQDNS, DOCUMENTS, {}, [(build_run("r2", "RUNNING"), {"10": "done"}), (build_run("r1"), {"2": "done"})], {"2"}
-    )
+    run = build_run("r2", "RUNNING")
+    inputs = MatrixInput(FQDNS, DOCUMENTS, {}, [(run, {"10": "done"}), (build_run("r1"), {"2": "done"})], {"2": run})
     matrix = build_matrix(5, inputs)
     assert get_states(matrix) == {"2": (BUILD, BUILD), "10": (ACTIVE, None)}
     assert [row.run for row in matrix.rows] == ["r1", "r2"]
 
 
 def test_dead_run_marks_unprocessed_nodes_as_error() -> None:
-    matrix = build_matrix(5, MatrixInput(FQDNS, DOCUMENTS, {}, [(build_run("r2", "DIED"), {"10": "done"})], {"2"}))
+    run = build_run("r2", "DIED")
+    matrix = build_matrix(5, MatrixInput(FQDNS, DOCUMENTS, {}, [(run, {"10": "done"})], {"2": run}))
     assert get_states(matrix) == {"2": (ERROR, ERROR), "10": (ACTIVE, None)}
     assert "died" in matrix.rows[0].problems[0].message
     assert matrix.rows[1].problems == ()
