@@ -191,6 +191,8 @@ def restore_nodes(env: Environment, *, dry_run: bool, yes: bool, **selection: An
 
     Shows the plan and asks for confirmation. The files get the values in ConfigDB, without the edits that a sync has
     uploaded. What Fuel wrote in a deployment is kept, and so are new files and secrets that Fuel may have changed.
+
+    A plugin's change is undone too if it came after the last stage, or still waits for approval. Check the plan.
     """
     writer = execution.ResultWriter()
     with create_progress() as listener:

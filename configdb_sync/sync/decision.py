@@ -23,7 +23,7 @@ from configdb_sync.common.jsonvalues import (
 from configdb_sync.configdb.level_merge import merge_levels
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.hiera.marker import Marker
-from configdb_sync.inventory.keys import get_value, is_overlapping
+from configdb_sync.inventory.keys import get_value, is_overlapping, iter_leaves
 from configdb_sync.store.records import OverriddenKey, Record
 from configdb_sync.sync.origin import Evidence, Origin, find_origin
 from configdb_sync.sync.three_way_merge import OverriddenLeaf, iter_overridden_leaves, replace_leaves, resolve_by_leaves
@@ -305,17 +305,22 @@ def _find_undecided_leaves(
 
 
 def _add_kept_changes(effective: Document, node_values: NodeValues, keys_in_force: Collection[KeyPath]) -> Document:
-    """Return the effective data with the changes that stay on the node, unless an override hides them."""
-    if node_values.kept_values is None:
+    """Return the effective data with the changes that stay on the node, unless an override hides them.
+
+    This applies the overrides to the file's values, leaf by leaf. So a rule on ``db.port`` neither removes a new
+    ``db.user``, nor brings back the ``db.password`` of a mapping that was deleted.
+    """
+    kept_values = node_values.kept_values
+    if kept_values is None:
         return effective
-    leaves = {
-        path: get_value(node_values.kept_values, path)
-        for path in find_changed_paths(dict(node_values.values), dict(node_values.kept_values))
-        if isinstance(get_value(effective, path[:-1]), dict)
-        and is_json_equal(get_value(effective, path), get_value(node_values.values, path))
-        and not any(is_overlapping(key, path) for key in keys_in_force)
-    }
-    return replace_leaves(effective, leaves, effective)
+    leaves: dict[KeyPath, JsonOrAbsent] = {}
+    for path in find_changed_paths(dict(node_values.values), dict(effective)):
+        leaves |= iter_leaves(get_value(effective, path), path)
+    leaves |= {key: get_value(effective, key) for key in keys_in_force}
+    # A part of a block would hide the rest of it from a first-match lookup.
+    missing_keys = {path[0] for path in leaves} - kept_values.keys()
+    values = {**kept_values, **_select_keys(effective, missing_keys)}
+    return replace_leaves(values, leaves, values)
 
 
 def _build_marker(overridden: Mapping[str, OverriddenKey], unresolved: Collection[str], old: Marker) -> Marker | None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
 
 from configdb_sync.common.jsonvalues import (
@@ -22,12 +22,13 @@ from configdb_sync.hiera.marker import Marker
 from configdb_sync.inventory.keys import get_value, is_overlapping, iter_leaves
 from configdb_sync.overrides.derived_values import GLOBALS
 from configdb_sync.overrides.ledger import Ledger, compute_digest
+from configdb_sync.overrides.rules import Rule
 from configdb_sync.sync.decision import Accept, NodeValues, compute_values_digest
 from configdb_sync.sync.digest_records import EMPTY_RECORD
 from configdb_sync.sync.node_overrides import RunRules
 from configdb_sync.sync.node_work import SourceDocument
 from configdb_sync.sync.origin import Evidence, Origin, find_origin
-from configdb_sync.sync.plugin_copies import is_operator_file, is_plugin_file, may_have_copies
+from configdb_sync.sync.plugin_copies import is_operator_file, may_have_copies
 from configdb_sync.sync.record_recovery import is_changed_externally
 from configdb_sync.sync.remote_node import RemoteNode
 from configdb_sync.sync.run_options import ChangeHandling, RunOptions, Stage
@@ -96,20 +97,33 @@ def handle_node_changes(
 def _keep_changes(source: SourceDocument, node_values: NodeValues, stored: Document, rules: RunRules) -> NodeValues:
     """Return the stored values, with the file's changes kept apart.
 
-    The stored top-level keys decide which files a rule goes to. If a rule names a key that is new in the file, that key
-    is therefore uploaded, or it would hide the rule. So is the removal of such a key by a plugin's task after the last
-    stage, or the rule would bring back the outdated block (F8).
+    Rules are rendered on the stored values, so the changes that a rule depends on are uploaded all the same (F8).
     """
-    rule_keys = {rule.key[0] for rule in rules.rule_set.rules if not rule.is_expired(rules.now)}
-    moved_keys = node_values.values.keys() - stored.keys()
-    if is_plugin_file(source.data_source):
-        moved_keys |= stored.keys() - node_values.values.keys()
-    blocks: Leaves = {(key,): node_values.values.get(key, ABSENT) for key in sorted(moved_keys & rule_keys)}
-    values = replace_leaves(stored, blocks, stored)
+    active_rules = [rule for rule in rules.rule_set.rules if not rule.is_expired(rules.now)]
+    paths = list(_find_changes_that_rules_need(stored, node_values.values, active_rules, source.evidence))
+    if paths and not stored:
+        return node_values  # With a part of a new file in ConfigDB, a restore would take the rest for edits.
+    values = replace_leaves(stored, {path: get_value(node_values.values, path) for path in paths}, stored)
     digest = compute_values_digest(values, source.document)
     if digest == node_values.digest:
         return node_values
     return replace(node_values, values=values, digest=digest, kept_values=node_values.values)
+
+
+def _find_changes_that_rules_need(
+    stored: Document, values: Document, rules: Collection[Rule], evidence: Evidence
+) -> Iterator[KeyPath]:
+    """Yield the changed paths of a file without which rules would be hidden, or would spread outdated values."""
+    # A rule for one data source may copy the whole block there from another file.
+    copied_keys = {rule.key[0] for rule in rules if rule.data_source is not None}
+    for key in sorted({rule.key[0] for rule in rules}):
+        is_added = key in values and key not in stored
+        is_removed = key in stored and key not in values
+        if is_added or (is_removed and not evidence.is_base_file):
+            yield (key,)  # The top-level keys decide which files a rule goes to.
+        elif key in copied_keys:
+            changed_paths = find_changed_paths(stored.get(key, ABSENT), values.get(key, ABSENT), (key,))
+            yield from (path for path in changed_paths if evidence.is_fuel_value(path, get_value(values, path)))
 
 
 def _discard_edits_of_equal_overrides(

@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from configdb_sync.common.jsonvalues import ABSENT, Document, JsonOrAbsent, is_json_equal
 from configdb_sync.hiera.keys import KeyPath
-from configdb_sync.inventory.keys import get_value, is_prefix
+from configdb_sync.inventory.keys import get_value, is_prefix, iter_leaves
 from configdb_sync.overrides.derived_values import contains_copy, list_input_keys
 from configdb_sync.store.records import OverriddenKey
 from configdb_sync.sync.three_way_merge import OverriddenLeaf, iter_written_leaves
@@ -86,6 +86,8 @@ class Evidence:
 def find_origin(leaf: OverriddenLeaf, evidence: Evidence, *, was_unknown: bool = False) -> Origin:
     """Return who wrote the value of an overridden leaf. ``was_unknown`` means that an earlier run could not tell."""
     if not leaf.is_unchanged:
+        if _is_removed_with_its_block(leaf, evidence):
+            return Origin.FUEL
         return Origin.FUEL if evidence.is_rewritten and not _is_denied_by_nailgun(leaf, evidence) else Origin.PERSON
     # If a program has written our value, either Fuel now has that very value, or the file was loaded and dumped.
     is_our_text = not evidence.is_rewritten and not was_unknown
@@ -96,6 +98,21 @@ def find_origin(leaf: OverriddenLeaf, evidence: Evidence, *, was_unknown: bool =
     if evidence.has_secret_rule_ended(leaf.path, leaf.file_value):
         return _find_origin_of_ending_secret(leaf, evidence)
     return Origin.OVERRIDE
+
+
+def _is_removed_with_its_block(leaf: OverriddenLeaf, evidence: Evidence) -> bool:
+    """Return whether a mapping of which only a part was overridden is gone from a plugin's or an operator's file.
+
+    That counts like Fuel's change, whoever made it. Discarding it would bring back the mapping's other keys, which no
+    override names and which Fuel does not keep up to date. One of them may be a retired password (F8).
+    """
+    if evidence.is_base_file or evidence.is_globals or leaf.file_value is not ABSENT:
+        return False
+    return isinstance(leaf.node_value, dict) and any(
+        is_json_equal(get_value(written_value, path), own_value)
+        for path, own_value in iter_leaves(leaf.node_value, ())
+        for written_value in leaf.written_values
+    )
 
 
 def _is_denied_by_nailgun(leaf: OverriddenLeaf, evidence: Evidence) -> bool:

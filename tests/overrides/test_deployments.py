@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from typing import Any
 
 import pytest
+import yaml
 from werkzeug import Response
 
 from configdb_sync.common.exit_codes import ExitCode
@@ -20,6 +21,7 @@ from tests.overrides.deployments import (
     PASSWORD,
     STAGES,
     Fuel,
+    compute_globals,
     format_url,
     open_fuel,
     run_computing_plugin,
@@ -358,6 +360,7 @@ class TestFaults:
     def test_unusable_file_hides_only_keys_of_the_same_name(self, fuel: Fuel) -> None:
         set_for_an_hour(fuel, {"workers": 8})
         other_keys = ["api_workers: 1", "workers_max: 1", "lma::workers: 1", "workers::max: 1", "kind: workers"]
+        other_keys.append("# workers: 1")
         for line in [*other_keys, "workers: 1", '"workers" : 1', "<<: {workers: 1}"]:
             fuel.cloud.path(2, COMPUTED).write_text(f"{line}\nlimit: .inf\n")
             assert fuel.run_stage("main").code == (ExitCode.OK if line in other_keys else ExitCode.PARTIAL), line
@@ -424,12 +427,11 @@ class TestChangesThatNoSyncHasSeen:
         cloud.write(2, source, {"workers": 3, "other": 1})
         assert cloud.cli("override", "set", "workers=8", "--node", 2, "--sync").code == ExitCode.OK
         assert cloud.read(2, source) == {"workers": 8, "other": 1}
-        assert cloud.read_effective(2, source).get("other") != 1
+        assert cloud.read_effective(2, source)["other"] == (0 if is_known_file else 1)
         assert cloud.cli("override", "unset", "workers", "--node", 2, "--sync").code == ExitCode.OK
         assert cloud.read(2, source) == {"workers": 3, "other": 1}
-        if is_known_file:
-            cloud.sync(node_changes="undo")
-            assert cloud.read(2, source) == {"other": 0}
+        cloud.sync(node_changes="undo")
+        assert cloud.read(2, source) == ({"other": 0} if is_known_file else {"workers": 3, "other": 1})
 
     def test_rule_is_written_to_a_new_key_in_a_known_block(self, cloud: Cloud) -> None:
         cloud.write(2, COPIED, {"nova": {"other": 0}})
@@ -449,10 +451,47 @@ class TestChangesThatNoSyncHasSeen:
             cloud.sync(node_changes="keep")
             assert cloud.read(2)["workers"] == 2
 
-    def test_rule_brings_back_no_block_that_a_plugin_has_dropped(self, cloud: Cloud) -> None:
-        other_values = dict.fromkeys("abcd", 1)
-        cloud.write(2, COPIED, {"nova": cloud.read(2)["nova"], **other_values})
+    def test_rule_removes_no_key_of_a_new_mapping(self, cloud: Cloud) -> None:
+        cloud.write(2, COPIED, {"app": {"name": "a"}})
         cloud.sync()
-        cloud.write(2, COPIED, other_values)
-        assert cloud.cli("override", "set", "nova.port=8", "--node", 2, "--sync").code == ExitCode.OK
-        assert (cloud.read(2, COPIED), cloud.read(2)["nova"]["port"]) == (other_values, 8)
+        cloud.write(2, COPIED, {"app": {"name": "a", "db": {"user": "b"}}})
+        cloud.env.overrides.set("app.db.port", 8, node=2, new_key=True)
+        cloud.sync(node_changes="keep")
+        assert cloud.read(2, COPIED) == {"app": {"name": "a", "db": {"user": "b", "port": 8}}}
+
+    def test_rule_copies_no_password_that_fuel_has_replaced(self, fuel: Fuel) -> None:
+        fuel.save(PASSWORD, "second-Secret")
+        fuel.cloud.rewrite(2, **fuel.settings)
+        fuel.cloud.write(2, "globals", compute_globals(fuel.settings))
+        fuel.cloud.env.overrides.set("nova.port", 8, node=2, data_source="override/node")
+        fuel.cloud.sync(node_changes="keep")
+        assert fuel.cloud.read(2, "override/node") == {"nova": {"db_password": "second-Secret", "port": 8}}
+
+
+@pytest.mark.parametrize("source", [COPIED, "override/node"])
+@pytest.mark.parametrize("removed", ["file", "block", "inner mapping"])
+@pytest.mark.parametrize("is_rule_written", [False, True])
+@pytest.mark.parametrize("node_changes", ["upload", "keep"])
+def test_rule_brings_back_no_deleted_key_beside_its_own(
+    cloud: Cloud, source: str, removed: str, is_rule_written: bool, node_changes: Any
+) -> None:
+    remaining: dict[str, Any] = dict.fromkeys("abcd", 1)
+    cloud.write(2, source, {"app": {"name": "a", "db": {"password": FIRST_PASSWORD, "port": 1}}, **remaining})
+    cloud.sync()
+    cloud.env.overrides.set("app.db.port", 8, node=2)
+    if is_rule_written:
+        cloud.sync()
+    path = cloud.path(2, source)
+    marker = "".join(line for line in path.read_text().splitlines(keepends=True) if line.startswith("#"))
+    if removed == "inner mapping":
+        remaining["app"] = {"name": "a"}
+    path.write_text(marker + yaml.safe_dump(remaining))
+    if removed == "file":
+        path.unlink()
+
+    cloud.sync(node_changes=node_changes)
+    blocks = [block for name in HIERARCHY if (block := cloud.read(2, name).get("app"))]
+    assert [block["db"] for block in blocks] == [{"port": 8}]
+    cloud.env.overrides.unset("app.db.port", node=2)
+    assert not cloud.env.sync(node_changes=node_changes).failures  # The loss of all keys may wait for approval.
+    assert cloud.read(2, source) == ({} if removed == "file" else remaining)
