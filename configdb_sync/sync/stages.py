@@ -183,7 +183,7 @@ def _format_override_progress(report: Report) -> str:
         return ""
     text = f"; overridden keys: {summary.progress}"
     if summary.unknown_reason:
-        return f"{text} ({shorten_message(summary.unknown_reason, _MAX_DETAIL_CHARS)})"
+        return f"{text} ({shorten_message(summary.unknown_reason)})"
     if names := summary.list_waiting_names():
         return (
             f"{text}; not deployed yet: {sanitize_line(format_names(names), _MAX_DETAIL_CHARS)}; after this deployment,"
