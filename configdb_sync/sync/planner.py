@@ -653,8 +653,8 @@ def _is_affected_by_overrides(node: _NodeInputs, error: ConfigDBSyncError, rende
 def _may_define_key(content: bytes, key: str) -> bool:
     """Return whether YAML text has a key at any depth. ``lma::debug`` and ``debug_level`` are not ``debug``."""
     pattern = rf"""(?<![\w:./-]){re.escape(key)}["']?\s*:(?!:)"""
-    lines = [line for line in content.decode(errors="replace").splitlines() if not line.lstrip().startswith("#")]
-    return re.search(pattern, "\n".join(lines)) is not None
+    text_without_comments = re.sub(r"(?m)^[ \t]*#[^\r\n]*", "", content.decode(errors="replace"))
+    return re.search(pattern, text_without_comments) is not None
 
 
 def _iter_document_notes(loaded: LoadedDocument, stored_digest: str, get_masker: Callable[[], Masker]) -> Iterator[str]:
