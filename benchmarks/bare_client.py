@@ -24,6 +24,8 @@ def main(nodes_dir: str, request_log: str, url: str, token_file: str, connection
         yaml.load(path.read_bytes(), yaml.CSafeLoader)
     session = requests.Session()
     session.headers["X-Auth-Token"] = Path(token_file).read_text().strip()
+    # A sync sends this too. Without it, the server would lock the environment and render overrides for every write.
+    session.headers["X-Configdb-Rendered"] = "include"
     session.mount("http://", HTTPAdapter(pool_maxsize=int(connection_count)))
     environment_requests: list[RecordedRequest] = []
     node_requests: dict[str, list[RecordedRequest]] = {}
