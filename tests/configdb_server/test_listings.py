@@ -75,9 +75,13 @@ def test_effective_etag_is_the_digest_of_the_merged_data(
     expected = level_merge.merge_levels(levels)
     response = server.get(NODE + "/values?effective")
     assert response.json == expected
-    # A lone document may keep the key order of an equal one from an earlier example.
+    # A document may keep the key order of an equal one from an earlier example.
+    stored_levels = [
+        (server.request_ok("GET", url + "/values"), server.request_ok("GET", url + "/overrides"))
+        for url in (ROOT, CLUSTER, NODE)
+    ]
     nonempty_levels = [pair for pair in levels if any(pair)]
-    assert list(response.json) == list(expected) or len(nonempty_levels) < 2
+    assert list(response.json) == list(level_merge.merge_levels(stored_levels)) or len(nonempty_levels) < 2
     assert response.headers["ETag"] == f'"{hash_document(expected)}"'
     assert server.request_ok("GET", ETAGS)["1"]["effective"] == hash_document(expected)
     assert (
