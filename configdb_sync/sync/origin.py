@@ -103,10 +103,11 @@ def find_origin(leaf: OverriddenLeaf, evidence: Evidence, *, was_unknown: bool =
 def _is_removed_with_its_block(leaf: OverriddenLeaf, evidence: Evidence) -> bool:
     """Return whether a mapping of which only a part was overridden is gone from a plugin's or an operator's file.
 
-    That counts like Fuel's change, whoever made it. Discarding it would bring back the mapping's other keys, which no
-    override names and which Fuel does not keep up to date. One of them may be a retired password (F8).
+    It is also gone if null, a scalar or a list has taken its place. That counts like Fuel's change, whoever made it.
+    Discarding it would bring back the mapping's other keys, which no override names and which Fuel does not keep up to
+    date. One of them may be a retired password (F8).
     """
-    if evidence.is_base_file or evidence.is_globals or leaf.file_value is not ABSENT:
+    if evidence.is_base_file or evidence.is_globals or isinstance(leaf.file_value, dict):
         return False
     return isinstance(leaf.node_value, dict) and any(
         is_json_equal(get_value(written_value, path), own_value)

@@ -495,3 +495,27 @@ def test_rule_brings_back_no_deleted_key_beside_its_own(
     cloud.env.overrides.unset("app.db.port", node=2)
     assert not cloud.env.sync(node_changes=node_changes).failures  # The loss of all keys may wait for approval.
     assert cloud.read(2, source) == ({} if removed == "file" else remaining)
+
+
+@pytest.mark.parametrize("source", [COPIED, "override/node"])
+@pytest.mark.parametrize("replacement", [None, {}, False, "off", []])
+@pytest.mark.parametrize("is_inner", [False, True])
+def test_rule_brings_back_no_key_of_a_mapping_that_was_replaced(
+    cloud: Cloud, source: str, replacement: Any, is_inner: bool
+) -> None:
+    cloud.write(2, source, {"app": {"db": {"password": FIRST_PASSWORD, "port": 1}}})
+    cloud.sync()
+    cloud.env.overrides.set("app.db.port", 8, node=2)
+    cloud.sync()
+    path = cloud.path(2, source)
+    marker = "".join(line for line in path.read_text().splitlines(keepends=True) if line.startswith("#"))
+    edited = {"app": {"db": replacement} if is_inner else replacement}
+    path.write_text(marker + yaml.safe_dump(edited))
+
+    cloud.env.sync()
+    # A scalar or a list on the rule's path blocks the rule, as it would have if it had been there first.
+    can_hold_rule = replacement is None or replacement == {}
+    assert cloud.read(2, source) == ({"app": {"db": {"port": 8}}} if can_hold_rule else edited)
+    cloud.env.overrides.unset("app.db.port", node=2)
+    cloud.env.sync()
+    assert FIRST_PASSWORD not in path.read_text()
