@@ -317,7 +317,7 @@ class ConfigDBClient:
     ) -> tuple[dict[str, Json], str | None]:
         """Return a document and its ETag, if the server sends one. ``kind`` is ``VALUES`` or ``OVERRIDES``."""
         path = api_paths.build_document_path(env_id, levels, definition_id, kind)
-        with self._connection.guard_level_request(env_id, levels, definition_id):
+        with self._connection.explain_missing_names(env_id, levels, definition_id):
             return self._connection.get_document(path, partial(self._documents.loads, (definition_id, kind)))
 
     def hash_document(self, document: Document) -> str:
@@ -360,7 +360,7 @@ class ConfigDBClient:
         """Return each top-level key's effective value and the level that supplies it (``/`` or ``/nodes/46/``)."""
         if self.get_capabilities().supports_lookup:
             path = api_paths.build_document_path(env_id, levels, definition_id, "values?effective&show_lookup")
-            with self._connection.guard_level_request(env_id, levels, definition_id):
+            with self._connection.explain_missing_names(env_id, levels, definition_id):
                 return self._connection.get(path, LookupResult, retry_on_conflict=True)
         return level_merge.merge_with_origins(
             (
@@ -376,7 +376,7 @@ class ConfigDBClient:
         if not self.get_capabilities().supports_etags:
             return None
         path = f"{api_paths.build_environment_path(env_id)}/{api_paths.build_level_path(levels)}etags"
-        with self._connection.guard_level_request(env_id, levels, None):
+        with self._connection.explain_missing_names(env_id, levels, None):
             return self._connection.get(path, EtagsByDefinition)
 
     def get_revision(self, env_id: int, run_id: str | None = None, since: int = 0) -> Revision | None:
@@ -403,7 +403,7 @@ class ConfigDBClient:
         """Return the stored versions of a document, newest first. ``kind`` is ``VALUES`` or ``OVERRIDES``."""
         self._connection.require_history()
         path = f"{api_paths.build_document_path(env_id, levels, definition_id, kind)}/history"
-        with self._connection.guard_level_request(env_id, levels, definition_id):
+        with self._connection.explain_missing_names(env_id, levels, definition_id):
             return self._connection.get(path, list[DocumentVersion])
 
     def get_version(
@@ -489,7 +489,7 @@ class ConfigDBClient:
             is_applied=is_stored,
             confidential=True,
         )
-        with self._connection.guard_level_request(env_id, levels, definition_id):
+        with self._connection.explain_missing_names(env_id, levels, definition_id):
             self._connection.call(call)
 
 

@@ -148,7 +148,7 @@ class ServerConnection:
         return body.to_environment()
 
     @contextmanager
-    def guard_level_request(self, env_id: int, levels: LevelPath, definition_id: int | None) -> Iterator[None]:
+    def explain_missing_names(self, env_id: int, levels: LevelPath, definition_id: int | None) -> Iterator[None]:
         """Turn the 404 of a request for a level's documents into an ``UnknownNameError`` that names what is missing."""
         try:
             yield
