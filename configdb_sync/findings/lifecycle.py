@@ -11,7 +11,7 @@ from collections.abc import Callable, Collection, Iterable
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.errors import DoubtError
 from configdb_sync.findings.detection import find_failed, find_undecided, find_uploaded_edits, is_unreadable
-from configdb_sync.findings.model import FILE_KINDS, Finding, FindingKind
+from configdb_sync.findings.model import DIFFERING_FILE_KINDS, FILE_KINDS, Finding, FindingKind
 from configdb_sync.findings.overrides import OverrideFindings
 from configdb_sync.findings.store import DELETED, FORGOTTEN, FindingStore, WatchRound
 from configdb_sync.hiera.keys import format_key
@@ -141,7 +141,7 @@ def build_recheck_filter(plan: Plan | None) -> Callable[[Finding], bool]:
         if plan is None or finding.kind is FindingKind.NOT_DEPLOYED:
             return False
         # ConfigDB shows which overridden keys are pending, even for a node that cannot be read.
-        if finding.kind in FILE_KINDS - {FindingKind.PENDING} or finding.is_pending_without_keys:
+        if finding.kind in DIFFERING_FILE_KINDS or finding.is_pending_without_keys:
             return finding.node not in unread_node_ids and (finding.node, finding.data_source) not in failed_documents
         return True
 

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from configdb_sync.common.clock import Clock
 from configdb_sync.configdb.model import OverrideSummary
 from configdb_sync.errors import ConfigDBSyncError, NotFoundError, UnsupportedError
-from configdb_sync.findings.model import FILE_KINDS, Finding, FindingKind
+from configdb_sync.findings.model import DIFFERING_FILE_KINDS, Finding
 from configdb_sync.overrides.progress import KeyState
 from configdb_sync.overrides.states import State
 from configdb_sync.overrides.storage import OverrideStorage
@@ -131,7 +131,7 @@ def compute_file_states(
         for source in key.data_sources:
             known_states[key.node, source].add(key.state)
     for finding in findings:
-        if finding.kind in FILE_KINDS - {FindingKind.PENDING}:
+        if finding.kind in DIFFERING_FILE_KINDS:
             known_states[finding.node, finding.data_source].add(State.DRIFTED)
         elif finding.is_pending_without_keys:
             known_states[finding.node, finding.data_source].add(State.PENDING)
