@@ -62,11 +62,13 @@ def read_source_states(database: Database, run_store: RunStore, environment_id: 
         return dict.fromkeys(
             sorted(node_ids_by_data_source), SourceState(SyncState.BUILD, f"run {active_run.id} is in progress")
         )
-    latest_runs = run_store.list_recent(environment_id, limit=1)
-    crash_message = f"run {latest_runs[0].id} died" if latest_runs and latest_runs[0].outcome == DIED else ""
+    last_dead_ids = {run.id for run in run_store.list_recent(environment_id, limit=1) if run.outcome == DIED}
+    dead_runs = {node: run for node, run in run_store.get_awaited_runs(environment_id).items() if run.outcome == DIED}
     states = {}
-    for data_source in sorted(node_ids_by_data_source):
-        problem_texts = [crash_message] if crash_message else []
+    for data_source, node_ids in sorted(node_ids_by_data_source.items()):
+        # A later run for other nodes does not make up for the nodes that a killed run has left.
+        dead_run_ids = last_dead_ids | {dead_runs[node_id].id for node_id in node_ids & dead_runs.keys()}
+        problem_texts = [f"run {run_id} died" for run_id in sorted(dead_run_ids)]
         problem_texts += [
             f"node {node_id}: {problem.message}"
             for node_id in sorted(problems, key=natural_sort_key)

@@ -221,6 +221,19 @@ def test_data_source_state_reflects_active_dead_and_failed_runs(
     assert {state for state, _ in read_states().values()} == {SyncState.ACTIVE}
 
 
+def test_data_source_is_in_error_until_every_node_of_a_dead_run_is_synced(
+    begin_run: BeginRun, run_store: RunStore, store_database: Database
+) -> None:
+    RecordStore(store_database, RUN_INFO.source, 5, "req-1").save("2", {"astute": Record("v", ("f",))})
+    begin_run("req-1").record_selection(["1", "2"])
+    finish_run(begin_run("req-2", all_nodes=False), "req-2", build_node_report("1"))
+    assert read_source_states(store_database, run_store, 5)["astute"].details == "run req-1 died"
+    journal = begin_run("req-3", all_nodes=False)
+    journal.record_selection(["2"])
+    finish_run(journal, "req-3", build_node_report("2"))
+    assert read_source_states(store_database, run_store, 5)["astute"].state is SyncState.ACTIVE
+
+
 def test_problems_of_a_removed_node_are_deleted(
     begin_run: BeginRun, run_store: RunStore, store_database: Database
 ) -> None:
