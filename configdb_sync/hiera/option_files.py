@@ -26,9 +26,9 @@ _NEUTRON = _name_programs(
 _CEILOMETER = _name_programs("ceilometer", "api", "agent-notification", "collector", "polling")
 
 OPTION_FILES: Mapping[str, OptionFile] = {
-    "ceilometer_config": OptionFile("/etc/ceilometer/ceilometer.conf", _CEILOMETER),
+    "ceilometer_config": OptionFile("/etc/ceilometer/ceilometer.conf", (*_CEILOMETER, "ceilometer_wsgi")),
     "cinder_config": OptionFile(
-        "/etc/cinder/cinder.conf", _name_programs("cinder", "api", "backup", "scheduler", "volume")
+        "/etc/cinder/cinder.conf", (*_name_programs("cinder", "api", "backup", "scheduler", "volume"), "cinder_wsgi")
     ),
     "glance_api_config": OptionFile("/etc/glance/glance-api.conf", ("glance-api",)),
     "glance_glare_config": OptionFile("/etc/glance/glance-glare.conf", ("glance-glare",)),
@@ -47,11 +47,13 @@ OPTION_FILES: Mapping[str, OptionFile] = {
     "neutron_metadata_agent_config": OptionFile("/etc/neutron/metadata_agent.ini", ("neutron-metadata-agent",)),
     "neutron_plugin_ml2": OptionFile("/etc/neutron/plugins/ml2/ml2_conf.ini", ("neutron-server",)),
     "neutron_sriov_agent_config": OptionFile("/etc/neutron/plugins/ml2/sriov_agent.ini", ("neutron-sriov-nic-agent",)),
-    "nova_config": OptionFile("/etc/nova/nova.conf", _NOVA),
+    "nova_config": OptionFile("/etc/nova/nova.conf", (*_NOVA, "placement_wsgi")),
     "nova_paste_api_ini": OptionFile("/etc/nova/api-paste.ini", ("nova-api",)),
     "sahara_config": OptionFile("/etc/sahara/sahara.conf", _name_programs("sahara", "api", "engine")),
 }
 """By Puppet resource type."""
+
+KNOWN_PROGRAMS = frozenset(program for file in OPTION_FILES.values() for program in file.programs)
 
 _TYPES_PER_NAME = Counter(PurePosixPath(file.path).name for file in OPTION_FILES.values())
 FILE_NAMES: Mapping[str, str] = {

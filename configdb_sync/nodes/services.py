@@ -1,27 +1,35 @@
-"""List, inspect and restart the services on nodes over MCollective (U34)."""
+"""Check and restart the services on nodes over MCollective (U34, U37)."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
-from typing import TypeAlias, TypeVar
+from typing import TypeVar
 
 from configdb_sync.errors import NodeError
 from configdb_sync.mcollective.outcomes import Rpc
+from configdb_sync.nodes.health import CHECK_SECONDS, CHECKS, NodeHealth, parse_health
 from configdb_sync.nodes.remote.agents import Agents
-from configdb_sync.nodes.remote.command_output import describe_command_failure
+from configdb_sync.nodes.remote.command_output import (
+    describe_command_failure,
+    match_lines,
+    split_check_outputs,
+    split_lines,
+)
 from configdb_sync.nodes.remote.commands import CommandBuilder
+from configdb_sync.nodes.supervisors import SUPERVISOR_CHECKS, plan_restart
 
 T = TypeVar("T")
 
-RunningServices: TypeAlias = Mapping[str, int]
-"""The ID of each running service's main process, by name. It is 0 if the init system does not know it."""
+SUPERVISOR_WAIT_SECONDS = 90
+"""How long Pacemaker or Apache may take to stop a program, and to start it."""
 
+_MIN_CHECK_TIMEOUT_SECONDS = CHECK_SECONDS + 15
+"""A check that hangs must be ended in time for the others to be reported."""
 _MIN_TIMEOUT_SECONDS = 300
 """Nova finishes its requests before it stops, which can take minutes."""
-_SERVICE_LINE = re.compile(r"(?P<pid>[0-9]{1,10}) (?P<name>[ -~]{1,256})")
 _PROGRAM_LINE = re.compile(r"(?P<state>current|outdated) (?P<name>[ -~]{1,256})")
 
 
@@ -37,9 +45,13 @@ class NodeServices:
     connect: Callable[[], AbstractContextManager[Rpc]]
     timeout: float
 
-    def list_running(self, node_ids: Collection[str]) -> dict[str, RunningServices | NodeError | None]:
-        """Return the services that Upstart or systemd runs, or None for a node that has neither."""
-        return self._run("services", dict.fromkeys(node_ids, ()), _parse_services, self.timeout)
+    def check_health(self, node_ids: Collection[str]) -> dict[str, NodeHealth | NodeError]:
+        """Run all the checks of ``health.CHECKS``, with one request per node."""
+        arguments = {
+            node_id: _build_check_arguments({check.name: check.get_arguments(node_id) for check in CHECKS})
+            for node_id in node_ids
+        }
+        return self._run("health", arguments, _parse_health, max(self.timeout, _MIN_CHECK_TIMEOUT_SECONDS))
 
     def check_programs(
         self, node_ids: Collection[str], path: str, programs: Collection[str]
@@ -52,19 +64,39 @@ class NodeServices:
     ) -> dict[str, NodeError | None]:
         """Check that a service's file has options as Hiera has them, under either type. ``titles`` is by node ID."""
         arguments = {node_id: [resource_type, former_type, *names] for node_id, names in titles.items() if names}
-        return self._run("options", arguments, lambda _: None, max(self.timeout, _MIN_TIMEOUT_SECONDS))
+        return self._run("options", arguments, lambda *_: None, max(self.timeout, _MIN_TIMEOUT_SECONDS))
 
-    def restart(self, services: Mapping[str, Collection[str]]) -> dict[str, NodeError | None]:
-        """Restart services, which are given by node ID."""
-        return self._run("restart", services, lambda _: None, max(self.timeout, _MIN_TIMEOUT_SECONDS))
+    def restart(self, programs: Mapping[str, Collection[str]]) -> dict[str, frozenset[str] | NodeError]:
+        """Restart programs, given by node ID, or start those that are down. Return those for which that was done.
+
+        Pacemaker restarts only that node's instance, and Apache is reloaded once. A program is skipped if it has no
+        known supervisor, is unmanaged or disabled in Pacemaker, or would stop a resource that is not in the list.
+        """
+
+        def plan(node_id: str, lines: list[str]) -> list[str]:
+            steps = plan_restart(programs[node_id], split_check_outputs(lines, SUPERVISOR_CHECKS))
+            return [str(SUPERVISOR_WAIT_SECONDS), *steps]
+
+        def parse_restarted(node_id: str, lines: list[str]) -> frozenset[str]:
+            return frozenset(programs[node_id]).intersection(lines)
+
+        checks = dict.fromkeys(programs, _build_check_arguments(SUPERVISOR_CHECKS))
+        plans = self._run("health", checks, plan, max(self.timeout, _MIN_CHECK_TIMEOUT_SECONDS))
+        errors = {node_id: result for node_id, result in plans.items() if isinstance(result, NodeError)}
+        arguments = {node_id: result for node_id, result in plans.items() if not isinstance(result, NodeError)}
+        return {**errors, **self._run("restart", arguments, parse_restarted, max(self.timeout, _MIN_TIMEOUT_SECONDS))}
 
     def remove_resources(self, resources: Mapping[str, Collection[tuple[str, str]]]) -> dict[str, NodeError | None]:
         """Have Puppet ensure that resources are absent. They are given by node ID, as pairs of type and title."""
         manifests = {node_id: [_build_removal_manifest(pairs)] for node_id, pairs in resources.items()}
-        return self._run("puppet", manifests, lambda _: None, max(self.timeout, _MIN_TIMEOUT_SECONDS))
+        return self._run("puppet", manifests, lambda *_: None, max(self.timeout, _MIN_TIMEOUT_SECONDS))
 
     def _run(
-        self, script: str, arguments: Mapping[str, Collection[str]], parse: Callable[[list[str]], T], timeout: float
+        self,
+        script: str,
+        arguments: Mapping[str, Collection[str]],
+        parse: Callable[[str, list[str]], T],
+        timeout: float,
     ) -> dict[str, T | NodeError]:
         builder = CommandBuilder(max(1, round(timeout)))
         commands = {node_id: builder.build_command(script, *words) for node_id, words in arguments.items()}
@@ -80,31 +112,30 @@ class NodeServices:
             elif failure := describe_command_failure(output):
                 results[node_id] = NodeError(failure, node=node_id)
             else:
-                text = output.stdout.decode("ascii", "backslashreplace")
                 try:
-                    results[node_id] = parse(text.removesuffix("\n").split("\n") if text else [])
+                    results[node_id] = parse(node_id, split_lines(output.stdout))
+                except NodeError as error:
+                    results[node_id] = NodeError(error.message, node=node_id)
                 except ValueError:
                     results[node_id] = NodeError("the node's reply is malformed", node=node_id)
         return results
 
 
-def _parse_services(lines: list[str]) -> RunningServices | None:
-    if lines == ["none"]:
-        return None
-    if lines[:1] not in (["systemd"], ["upstart"]):
-        raise ValueError("the init system is not named")
-    return {match["name"]: int(match["pid"]) for match in _match_lines(_SERVICE_LINE, lines[1:])}
+def _build_check_arguments(checks: Mapping[str, Sequence[str]]) -> list[str]:
+    """Return the arguments of ``health.sh``, given those of each check by its name."""
+    builder = CommandBuilder(CHECK_SECONDS)
+    words = []
+    for name, arguments in checks.items():
+        words += [name, builder.build_command(f"health-{name}", *arguments)]
+    return words
 
 
-def _parse_programs(lines: list[str]) -> Mapping[str, bool]:
-    return {match["name"]: match["state"] == "current" for match in _match_lines(_PROGRAM_LINE, lines)}
+def _parse_health(_node_id: str, lines: list[str]) -> NodeHealth:
+    return parse_health(split_check_outputs(lines, [check.name for check in CHECKS]))
 
 
-def _match_lines(pattern: re.Pattern[str], lines: list[str]) -> list[re.Match[str]]:
-    matches = [match for line in lines if (match := pattern.fullmatch(line))]
-    if len(matches) != len(lines):
-        raise ValueError("a line is malformed")
-    return matches
+def _parse_programs(_node_id: str, lines: list[str]) -> Mapping[str, bool]:
+    return {match["name"]: match["state"] == "current" for match in match_lines(_PROGRAM_LINE, lines)}
 
 
 def _build_removal_manifest(resources: Collection[tuple[str, str]]) -> str:

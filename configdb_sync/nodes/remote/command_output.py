@@ -13,7 +13,7 @@ import hashlib
 import os
 import re
 import zlib
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, field
 
 from configdb_sync.common.redaction import redact_ruby_strings
@@ -38,6 +38,8 @@ _REMOTE_ERRNO_HINTS = {
 _HINTS_BY_STRERROR = {
     os.strerror(number): hint for number, hint in (node_files.ERRNO_HINTS | _REMOTE_ERRNO_HINTS).items()
 }
+
+_CHECK_LINE_PATTERN = re.compile(r"(?P<name>[a-z]+) (?P<stream>out|err|exit) (?P<text>.*)")
 
 _GZIP_WBITS = 31
 _HEADER = b"configdb-sync 1"
@@ -100,6 +102,31 @@ def parse_system_error(stderr: bytes) -> tuple[str, str | None]:
 def decode_text(content: bytes) -> str:
     """Decode bytes from a node like a file name, preserving invalid UTF-8 as surrogates."""
     return content.decode("utf-8", "surrogateescape")
+
+
+def split_lines(content: bytes) -> list[str]:
+    """Return the lines of an output, with all bytes outside ASCII escaped."""
+    text = content.decode("ascii", "backslashreplace")
+    return text.removesuffix("\n").split("\n") if text else []
+
+
+def match_lines(pattern: re.Pattern[str], lines: list[str]) -> list[re.Match[str]]:
+    """Return the match of each line. Raises ``OutputError`` if one does not match."""
+    matches = [match for line in lines if (match := pattern.fullmatch(line))]
+    if len(matches) != len(lines):
+        raise OutputError("a line is malformed")
+    return matches
+
+
+def split_check_outputs(lines: list[str], names: Collection[str]) -> dict[str, CommandOutput]:
+    """Split the output of ``health.sh`` into those of the named checks. Raises ``ValueError``."""
+    matches = match_lines(_CHECK_LINE_PATTERN, lines)
+
+    def read(name: str, stream: str) -> bytes:
+        texts = (match["text"] for match in matches if match["name"] == name and match["stream"] == stream)
+        return "".join(f"{text}\n" for text in texts).encode()
+
+    return {name: CommandOutput(read(name, "out"), read(name, "err"), int(read(name, "exit"))) for name in names}
 
 
 @dataclass(frozen=True)

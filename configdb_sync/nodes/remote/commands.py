@@ -28,8 +28,9 @@ MAX_ARGUMENT_BYTES = 90_000
 """The space for file names in one command. Linux limits the argument of ``sh -c``, script included, to 128 KiB."""
 
 _KILL_AFTER_SECONDS = 5
-_STANDALONE_SCRIPTS = frozenset({"read", "chunks", "ruby", "services", "programs", "options", "restart", "puppet"})
-"""The scripts that do not need ``common.sh``."""
+_STANDALONE_SCRIPTS = frozenset({"read", "chunks", "ruby", "health", "options", "puppet"})
+_DAEMON_SCRIPT_PREFIXES = ("health-", "programs", "restart")
+"""These scripts need ``daemons.sh``. The others need ``common.sh``, unless they are standalone."""
 
 
 @dataclass(frozen=True)
@@ -155,6 +156,7 @@ def count_argument_bytes(argument: str) -> int:
 def load_script(name: str) -> str:
     """Return a script with its shared preamble, stripped of comments, indentation and blank lines."""
     directory = files(__package__) / "scripts"
-    script_names = ["environment", name] if name in _STANDALONE_SCRIPTS else ["environment", "common", name]
+    library = "daemons" if name.startswith(_DAEMON_SCRIPT_PREFIXES) else "common"
+    script_names = ["environment", name] if name in _STANDALONE_SCRIPTS else ["environment", library, name]
     source = "".join((directory / f"{script_name}.sh").read_text(encoding="utf-8") for script_name in script_names)
     return re.sub(r"^(?:[ ]+|[ ]*#.*\n|\n)", "", source, flags=re.MULTILINE)

@@ -1,0 +1,160 @@
+"""A Pacemaker cluster as one of its nodes sees it (U37). No I/O.
+
+Only what Pacemaker 1.1.12 prints is required. Its status has neither fail counts nor bans.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from xml.etree import ElementTree as ET
+
+_NAME = re.compile(r"\w[\w.:-]{0,255}", re.ASCII)
+_OPERATION = re.compile(r"(?P<primitive>[^:]+)(:\d+)?_(?P<action>[a-z]+_\d+)")
+_PROBE = "monitor_0"
+_PROGRAMS = {"p_ceilometer-agent-central": "ceilometer-polling", "p_nova_compute_ironic": "nova-compute"}
+
+
+@dataclass(frozen=True)
+class Resource:
+    """A primitive with all of its instances.
+
+    Attributes:
+        clone: The ID of its clone or master resource. It is empty if there is a single instance.
+        nodes: The nodes on which it is started and has not failed.
+        has_failed_here: Whether a failure on this node is on record. The resource may have recovered since.
+    """
+
+    primitive: str
+    clone: str
+    nodes: frozenset[str]
+    has_failed_here: bool
+    is_managed: bool
+    is_in_group: bool
+
+    @property
+    def program(self) -> str:
+        """The name of its daemon."""
+        return get_resource_program(self.primitive)
+
+    @property
+    def ids(self) -> set[str]:
+        """The IDs by which a constraint can refer to it."""
+        return {self.primitive, self.clone or self.primitive}
+
+
+@dataclass(frozen=True)
+class Cluster:
+    """The state of the cluster.
+
+    Attributes:
+        node: This node's name in Pacemaker.
+        is_member: Whether this node is online, has quorum and is not in standby.
+        pids: The oldest process of each known program that runs on this node.
+        dependencies: Pairs of IDs, of which the second may stop when the first does.
+        bans: The constraint that keeps a resource off this node for good, by the resource's ID.
+    """
+
+    node: str
+    is_member: bool
+    resources: tuple[Resource, ...]
+    pids: Mapping[str, str]
+    dependencies: frozenset[tuple[str, str]]
+    bans: Mapping[str, str]
+
+    def is_started(self, resource: Resource) -> bool:
+        """Return whether a clone runs on this node, or a single instance on any."""
+        return self.node in resource.nodes if resource.clone else bool(resource.nodes)
+
+    def find_dependent_programs(self, resource: Resource) -> set[str]:
+        """Return the programs that may stop if a resource stops, including its own."""
+        ids = resource.ids
+        while added := {then for first, then in self.dependencies if first in ids} - ids:
+            ids = ids.union(added, *(other.ids for other in self.resources if other.ids & added))
+        programs = {name: other.program for other in self.resources for name in other.ids}
+        return {programs.get(name, name) for name in ids}
+
+
+def get_resource_program(primitive: str) -> str:
+    """Return the name of the daemon that one of Fuel's primitives runs."""
+    return _PROGRAMS.get(primitive, primitive.removeprefix("p_"))
+
+
+def parse_cluster(lines: list[str]) -> Cluster:
+    """Parse the output of ``health-pacemaker.sh``. Raises ``ValueError``."""
+    text = "\n".join(lines)
+    if not text.startswith("<cluster "):
+        raise ValueError("the document has a prolog")
+    try:
+        root = ET.fromstring(text)  # noqa: S314 - Without a prolog, it cannot declare entities.
+    except ET.ParseError:
+        raise ValueError("the document is not XML") from None
+    node = _get_name(root, "node")
+    state = next((entry.attrib for entry in root.iterfind("*/nodes/node") if entry.get("name") == node), {})
+    has_quorum = root.find("*/summary/current_dc[@with_quorum='true']") is not None
+    is_leaving = any(state.get(flag) == "true" for flag in ("standby", "unclean", "shutdown"))
+    return Cluster(
+        node=node,
+        is_member=has_quorum and state.get("online") == "true" and not is_leaving,
+        resources=tuple(_parse_resources(root, node, is_in_maintenance=state.get("maintenance") == "true")),
+        pids={_get_name(process, "program"): _get_name(process, "pid") for process in root.iterfind("process")},
+        dependencies=frozenset(_parse_dependencies(root)),
+        bans={
+            ban.get("rsc", ""): _get_name(ban, "id")
+            for ban in root.iterfind("constraints/rsc_location[@score='-INFINITY']")
+            if ban.get("node") == node and ban.get("role", "Started") == "Started"
+        },
+    )
+
+
+def _parse_resources(root: ET.Element, node: str, *, is_in_maintenance: bool) -> Iterator[Resource]:
+    failed_primitives = set(_list_failed_primitives(root, node))
+    for parent in root.iterfind("*/resources/*"):
+        is_in_group = next(parent.iter("group"), None) is not None
+        instances_by_primitive: dict[str, list[ET.Element]] = {}
+        for instance in parent.iter("resource"):
+            instances_by_primitive.setdefault(_get_name(instance, "id").partition(":")[0], []).append(instance)
+        for primitive, instances in instances_by_primitive.items():
+            failed = [instance for instance in instances if instance.get("failed") == "true"]
+            active = [instance for instance in instances if instance.get("active") == "true"]
+            local = [instance for instance in instances if node in _list_nodes([instance])]
+            is_managed = any(instance.get("managed") == "true" for instance in local or instances)
+            yield Resource(
+                primitive=primitive,
+                clone=_get_name(parent, "id") if parent.tag == "clone" else "",
+                nodes=_list_nodes(active) - _list_nodes(failed),
+                has_failed_here=primitive in failed_primitives or node in _list_nodes(failed),
+                is_managed=is_managed and not is_in_maintenance,
+                is_in_group=is_in_group,
+            )
+
+
+def _list_failed_primitives(root: ET.Element, node: str) -> Iterator[str]:
+    for failure in root.iterfind("*/failures/failure"):
+        operation = _OPERATION.fullmatch(failure.get("op_key", ""))
+        # Pacemaker probes every resource on every node, also where its daemon is not meant to be installed.
+        if operation and operation["action"] != _PROBE and failure.get("node") == node:
+            yield operation["primitive"]
+
+
+def _parse_dependencies(root: ET.Element) -> Iterator[tuple[str, str]]:
+    for tag, first, then in (("rsc_order", "first", "then"), ("rsc_colocation", "with-rsc", "rsc")):
+        for constraint in root.iterfind(f"constraints/{tag}"):
+            # The direction within sets depends on several options, so a ring makes each member depend on all others.
+            if members := [_get_name(member, "id") for member in constraint.iter("resource_ref")]:
+                yield from zip(members, [*members[1:], members[0]], strict=True)
+            else:
+                yield _get_name(constraint, first), _get_name(constraint, then)
+
+
+def _list_nodes(instances: list[ET.Element]) -> frozenset[str]:
+    return frozenset(_get_name(node, "name") for instance in instances for node in instance.iterfind("node"))
+
+
+def _get_name(element: ET.Element, attribute: str) -> str:
+    """Return an attribute that is safe in a message, a command and XML. Raises ``ValueError``."""
+    name = element.get(attribute, "")
+    if not _NAME.fullmatch(name):
+        raise ValueError("a name is malformed")
+    return name

@@ -1,0 +1,16 @@
+# Arguments: PROGRAM...
+# Print one XML document: this node's name, the cluster's status and constraints, and each program's oldest process.
+# Print nothing on a node that merely has Pacemaker installed.
+grep -qs '<primitive' /var/lib/pacemaker/cib/cib.xml || exit 0
+# Pacemaker 2.0.3 renamed the option.
+status=$(crm_mon --inactive --output-as=xml 2>/dev/null) || status=$(crm_mon --inactive --as-xml) || exit 1
+# The other sections of the configuration hold passwords.
+constraints=$(cibadmin --query --scope constraints) && node=$(crm_node --name) || exit 1
+echo "<cluster node=\"$node\">"
+# Attributes and reasons are an agent's free text, which old versions do not even escape.
+printf '%s\n' "$status" "$constraints" |
+    sed '/^<?xml/d; /<attribute /d; /<operation_history /d; s/ exitreason=".*" exitcode=/ exitcode=/'
+for program do
+    if pid=$(find_processes "$program" -o); then echo "<process program=\"$program\" pid=\"$pid\"/>"; fi
+done
+echo '</cluster>'

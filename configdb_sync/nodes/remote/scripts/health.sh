@@ -1,0 +1,13 @@
+# Arguments: [NAME COMMAND]...
+# Run the commands at once. Print "NAME out LINE" and "NAME err LINE" for their output, and "NAME exit CODE".
+add_prefix() {
+    while IFS= read -r line || [ -n "$line" ]; do printf '%s %s\n' "$1" "$line"; done
+}
+run() {
+    { sh -c "$2" 3>&-; echo "$1 exit $?" >&3; } | add_prefix "$1 out" >&3
+}
+# Each line is one write to a pipe, so the lines of different commands do not mix.
+while [ $# -gt 0 ]; do
+    { run "$1" "$2" 2>&1 | add_prefix "$1 err"; } 3>&1 &
+    shift 2
+done | cat
