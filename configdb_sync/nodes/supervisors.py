@@ -34,12 +34,18 @@ def plan_restart(programs: Collection[str], outputs: Mapping[str, CommandOutput]
         if cluster and program in resources:
             if _is_restartable(cluster, resources[program], programs):
                 steps += _build_pacemaker_step(cluster, resources[program])
-        elif program in apache_programs:
+        elif _is_under_apache(program, apache_programs):
             reloaded.append(program)
         else:
             steps += ["init", program]
     # Keystone goes first, because other daemons need it to start.
     return ["apache", " ".join(reloaded), *steps] if reloaded else steps
+
+
+def _is_under_apache(program: str, apache_programs: set[str]) -> bool:
+    # An API that has moved to Apache has another name there, and may still have an init job under its old one.
+    project = program.removesuffix("-api")
+    return not apache_programs.isdisjoint({program, project, f"{project}_wsgi"})
 
 
 def _is_restartable(cluster: Cluster, resource: Resource, programs: Collection[str]) -> bool:
