@@ -20,7 +20,7 @@ from configdb_sync.nodes.remote.command_output import CommandOutput, describe_co
 
 APACHE = "apache2"
 MEMBERSHIP = "pacemaker:membership"
-"""The item for the node itself: Pacemaker answers, and the node is online, has quorum and is not in standby."""
+"""The item for the node itself: Pacemaker responds, and the node is online, has quorum and is not in standby."""
 
 CHECK_SECONDS = 25
 """The time limit of each check. A node runs them all at once."""
@@ -181,7 +181,7 @@ def _parse_haproxy(lines: list[str]) -> NodeHealth:
         return NodeHealth(unchecked={"HAProxy's rows": "HAProxy checks no server that is named after this node"})
     return NodeHealth(
         {item: str(count) for item, count in failed_checks.items() if statuses[item] == {"UP"}},
-        frozenset(item for item, found in statuses.items() if any(status.startswith("DOWN") for status in found)),
+        frozenset(item for item, values in statuses.items() if any(status.startswith("DOWN") for status in values)),
     )
 
 
@@ -207,7 +207,7 @@ def _parse_rabbitmq(lines: list[str]) -> NodeHealth:
     # Inode numbers grow, so the lowest stands for the oldest connection. It outlives the changes of a pool, whereas a
     # daemon that the broker keeps rejecting has a new one each time.
     inodes = {program: set(numbers) - {0} for program, numbers in _group_numbers(lines).items()}
-    return NodeHealth({f"rabbitmq:{program}": str(min(found)) for program, found in inodes.items() if found})
+    return NodeHealth({f"rabbitmq:{program}": str(min(numbers)) for program, numbers in inodes.items() if numbers})
 
 
 CHECKS = (

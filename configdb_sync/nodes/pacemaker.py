@@ -17,7 +17,7 @@ _PROGRAMS = {"p_ceilometer-agent-central": "ceilometer-polling", "p_nova_compute
 
 
 @dataclass(frozen=True)
-class Resource:
+class PacemakerResource:
     """A primitive with all of its instances.
 
     Attributes:
@@ -45,7 +45,7 @@ class Resource:
 
 
 @dataclass(frozen=True)
-class Cluster:
+class PacemakerState:
     """The state of the cluster.
 
     Attributes:
@@ -58,16 +58,16 @@ class Cluster:
 
     node: str
     is_member: bool
-    resources: tuple[Resource, ...]
+    resources: tuple[PacemakerResource, ...]
     pids: Mapping[str, str]
     dependencies: frozenset[tuple[str, str]]
     bans: Mapping[str, str]
 
-    def is_started(self, resource: Resource) -> bool:
+    def is_started(self, resource: PacemakerResource) -> bool:
         """Return whether a clone runs on this node, or a single instance on any."""
         return self.node in resource.nodes if resource.clone else bool(resource.nodes)
 
-    def find_dependent_programs(self, resource: Resource) -> set[str]:
+    def find_dependent_programs(self, resource: PacemakerResource) -> set[str]:
         """Return the programs that may stop if a resource stops, including its own."""
         ids = resource.ids
         while added := {then for first, then in self.dependencies if first in ids} - ids:
@@ -81,7 +81,7 @@ def get_resource_program(primitive: str) -> str:
     return _PROGRAMS.get(primitive, primitive.removeprefix("p_"))
 
 
-def parse_cluster(lines: list[str]) -> Cluster:
+def parse_cluster(lines: list[str]) -> PacemakerState:
     """Parse the output of ``health-pacemaker.sh``. Raises ``ValueError``."""
     text = "\n".join(lines)
     if not text.startswith("<cluster "):
@@ -94,7 +94,7 @@ def parse_cluster(lines: list[str]) -> Cluster:
     state = next((entry.attrib for entry in root.iterfind("*/nodes/node") if entry.get("name") == node), {})
     has_quorum = root.find("*/summary/current_dc[@with_quorum='true']") is not None
     is_leaving = any(state.get(flag) == "true" for flag in ("standby", "unclean", "shutdown"))
-    return Cluster(
+    return PacemakerState(
         node=node,
         is_member=has_quorum and state.get("online") == "true" and not is_leaving,
         resources=tuple(_parse_resources(root, node, is_in_maintenance=state.get("maintenance") == "true")),
@@ -108,7 +108,7 @@ def parse_cluster(lines: list[str]) -> Cluster:
     )
 
 
-def _parse_resources(root: ET.Element, node: str, *, is_in_maintenance: bool) -> Iterator[Resource]:
+def _parse_resources(root: ET.Element, node: str, *, is_in_maintenance: bool) -> Iterator[PacemakerResource]:
     failed_primitives = set(_list_failed_primitives(root, node))
     for parent in root.iterfind("*/resources/*"):
         is_in_group = next(parent.iter("group"), None) is not None
@@ -120,7 +120,7 @@ def _parse_resources(root: ET.Element, node: str, *, is_in_maintenance: bool) ->
             active = [instance for instance in instances if instance.get("active") == "true"]
             local = [instance for instance in instances if node in _list_nodes([instance])]
             is_managed = any(instance.get("managed") == "true" for instance in local or instances)
-            yield Resource(
+            yield PacemakerResource(
                 primitive=primitive,
                 clone=_get_name(parent, "id") if parent.tag == "clone" else "",
                 nodes=_list_nodes(active) - _list_nodes(failed),

@@ -7,7 +7,7 @@ from collections.abc import Collection, Mapping, Sequence
 from configdb_sync.errors import NodeError
 from configdb_sync.hiera.option_files import KNOWN_PROGRAMS
 from configdb_sync.nodes.health import list_apache_programs
-from configdb_sync.nodes.pacemaker import Cluster, Resource, parse_cluster
+from configdb_sync.nodes.pacemaker import PacemakerResource, PacemakerState, parse_cluster
 from configdb_sync.nodes.remote.command_output import CommandOutput, describe_command_failure, split_lines
 
 SUPERVISOR_CHECKS: Mapping[str, Sequence[str]] = {"pacemaker": (), "apache": ("0",)}
@@ -18,7 +18,7 @@ def plan_restart(programs: Collection[str], outputs: Mapping[str, CommandOutput]
     """Return the steps for ``restart.sh``, given the outputs of ``SUPERVISOR_CHECKS``.
 
     Raises:
-        NodeError: A supervisor does not answer, or Pacemaker is forbidden to run a program on the node.
+        NodeError: A supervisor does not respond, or Pacemaker is forbidden to run a program on the node.
         ValueError: An output is malformed.
     """
     for name, output in outputs.items():
@@ -48,7 +48,7 @@ def _is_under_apache(program: str, apache_programs: set[str]) -> bool:
     return not apache_programs.isdisjoint({program, project, f"{project}_wsgi"})
 
 
-def _is_restartable(cluster: Cluster, resource: Resource, programs: Collection[str]) -> bool:
+def _is_restartable(cluster: PacemakerState, resource: PacemakerResource, programs: Collection[str]) -> bool:
     # The database, the broker and the virtual IPs are left to Pacemaker and the operator.
     if resource.program not in KNOWN_PROGRAMS or not resource.is_managed or resource.is_in_group:
         return False
@@ -57,7 +57,7 @@ def _is_restartable(cluster: Cluster, resource: Resource, programs: Collection[s
     return cluster.node in resource.nodes and cluster.find_dependent_programs(resource) <= set(programs)
 
 
-def _build_pacemaker_step(cluster: Cluster, resource: Resource) -> list[str]:
+def _build_pacemaker_step(cluster: PacemakerState, resource: PacemakerResource) -> list[str]:
     if banned_ids := resource.ids & cluster.bans.keys():
         ban = cluster.bans[min(banned_ids)]
         raise NodeError(f"{resource.program} is banned from the node; `pcs constraint remove {ban}` there lets it run")

@@ -2,7 +2,7 @@
 # Print one XML document: this node's name, the cluster's status and constraints, and each program's oldest process.
 # Print nothing on a node that merely has Pacemaker installed.
 grep -qs '<primitive' /var/lib/pacemaker/cib/cib.xml || exit 0
-# The old option goes first, because old versions can answer an unknown one with their help and exit code 0.
+# The old option goes first, because old versions can reply to an unknown one with their help and exit code 0.
 status=$(crm_mon --inactive --as-xml 2>/dev/null) || status=$(crm_mon --inactive --output-as=xml) || exit 1
 # The other sections of the configuration hold passwords.
 constraints=$(cibadmin --query --scope constraints) && node=$(crm_node --name) || exit 1

@@ -60,7 +60,7 @@ reload_apache() {
     printf '%s\n' "$@"
 }
 
-# Print "here", "elsewhere" or "nowhere", or nothing if Pacemaker does not answer.
+# Print "here", "elsewhere" or "nowhere", or nothing if Pacemaker does not respond.
 locate_resource() {
     locations=$(crm_resource --resource "$resource" --locate) || return
     case "$(echo $locations) " in
