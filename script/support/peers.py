@@ -58,8 +58,23 @@ NAMESPACE_PROGRAMS = (
 )
 """The programs that confine a peer to its own user and directories."""
 
+CONTAINER_PROGRAMS = (
+    Program("mawk", "mawk", relocatable=False),
+    Program("nsenter", "util-linux", relocatable=False),
+    Program("pgrep", "procps", relocatable=False),
+    Program("socat", "socat", relocatable=False),
+    Program("ss", "iproute2", relocatable=False),
+    *NAMESPACE_PROGRAMS,
+)
+"""The programs that give a node its own processes and network, and that the health checks expect there."""
+
 PEERS: dict[str, tuple[Program, ...]] = {
+    "apache": (
+        Program("apache2", "apache2", "usr/sbin", relocatable=False),
+        Program("mod_wsgi.so", "libapache2-mod-wsgi-py3", "usr/lib/apache2/modules", relocatable=False),
+    ),
     "browser": (Program("chromium", "chromium"), Program("chromedriver", "chromium-driver")),
+    "containers": CONTAINER_PROGRAMS,
     "curl": (Program("curl", "curl"),),
     "haproxy": (Program("haproxy", "haproxy", "usr/sbin"),),
     "logrotate": (Program("logrotate", "logrotate", "usr/sbin", relocatable=False),),
@@ -71,6 +86,12 @@ PEERS: dict[str, tuple[Program, ...]] = {
         *NAMESPACE_PROGRAMS,
     ),
     "nginx": (Program("nginx", "nginx", "usr/sbin"),),
+    "pacemaker": (
+        Program("corosync", "corosync", "usr/sbin", relocatable=False),
+        Program("crm_mon", "pacemaker-cli-utils", "usr/sbin", relocatable=False),
+        Program("pacemakerd", "pacemaker", "usr/sbin", relocatable=False),
+        *CONTAINER_PROGRAMS,
+    ),
     "postgresql": tuple(
         Program(name, "postgresql", "usr/lib/postgresql/*/bin")
         for name in ("initdb", "pg_ctl", "createdb", "dropdb", "pg_basebackup", "psql")

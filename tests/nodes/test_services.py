@@ -1,4 +1,4 @@
-"""U34: the real scripts that list, inspect and restart services, in a real shell.
+"""U34, U37: the real scripts that list, inspect and restart services, in a real shell.
 
 The processes and Puppet are real. The init systems are stubs that print what the real tools print.
 """
@@ -24,6 +24,7 @@ import pytest
 from configdb_sync.errors import NodeError
 from configdb_sync.mcollective.client import BusRpc
 from configdb_sync.mcollective.outcomes import NoReply, Outcome, Reply
+from configdb_sync.nodes.health import CHECKS, NodeHealth
 from configdb_sync.nodes.services import NodeServices
 from tests.hiera_backend.backend import require_programs
 from tests.lab.laboratory import Laboratory
@@ -32,6 +33,15 @@ from tests.support.manifests import write_files
 
 NODE = "46"
 HOUR_SECONDS = 3600
+FIXED_PATHS = (
+    "/run/systemd/system",
+    "/etc/puppet/modules",
+    "/var/log/puppet.log",
+    "/etc/init/",
+    "/etc/apache2",
+    "/var/lib/",
+    "/var/run/",
+)
 
 UPSTART_JOBS = """\
 mountall-net stop/waiting
@@ -45,11 +55,13 @@ libvirtd start/post-start, process 2200
 \tpost-start process 2201
 mysql stop/killed, process 2300
 ssh start/running, process 1042
+anacron start/running, process 3000
 """
 SYSTEMD_UNITS = """\
 ceph-osd@0.service      loaded active running Ceph object storage daemon
 nova-compute.service    loaded active running OpenStack Compute
 ntp.service             loaded active running LSB: Start NTP daemon
+apt-daily.service       loaded active running Daily apt activities
 """
 INITCTL = f"""case $1 in
 version) echo 'init (upstart 1.12.1)' ;;
@@ -57,9 +69,10 @@ list) printf %s {shlex.quote(UPSTART_JOBS)} ;;
 esac"""
 SYSTEMCTL = f"""case $* in
 'list-units --type=service --state=running '*--no-legend*) printf %s {shlex.quote(SYSTEMD_UNITS)} ;;
-'show --property=MainPID -- ceph-osd@0.service') echo MainPID=1800 ;;
-'show --property=MainPID -- nova-compute.service') echo MainPID=2101 ;;
-'show --property=MainPID -- ntp.service') echo MainPID=0 ;;
+'show --property=MainPID,Transient,TriggeredBy -- ceph-osd@0.service') echo MainPID=1800 ;;
+'show --property=MainPID,Transient,TriggeredBy -- nova-compute.service') echo MainPID=2101 ;;
+'show --property=MainPID,Transient,TriggeredBy -- ntp.service') echo MainPID=0 ;;
+*apt-daily.service) echo MainPID=9; echo TriggeredBy=apt-daily.timer ;;
 *) exit 1 ;;
 esac"""
 
@@ -102,7 +115,7 @@ class RootedShell(ShellRpc):
 
     def call_node(self, identity: str, agent: str, action: str, data: Mapping[str, Any]) -> Outcome:
         command = data["cmd"]
-        for path in ("/run/systemd/system", "/etc/puppet/modules", "/var/log/puppet.log"):
+        for path in FIXED_PATHS:
             command = command.replace(path, f"{self.root}{path}")
         return super().call_node(identity, agent, action, {**data, "cmd": command})
 
@@ -130,7 +143,27 @@ def get_message(result: object) -> str:
 
 @pytest.fixture
 def shell(tmp_path: Path) -> RootedShell:
-    return RootedShell(path=f"{tmp_path}/bin:{PATH}", root=tmp_path)
+    shell = RootedShell(path=f"{tmp_path}/bin:{PATH}", root=tmp_path)
+    # Ubuntu's awk is mawk. Installing Pacemaker for other tests makes gawk this machine's default.
+    if mawk := shutil.which("mawk"):
+        shell.install("awk", f'exec {mawk} "$@"')
+    return shell
+
+
+def list_running(shell: RootedShell, node_ids: list[str]) -> dict[str, object]:
+    """Return the PIDs of each node's init services, None if it has no init system, or its error."""
+    shell.install("pgrep", "exit 1")
+    results: dict[str, object] = dict(shell.services.check_health(node_ids))
+    for node_id, health in results.items():
+        if isinstance(health, NodeHealth):
+            pids = {name: int(mark) for name, mark in health.healthy.items()}
+            results[node_id] = pids if "services" in health.checked else None
+    return results
+
+
+def build_health_reply(init_output: bytes) -> bytes:
+    lines = [b"init out " + line for line in init_output.split(b"\n")[:-1]]
+    return b"\n".join([*lines, *(f"{check.name} exit 0".encode() for check in CHECKS)])
 
 
 # Listing
@@ -139,23 +172,24 @@ def shell(tmp_path: Path) -> RootedShell:
 def test_upstart_lists_only_the_jobs_that_run_a_process(shell: RootedShell) -> None:
     shell.install("initctl", INITCTL)
     shell.install("systemctl", SYSTEMCTL)  # Installed, but the node was not booted with it.
+    write_files(shell.root, {"etc/init/anacron.conf": "task\nexec anacron\n"})
     expected = {"nova-compute": 2101, "ceph-osd (ceph/0)": 1800, "ceph-osd (ceph/1)": 1801, "ssh": 1042}
-    assert shell.services.list_running([NODE]) == {NODE: expected}
+    assert list_running(shell, [NODE]) == {NODE: expected}
 
 
 def test_systemd_lists_its_services_even_without_a_main_process(shell: RootedShell) -> None:
     (shell.root / "run/systemd/system").mkdir(parents=True)
     shell.install("initctl", INITCTL)
     shell.install("systemctl", SYSTEMCTL)
-    assert shell.services.list_running([NODE]) == {NODE: {"ceph-osd@0": 1800, "nova-compute": 2101, "ntp": 0}}
+    assert list_running(shell, [NODE]) == {NODE: {"ceph-osd@0": 1800, "nova-compute": 2101, "ntp": 0}}
 
 
 @pytest.mark.parametrize("initctl", ["exit 127", "echo 'initctl: Unable to connect to Upstart' >&2; exit 1"])
 def test_node_without_an_init_system_differs_from_one_without_services(shell: RootedShell, initctl: str) -> None:
     shell.install("initctl", initctl)
-    assert shell.services.list_running([NODE]) == {NODE: None}
+    assert list_running(shell, [NODE]) == {NODE: None}
     shell.install("initctl", "[ $1 = list ] || echo 'init (upstart 1.12.1)'")
-    assert shell.services.list_running([NODE]) == {NODE: {}}
+    assert list_running(shell, [NODE]) == {NODE: {}}
 
 
 @pytest.mark.parametrize(
@@ -167,7 +201,7 @@ def test_failed_listing_is_not_an_empty_one(shell: RootedShell, program: str, sc
     if program == "systemctl":
         (shell.root / "run/systemd/system").mkdir(parents=True)
     shell.install(program, f"[ $1 = {action} ] && echo 'Connection timed out' >&2 && exit 1\n{script}")
-    assert "Connection timed out" in get_message(shell.services.list_running([NODE])[NODE])
+    assert "Connection timed out" in get_message(list_running(shell, [NODE])[NODE])
 
 
 @pytest.mark.parametrize(
@@ -189,29 +223,39 @@ def test_failed_listing_is_not_an_empty_one(shell: RootedShell, program: str, sc
     ],
 )
 def test_malformed_reply_is_an_error_that_quotes_nothing(shell: RootedShell, stdout: bytes) -> None:
-    shell.reply_with(stdout)
-    assert get_message(shell.services.list_running([NODE])[NODE]) == "the node's reply is malformed"
+    for reply in (build_health_reply(stdout), stdout):
+        shell.reply_with(reply)
+        assert get_message(list_running(shell, [NODE])[NODE]) == "the node's reply is malformed"
     if stdout:
         assert get_message(shell.services.check_programs([NODE], "/a", ["b"])[NODE]) == "the node's reply is malformed"
 
 
 def test_name_that_is_not_ascii_is_escaped(shell: RootedShell) -> None:
-    shell.reply_with("upstart\n1 a\u202eb\n".encode())
-    assert shell.services.list_running([NODE]) == {NODE: {r"a\xe2\x80\xaeb": 1}}
+    shell.reply_with(build_health_reply("upstart\n1 a\u202eb\n".encode()))
+    assert list_running(shell, [NODE]) == {NODE: {r"a\xe2\x80\xaeb": 1}}
 
 
 def test_silent_node_does_not_affect_the_others(shell: RootedShell) -> None:
     shell.install("initctl", "exit 127")
     shell.intercept = lambda node_id, *_: NoReply(node_id, "the node is down") if node_id == NODE else None
-    results = shell.services.list_running([NODE, "47"])
+    results = list_running(shell, [NODE, "47"])
     assert get_message(results.pop(NODE))
     assert results == {"47": None}
 
 
 def test_bus_is_not_opened_without_nodes() -> None:
     services = NodeServices(lambda: pytest.fail("the bus was opened"), 1)
-    assert services.list_running([]) == {}
+    assert services.check_health([]) == {}
     assert services.restart({}) == services.remove_resources({}) == {}
+
+
+def test_connections_are_found_in_the_format_of_ubuntu_14_04(shell: RootedShell) -> None:
+    shell.install("pgrep", "case $* in *nova-compute*) echo 21 ;; *nova-cert*) echo 2 ;; *) exit 1 ;; esac")
+    line = '0 0 10.0.0.4:41234 10.0.0.1:5673 users:(("nova-compute",21,2)) uid:108 ino:555 sk:ffff8800 <->'
+    shell.install("ss", f"echo '{line}'")
+    health = shell.services.check_health([NODE])[NODE]
+    assert isinstance(health, NodeHealth)
+    assert health.healthy == {"rabbitmq:nova-compute": "555"}
 
 
 # Programs
@@ -260,11 +304,12 @@ def test_program_is_current_only_if_it_started_after_the_file_changed(
     assert shell.services.check_programs([NODE], path, [f"{name}-stopped", name]) == {NODE: {name: is_current}}
 
 
+@pytest.mark.slow
 def test_oldest_process_counts_although_its_workers_are_younger(
     shell: RootedShell, name: str, start: Callable[[str], int]
 ) -> None:
     start(name)
-    time.sleep(0.05)  # The kernel records a start in ticks of 10 ms. A longer pause does no harm.
+    time.sleep(2)  # A start just before the write counts as after it. A longer pause does no harm.
     path = write_config(shell.root, age_seconds=0)
     time.sleep(0.05)
     start(name)
@@ -306,6 +351,15 @@ def test_python_daemon_is_found_even_if_it_renames_itself(shell: RootedShell, na
     assert results == {NODE: {name: True}}
 
 
+def test_program_that_started_right_after_the_write_is_current_on_a_slow_node(
+    shell: RootedShell, name: str, start: Callable[[str], int]
+) -> None:
+    shell.install("date", '/bin/date "$@"; sleep 0.1')
+    path = write_config(shell.root, age_seconds=0)
+    start(name)
+    assert shell.services.check_programs([NODE], path, [name]) == {NODE: {name: True}}
+
+
 def test_missing_file_has_no_readers(shell: RootedShell, name: str, start: Callable[[str], int]) -> None:
     start(name)
     assert shell.services.check_programs([NODE], str(shell.root / "missing"), [name]) == {NODE: {}}
@@ -327,16 +381,44 @@ def test_failed_tool_is_an_error(shell: RootedShell, name: str, start: Callable[
 # Restarting
 
 
-@pytest.mark.parametrize("program", ["initctl", "systemctl"])
-def test_services_are_restarted_in_order_until_one_fails(shell: RootedShell, program: str) -> None:
-    log = shell.root / "calls"
-    if program == "systemctl":
+SUPERVISOR = """case $1:$* in
+version:*) echo upstart ;;
+status:*unknown) exit 1 ;;
+status:*-down) echo "$3 stop/waiting" ;;
+status:*) echo "$3 start/running, process 5" ;;
+show:*unknown.service) echo LoadState=not-found ;;
+show:*-down.service) echo LoadState=loaded; echo ActiveState=failed ;;
+show:*) echo LoadState=loaded; echo ActiveState=active ;;
+*) echo "$1|${3%.service}" >>"$0.log"; echo CANARY; echo CANARY >&2; [ "${3%.service}" != broken ] ;;
+esac"""
+
+
+@pytest.fixture(params=["initctl", "systemctl"])
+def init_log(shell: RootedShell, request: pytest.FixtureRequest) -> Path:
+    if request.param == "systemctl":
         (shell.root / "run/systemd/system").mkdir(parents=True)
-    shell.install(program, f'echo "$1|$2" >>{log}; echo CANARY; echo CANARY >&2; [ "$2" != broken ]')
-    assert shell.services.restart({NODE: ["nova-api", "a b; $(c)"]}) == {NODE: None}
+    shell.install(request.param, SUPERVISOR)
+    return shell.root / f"bin/{request.param}.log"
+
+
+def test_services_are_restarted_in_order_until_one_fails(shell: RootedShell, init_log: Path) -> None:
+    programs = ["nova-api", "a b; $(c)"]
+    assert shell.services.restart({NODE: [*programs, "unknown"]}) == {NODE: frozenset(programs)}
     message = get_message(shell.services.restart({NODE: ["broken", "nova-api"]})[NODE])
-    assert (f"{program} restart broken failed" in message, "CANARY" in message) == (True, False)
-    assert log.read_text().splitlines() == ["restart|nova-api", "restart|a b; $(c)", "restart|broken"]
+    assert ("restart -- broken" in message, "CANARY" in message) == (True, False)
+    restarts = [line for line in init_log.read_text().splitlines() if line.startswith("restart")]
+    assert restarts == ["restart|nova-api", "restart|a b; $(c)", "restart|broken"]
+
+
+def test_stopped_service_is_started_unless_that_makes_a_second_copy(
+    shell: RootedShell, init_log: Path, name: str, start: Callable[[str], int]
+) -> None:
+    program = f"{name}-down"
+    assert shell.services.restart({NODE: [program]}) == {NODE: frozenset({program})}
+    start(program)
+    assert shell.services.restart({NODE: [program]}) == {NODE: frozenset()}
+    actions = ["start"] if init_log.stem == "initctl" else ["reset-failed", "restart"]
+    assert init_log.read_text().split() == [f"{action}|{program}" for action in actions]
 
 
 # Options
@@ -412,9 +494,12 @@ def test_scripts_run_over_a_real_bus(
         install_program(node.root / "usr/local/bin", "initctl", INITCTL)
         install_program(node.root / "usr/local/bin", "systemctl", SYSTEMCTL)
     services = NodeServices(lambda: BusRpc(laboratory.build_settings()), 60)
-    listings = services.list_running(laboratory.nodes)
-    pids = {node_id: isinstance(listing, Mapping) and listing["nova-compute"] for node_id, listing in listings.items()}
-    assert pids == dict.fromkeys(laboratory.nodes, 2101)
+    listings = services.check_health(laboratory.nodes)
+    pids = {
+        node_id: isinstance(listing, NodeHealth) and listing.healthy["nova-compute"]
+        for node_id, listing in listings.items()
+    }
+    assert pids == dict.fromkeys(laboratory.nodes, "2101")
 
     start(f"python /usr/bin/{name}")
     path = write_config(tmp_path, age_seconds=HOUR_SECONDS)

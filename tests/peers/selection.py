@@ -27,7 +27,7 @@ PARAMETER_PEERS = frozenset({"postgresql", "tuning-box", "nginx", "haproxy", "no
 
 _PEER_BY_FIXTURE = {f"needs_{peer.replace('-', '_')}": peer for peer in PEERS}
 # Starting one of these does not show which peer a test uses, if any. Tests also run scripts named systemctl.
-_GENERAL_PROGRAMS = {"kill", "mount", "nsenter", "setpriv", "systemctl", "umount", "unshare"}
+_GENERAL_PROGRAMS = {"kill", "mount", "nsenter", "pgrep", "setpriv", "systemctl", "umount", "unshare"}
 _PEER_BY_PROGRAM = {
     program.name: peer
     for peer, programs in PEERS.items()
