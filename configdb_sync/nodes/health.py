@@ -21,6 +21,8 @@ from configdb_sync.nodes.remote.command_output import CommandOutput, describe_co
 APACHE = "apache2"
 MEMBERSHIP = "pacemaker:membership"
 """The item for the node itself: Pacemaker responds, and the node is online, has quorum and is not in standby."""
+QUORUM_ITEM = "pacemaker:no-quorum-policy"
+"""Healthy if Pacemaker requires a quorum, as Fuel has it do with three or more controllers."""
 
 CHECK_SECONDS = 25
 """The time limit of each check. A node runs them all at once."""
@@ -49,7 +51,7 @@ _CONNECTED_PROGRAMS = (
 
 
 @dataclass(frozen=True)
-class NodeHealth:
+class HealthSample:
     """One sample of a node's health. An item in a doubtful state is neither healthy nor unhealthy.
 
     An item is the name of an init service, ``pacemaker:PRIMITIVE``, ``haproxy:BACKEND``, ``apache:APPLICATION`` or
@@ -81,7 +83,7 @@ class Check:
 
     name: str
     title: str
-    parse: Callable[[list[str]], NodeHealth]
+    parse: Callable[[list[str]], HealthSample]
     get_arguments: Callable[[str], Sequence[str]] = lambda _: ()
     unhealthy_on_failure: frozenset[str] = frozenset()
     is_required: bool = False
@@ -100,7 +102,7 @@ def get_program(item: str) -> str:
             return item
 
 
-def parse_health(outputs: Mapping[str, CommandOutput]) -> NodeHealth:
+def parse_health(outputs: Mapping[str, CommandOutput]) -> HealthSample:
     """Combine the outputs of all checks, by name. Raises ``ValueError``, or ``NodeError`` if a required one failed."""
     healthy: dict[str, str] = {}
     unhealthy: set[str] = set()
@@ -123,7 +125,7 @@ def parse_health(outputs: Mapping[str, CommandOutput]) -> NodeHealth:
     # Ironic's single nova-compute may move to another controller, and takes its connections along.
     if "pacemaker:p_nova_compute_ironic" in healthy:
         healthy.pop("rabbitmq:nova-compute", None)
-    return NodeHealth(healthy, frozenset(unhealthy), tuple(checked), unchecked)
+    return HealthSample(healthy, frozenset(unhealthy), tuple(checked), unchecked)
 
 
 def list_apache_programs(lines: list[str]) -> set[str]:
@@ -138,15 +140,15 @@ def _group_numbers(lines: list[str]) -> dict[str, list[int]]:
     return numbers
 
 
-def _parse_init(lines: list[str]) -> NodeHealth:
+def _parse_init(lines: list[str]) -> HealthSample:
     if lines == ["none"]:
-        return NodeHealth(unchecked={"services": "neither Upstart nor systemd was found"})
+        return HealthSample(unchecked={"services": "neither Upstart nor systemd was found"})
     if lines[:1] not in (["systemd"], ["upstart"]):
         raise ValueError("the init system is not named")
-    return NodeHealth({name: str(pids[0]) for name, pids in _group_numbers(lines[1:]).items()})
+    return HealthSample({name: str(pids[0]) for name, pids in _group_numbers(lines[1:]).items()})
 
 
-def _parse_pacemaker(lines: list[str]) -> NodeHealth:
+def _parse_pacemaker(lines: list[str]) -> HealthSample:
     cluster = parse_cluster(lines)
     healthy = {MEMBERSHIP: ""} if cluster.is_member else {}
     unhealthy = set() if cluster.is_member else {MEMBERSHIP}
@@ -161,10 +163,14 @@ def _parse_pacemaker(lines: list[str]) -> NodeHealth:
         elif pid := cluster.pids.get(resource.program):
             # A dead daemon shows as started until its next monitor operation.
             healthy[item] = pid
-    return NodeHealth(healthy, frozenset(unhealthy))
+    return HealthSample(healthy, frozenset(unhealthy))
 
 
-def _parse_haproxy(lines: list[str]) -> NodeHealth:
+def _parse_quorum(lines: list[str]) -> HealthSample:
+    return HealthSample({QUORUM_ITEM: ""} if lines == ["stop"] else {})
+
+
+def _parse_haproxy(lines: list[str]) -> HealthSample:
     try:
         rows = [(row["# pxname"], row["status"], row["chkfail"]) for row in csv.DictReader(lines, restval="")]
     except (csv.Error, KeyError):
@@ -178,17 +184,17 @@ def _parse_haproxy(lines: list[str]) -> NodeHealth:
             statuses[f"haproxy:{backend}"].add(status)
             failed_checks[f"haproxy:{backend}"] += int(count or 0)
     if not statuses:
-        return NodeHealth(unchecked={"HAProxy's rows": "HAProxy checks no server that is named after this node"})
-    return NodeHealth(
+        return HealthSample(unchecked={"HAProxy's rows": "HAProxy checks no server that is named after this node"})
+    return HealthSample(
         {item: str(count) for item, count in failed_checks.items() if statuses[item] == {"UP"}},
         frozenset(item for item, values in statuses.items() if any(status.startswith("DOWN") for status in values)),
     )
 
 
-def _parse_apache(lines: list[str]) -> NodeHealth:
+def _parse_apache(lines: list[str]) -> HealthSample:
     pid = int(lines[0])
     if not pid:
-        return NodeHealth(unhealthy=frozenset({f"apache:{APACHE}"}))
+        return HealthSample(unhealthy=frozenset({f"apache:{APACHE}"}))
     healthy, unhealthy = {f"apache:{APACHE}": str(pid)}, set()
     silent = []
     for name, statuses in _group_numbers(lines[1:]).items():
@@ -200,14 +206,14 @@ def _parse_apache(lines: list[str]) -> NodeHealth:
         else:
             silent.append(name)
     unchecked = {"Apache's applications": f"{', '.join(sorted(silent))} did not respond"} if silent else {}
-    return NodeHealth(healthy, frozenset(unhealthy), unchecked=unchecked)
+    return HealthSample(healthy, frozenset(unhealthy), unchecked=unchecked)
 
 
-def _parse_rabbitmq(lines: list[str]) -> NodeHealth:
+def _parse_rabbitmq(lines: list[str]) -> HealthSample:
     # Inode numbers grow, so the lowest stands for the oldest connection. It outlives the changes of a pool, whereas a
     # daemon that the broker keeps rejecting has a new one each time.
     inodes = {program: set(numbers) - {0} for program, numbers in _group_numbers(lines).items()}
-    return NodeHealth({f"rabbitmq:{program}": str(min(numbers)) for program, numbers in inodes.items() if numbers})
+    return HealthSample({f"rabbitmq:{program}": str(min(numbers)) for program, numbers in inodes.items() if numbers})
 
 
 CHECKS = (
@@ -219,6 +225,7 @@ CHECKS = (
         lambda _: sorted(KNOWN_PROGRAMS),
         unhealthy_on_failure=frozenset({MEMBERSHIP}),
     ),
+    Check("quorum", "quorum settings", _parse_quorum),
     Check("haproxy", "HAProxy's rows", _parse_haproxy, lambda node_id: [node_id]),
     Check("apache", "Apache's applications", _parse_apache, lambda _: [str(_REQUEST_SECONDS)]),
     Check("rabbitmq", "connections to RabbitMQ", _parse_rabbitmq, lambda _: _CONNECTED_PROGRAMS),

@@ -10,7 +10,7 @@ from typing import TypeVar
 
 from configdb_sync.errors import NodeError
 from configdb_sync.mcollective.outcomes import Rpc
-from configdb_sync.nodes.health import CHECK_SECONDS, CHECKS, NodeHealth, parse_health
+from configdb_sync.nodes.health import CHECK_SECONDS, CHECKS, HealthSample, parse_health
 from configdb_sync.nodes.remote.agents import Agents
 from configdb_sync.nodes.remote.command_output import (
     describe_command_failure,
@@ -45,7 +45,7 @@ class NodeServices:
     connect: Callable[[], AbstractContextManager[Rpc]]
     timeout: float
 
-    def check_health(self, node_ids: Collection[str]) -> dict[str, NodeHealth | NodeError]:
+    def check_health(self, node_ids: Collection[str]) -> dict[str, HealthSample | NodeError]:
         """Run all the checks of ``health.CHECKS``, with one request per node."""
         arguments = {
             node_id: _build_check_arguments({check.name: check.get_arguments(node_id) for check in CHECKS})
@@ -85,6 +85,10 @@ class NodeServices:
         errors = {node_id: result for node_id, result in plans.items() if isinstance(result, NodeError)}
         arguments = {node_id: result for node_id, result in plans.items() if not isinstance(result, NodeError)}
         return {**errors, **self._run("restart", arguments, parse_restarted, max(self.timeout, _MIN_TIMEOUT_SECONDS))}
+
+    def require_quorum(self, node_ids: Collection[str]) -> dict[str, NodeError | None]:
+        """Change Pacemaker's ``no-quorum-policy`` from ``ignore`` to ``stop`` in the clusters of these nodes."""
+        return self._run("quorum", dict.fromkeys(node_ids, ()), lambda *_: None, self.timeout)
 
     def remove_resources(self, resources: Mapping[str, Collection[tuple[str, str]]]) -> dict[str, NodeError | None]:
         """Have Puppet ensure that resources are absent. They are given by node ID, as pairs of type and title."""
@@ -130,7 +134,7 @@ def _build_check_arguments(checks: Mapping[str, Sequence[str]]) -> list[str]:
     return words
 
 
-def _parse_health(_node_id: str, lines: list[str]) -> NodeHealth:
+def _parse_health(_node_id: str, lines: list[str]) -> HealthSample:
     return parse_health(split_check_outputs(lines, [check.name for check in CHECKS]))
 
 

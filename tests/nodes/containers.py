@@ -16,7 +16,7 @@ import pytest
 
 from configdb_sync.errors import NodeError
 from configdb_sync.mcollective.outcomes import Outcome, Reply
-from configdb_sync.nodes.health import NodeHealth
+from configdb_sync.nodes.health import HealthSample
 from configdb_sync.nodes.services import NodeServices
 from tests.nodes.shell import PATH, run_command
 from tests.support.rpc import SequentialRpc
@@ -81,12 +81,12 @@ class Container(SequentialRpc):
     def wait_for_command(self, command: str) -> None:
         wait_until(lambda: run_command(command, _PATH, self._prefix).exit_code == 0)
 
-    def check_health(self) -> NodeHealth:
+    def check_health(self) -> HealthSample:
         health = self.services.check_health([self.node_id])[self.node_id]
-        assert isinstance(health, NodeHealth), health
+        assert isinstance(health, HealthSample), health
         return health
 
-    def wait_for_health(self, condition: Callable[[NodeHealth], bool]) -> NodeHealth:
+    def wait_for_health(self, condition: Callable[[HealthSample], bool]) -> HealthSample:
         """Return the first sample that meets a condition."""
         samples = []
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from configdb_sync.nodes.health import CHECKS, MEMBERSHIP, NodeHealth, get_program, parse_health
+from configdb_sync.nodes.health import CHECKS, MEMBERSHIP, HealthSample, get_program, parse_health
 from configdb_sync.nodes.remote.command_output import CommandOutput
 from configdb_sync.nodes.supervisors import plan_restart
 
@@ -39,12 +39,12 @@ def build_outputs(**texts: str) -> dict[str, CommandOutput]:
     return {check.name: CommandOutput(texts.get(check.name, "").encode(), b"", 0) for check in CHECKS}
 
 
-def parse(**texts: str) -> NodeHealth:
+def parse(**texts: str) -> HealthSample:
     return parse_health(build_outputs(**texts))
 
 
 def test_absent_peers_are_neither_checked_nor_unchecked() -> None:
-    assert parse() == NodeHealth(checked=("services",))
+    assert parse() == HealthSample(checked=("services",))
 
 
 @pytest.mark.parametrize(

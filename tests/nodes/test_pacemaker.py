@@ -13,7 +13,7 @@ import pytest
 
 from configdb_sync.errors import NodeError
 from configdb_sync.nodes import services
-from configdb_sync.nodes.health import MEMBERSHIP
+from configdb_sync.nodes.health import MEMBERSHIP, QUORUM_ITEM
 from configdb_sync.nodes.remote.commands import load_script
 from tests.nodes.containers import Container, connect, run_container
 
@@ -227,3 +227,12 @@ def test_silent_pacemaker_matters_only_where_it_is_configured() -> None:
         assert health.unhealthy == {MEMBERSHIP}
         assert "Pacemaker's resources" in health.unchecked
         assert "which programs Pacemaker runs" in str(node.restart("heat-engine"))
+
+
+def test_quorum_is_required_again_only_if_it_is_ignored(cluster: list[Container]) -> None:
+    node = cluster[1]
+    for policy, is_restored in (("freeze", False), ("ignore", True)):
+        node.run(f"crm_attribute --type crm_config --name no-quorum-policy --update {policy}")
+        assert QUORUM_ITEM not in node.check_health().healthy
+        assert node.services.require_quorum(["2"]) == {"2": None}
+        assert (QUORUM_ITEM in node.check_health().healthy) == is_restored

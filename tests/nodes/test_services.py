@@ -24,7 +24,7 @@ import pytest
 from configdb_sync.errors import NodeError
 from configdb_sync.mcollective.client import BusRpc
 from configdb_sync.mcollective.outcomes import NoReply, Outcome, Reply
-from configdb_sync.nodes.health import CHECKS, NodeHealth
+from configdb_sync.nodes.health import CHECKS, HealthSample
 from configdb_sync.nodes.services import NodeServices
 from tests.hiera_backend.backend import require_programs
 from tests.lab.laboratory import Laboratory
@@ -155,7 +155,7 @@ def list_running(shell: RootedShell, node_ids: list[str]) -> dict[str, object]:
     shell.install("pgrep", "exit 1")
     results: dict[str, object] = dict(shell.services.check_health(node_ids))
     for node_id, health in results.items():
-        if isinstance(health, NodeHealth):
+        if isinstance(health, HealthSample):
             pids = {name: int(mark) for name, mark in health.healthy.items()}
             results[node_id] = pids if "services" in health.checked else None
     return results
@@ -254,7 +254,7 @@ def test_connections_are_found_in_the_format_of_ubuntu_14_04(shell: RootedShell)
     line = '0 0 10.0.0.4:41234 10.0.0.1:5673 users:(("nova-compute",21,2)) uid:108 ino:555 sk:ffff8800 <->'
     shell.install("ss", f"echo '{line}'")
     health = shell.services.check_health([NODE])[NODE]
-    assert isinstance(health, NodeHealth)
+    assert isinstance(health, HealthSample)
     assert health.healthy == {"rabbitmq:nova-compute": "555"}
 
 
@@ -496,7 +496,7 @@ def test_scripts_run_over_a_real_bus(
     services = NodeServices(lambda: BusRpc(laboratory.build_settings()), 60)
     listings = services.check_health(laboratory.nodes)
     pids = {
-        node_id: isinstance(listing, NodeHealth) and listing.healthy["nova-compute"]
+        node_id: isinstance(listing, HealthSample) and listing.healthy["nova-compute"]
         for node_id, listing in listings.items()
     }
     assert pids == dict.fromkeys(laboratory.nodes, "2101")

@@ -28,7 +28,7 @@ MAX_ARGUMENT_BYTES = 90_000
 """The space for file names in one command. Linux limits the argument of ``sh -c``, script included, to 128 KiB."""
 
 _KILL_AFTER_SECONDS = 5
-_STANDALONE_SCRIPTS = frozenset({"read", "chunks", "ruby", "health", "options", "puppet"})
+_STANDALONE_SCRIPTS = frozenset({"read", "chunks", "ruby", "health", "options", "puppet", "quorum"})
 _DAEMON_SCRIPT_PREFIXES = ("health-", "programs", "restart")
 """These scripts need ``daemons.sh``. The others need ``common.sh``, unless they are standalone."""
 
