@@ -139,6 +139,17 @@ def find_child(parent: Transaction, transactions: Iterable[Transaction]) -> Tran
     return next((candidate for candidate in candidates if candidate.has_history), None)
 
 
+def was_stopped(transaction_id: int, transactions: Iterable[Transaction]) -> bool:
+    """Return whether someone has stopped a deployment, given all transactions of its environment, oldest first.
+
+    Nailgun ends a stopped deployment as ``ready``. The only trace is a separate transaction that follows it, so
+    ``transaction_id`` must be that of the child, if there is one.
+    """
+    later = (other for other in transactions if other.id > transaction_id)
+    before_next = itertools.takewhile(lambda other: other.name != PARENT_NAME and not other.has_history, later)
+    return any(other.name == "stop_deployment" for other in before_next)
+
+
 _Selector = str | tuple[str, ...] | None
 
 

@@ -161,6 +161,14 @@ class TransactionEngine:
         for transaction in self.transactions.values():
             transaction.is_hidden |= transaction is deleted or transaction.parent is deleted
 
+    def stop(self) -> None:
+        """Do what ``fuel stop`` does on 9.2. The rows stay as they are, and the transaction and its nodes are ready."""
+        for transaction in self._list_running():
+            _set_statuses(transaction.nodes, "ready")
+            self._end(transaction, "ready", None)
+        self.cluster["status"] = "stopped"
+        self.add_transaction("stop_deployment")
+
     def get_time(self) -> str:
         """Return Nailgun's time, which is later on each call."""
         self._now += timedelta(seconds=1)
@@ -412,7 +420,7 @@ class TransactionEngine:
                     for owner in filter(None, (transaction, transaction.parent)):
                         owner.fields["progress"] = 100 * index // len(transaction.rows)
                     self._run_task(transaction, row)
-                    if row["status"] == "running":
+                    if row["status"] == "running" or not transaction.is_running:
                         return
         self._finish(transaction)
 
@@ -464,6 +472,9 @@ class TransactionEngine:
         }
 
     def _finish(self, transaction: StoredTransaction) -> None:
+        for row in transaction.rows if transaction.is_noop else ():
+            if row["status"] == "ready" and row["type"] in {"upload_file", "copy_files", "sync"}:
+                row |= {"status": "running", "time_end": None, "summary": {}}  # Astute never reports their end.
         if _is_dry_run(transaction):
             # 9.0.1 leaves the environment in the status "deployment".
             if not self._is_9_0 and self.cluster["status"] == "deployment":
