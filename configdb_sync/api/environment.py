@@ -175,6 +175,7 @@ class Environment:
         quick: bool = False,
         task: Names | None = None,
         batch: int | str = DEFAULT_BATCH_SIZE,
+        together: Names | None = None,
         noop: bool = False,
     ) -> RolloutPlan:
         """Return what ``deploy`` would do, without changing anything (U34).
@@ -186,7 +187,8 @@ class Environment:
             node, role: Deploy only these nodes. The default is all.
             quick: Run only the tasks that the changed keys are known to need. Other services may keep the old value.
             task: With ``quick``, also run these tasks, and those that Fuel always runs together with them.
-            batch: How many nodes to deploy at once after the controllers and one other node: ``5`` or ``"20%"``.
+            batch: How many nodes to deploy at once after the clusters and one other node: ``5`` or ``"20%"``.
+            together: The clusters, such as ``"controller"``, whose members go at once instead of one at a time (U37).
             noop: Run Puppet in noop mode, which changes nothing and deploys nothing.
 
         Raises ``SettingsError`` for invalid arguments or for ``quick`` without manifests, and another
@@ -194,7 +196,7 @@ class Environment:
         """
         from configdb_sync.api import rollout
 
-        options = rollout.parse_options(quick=quick, task=task, batch=batch, noop=noop)
+        options = rollout.parse_options(quick=quick, task=task, batch=batch, noop=noop, together=together)
         request = rollout.RolloutRequest(self.id, parse_selection(node, role), options)
         return rollout.plan_rollout(self.session, request)
 
@@ -206,34 +208,47 @@ class Environment:
         quick: bool = False,
         task: Names | None = None,
         batch: int | str = DEFAULT_BATCH_SIZE,
+        together: Names | None = None,
         noop: bool = False,
+        check: str | None = None,
         allow_stop: Names | None = None,
+        allow_degraded: bool = False,
+        allow_agent_restart: bool = False,
         confirm: Callable[[RolloutPlan], bool] = lambda _: True,
         listener: RolloutListener | None = None,
     ) -> RolloutReport:
         """Sync the nodes whose overrides have changed, and have Fuel redeploy them in batches (U34).
 
-        Services may restart. It stops if a task fails, or if a service that ran before a batch no longer runs. A batch
+        Services may restart. It stops if a task fails, or if what was healthy before a batch no longer is. A batch
         that an interrupted call left behind is finished first. In addition to the arguments of ``plan_rollout``:
 
+        - ``check``: a shell command to run after each batch. The rollout stops unless it exits with 0 (U37).
         - ``allow_stop``: the services that the change is meant to stop, as names or globs.
+        - ``allow_degraded``: deploy a member of a cluster although another one is offline or unhealthy.
+        - ``allow_agent_restart``: restart Neutron's L3 and DHCP agents if they lack an option. That loses traffic.
         - ``confirm``: gets the plan, and returns whether to proceed. It is called again if the sync adds to the plan.
         - ``listener``: is notified of each sync and batch, and of the transactions' progress.
 
         Raises what ``plan_rollout`` raises, ``SettingsError`` without Nailgun or if the plugin is not enabled,
-        ``BusyError`` if a transaction or another rollout is running, and ``UndeployedChangesError``. Once anything
-        has been done, failures are reported instead: check ``RolloutReport.exit_code``.
+        ``BusyError`` if a transaction or another rollout is running, and an ``UnsafeError`` such as
+        ``UndeployedChangesError`` or ``DegradedClusterError``. Once anything has been done, failures are reported
+        instead: check ``RolloutReport.exit_code``.
         """
         from configdb_sync.api import rollout
         from configdb_sync.deploy.runner import RolloutListener
 
-        options = rollout.parse_options(quick=quick, task=task, batch=batch, noop=noop)
+        options = rollout.parse_options(quick=quick, task=task, batch=batch, noop=noop, together=together)
         return rollout.deploy(
             self.session,
             rollout.RolloutRequest(self.id, parse_selection(node, role), options),
             self._get_source_or_last_used(),
             lambda node_ids: self.sync(node=node_ids),
-            allowed_stops=parse_names(allow_stop, "allow_stop"),
+            safeguards=rollout.Safeguards(
+                allowed_stops=parse_names(allow_stop, "allow_stop"),
+                allow_degraded=allow_degraded,
+                allow_agent_restart=allow_agent_restart,
+                check_command=check,
+            ),
             confirm=confirm,
             listener=listener or RolloutListener(),
         )

@@ -13,6 +13,7 @@ from configdb_sync.deploy.noop import PropertyChange
 from configdb_sync.deploy.planning import Batch, ChangedKey, RolloutPlan
 from configdb_sync.deploy.quick import UnknownTaskError
 from configdb_sync.deploy.report import (
+    DegradedClusterError,
     RolloutFailedError,
     RolloutReport,
     ServiceStoppedError,
@@ -89,6 +90,7 @@ __all__ = [
     "ConfigDBError",
     "ConfigDBSyncError",
     "DamagedRulesError",
+    "DegradedClusterError",
     "DeploymentState",
     "Environment",
     "EnvironmentSummary",

@@ -6,7 +6,7 @@ import logging
 import socket
 from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import closing, contextmanager, nullcontext
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 import msgspec
@@ -18,8 +18,11 @@ from configdb_sync.api.session import Session
 from configdb_sync.api.sources import get_provider
 from configdb_sync.common.clock import generate_run_id
 from configdb_sync.deploy.changes import ChangeFinder
+from configdb_sync.deploy.clusters import parse_clusters
+from configdb_sync.deploy.health import HealthMonitor
 from configdb_sync.deploy.journal import RolloutJournal
 from configdb_sync.deploy.planning import BatchSize, NodeChanges, NodeCondition, PlanOptions, RolloutPlan, build_plan
+from configdb_sync.deploy.probe import CommandProbe
 from configdb_sync.deploy.quick import PLUGIN_TASKS
 from configdb_sync.deploy.report import RolloutReport
 from configdb_sync.deploy.runner import RolloutListener, RolloutRunner
@@ -27,7 +30,7 @@ from configdb_sync.deploy.services import ServiceSupervisor
 from configdb_sync.deploy.tracker import DeploymentTracker
 from configdb_sync.deploy.transactions import FuelTransactions
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
-from configdb_sync.findings.lifecycle import record_deployments
+from configdb_sync.findings.lifecycle import record_deployments, record_outages
 from configdb_sync.findings.store import FindingStore
 from configdb_sync.inventory.nodes import select_nodes
 from configdb_sync.nailgun.client import NailgunClient
@@ -52,12 +55,31 @@ class RolloutRequest:
     options: PlanOptions
 
 
-def parse_options(*, quick: bool, task: Names | None, batch: int | str, noop: bool) -> PlanOptions:
+@dataclass(frozen=True)
+class Safeguards:
+    """The arguments of ``Environment.deploy`` that add or waive a check."""
+
+    allowed_stops: Collection[str]
+    allow_degraded: bool
+    allow_agent_restart: bool
+    check_command: str | None = field(repr=False)
+
+    def __post_init__(self) -> None:
+        # An unset variable in a script must not become a check that always passes.
+        if self.check_command is not None and not self.check_command.strip():
+            raise SettingsError("`check` is empty", hint="give a shell command that exits with 0 if the cloud is well")
+
+
+def parse_options(
+    *, quick: bool, task: Names | None, batch: int | str, noop: bool, together: Names | None
+) -> PlanOptions:
     """Validate the arguments of ``Environment.plan_rollout``. Raises ``SettingsError``."""
     extra_tasks = parse_names(task, "task")
     if extra_tasks and not quick:
         raise SettingsError("`task` has no effect, because all tasks run", hint="add `quick`, or leave `task` out")
-    return PlanOptions(BatchSize.parse(batch), quick, extra_tasks, noop)
+    return PlanOptions(
+        BatchSize.parse(batch), quick, extra_tasks, noop, parse_clusters(parse_names(together, "together"))
+    )
 
 
 def plan_rollout(session: Session, request: RolloutRequest) -> RolloutPlan:
@@ -75,7 +97,7 @@ def deploy(
     source: str | Path,
     sync_nodes: SyncNodes,
     *,
-    allowed_stops: Collection[str],
+    safeguards: Safeguards,
     confirm: Callable[[RolloutPlan], bool],
     listener: RolloutListener,
 ) -> RolloutReport:
@@ -106,11 +128,15 @@ def deploy(
             )
         with open_manager(session, request.environment_id) as manager:
             masker = manager.load_masker(manager.read_rules())
+        node_services = provider.get_services(session)
         return RolloutRunner(
             target=target,
             transactions=target.transactions,
             tracker=target.finder.tracker,
-            services=ServiceSupervisor(provider.get_services(session), session.clock, allowed_stops),
+            services=ServiceSupervisor(node_services, safeguards.allow_agent_restart),
+            health=HealthMonitor(node_services, session.clock, safeguards.allowed_stops),
+            probe=CommandProbe(safeguards.check_command, request.environment_id) if safeguards.check_command else None,
+            allow_degraded=safeguards.allow_degraded,
             sync=sync_nodes,
             masker=masker,
             confirm=confirm,
@@ -166,8 +192,9 @@ class _Target:
     def refresh(self) -> None:
         tracker, nailgun = self.finder.tracker, self.finder.nailgun
         assert nailgun is not None
-        tracker.refresh(nailgun)
         store = FindingStore(tracker.database, self.session.clock)
+        record_outages(store, RolloutJournal(tracker.database, tracker.environment_id))
+        tracker.refresh(nailgun)
         record_deployments(store, tracker.environment_id, tracker.summarize())
 
 

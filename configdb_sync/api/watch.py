@@ -15,12 +15,16 @@ from configdb_sync.api.environment import Environment
 from configdb_sync.api.override_manager import open_manager
 from configdb_sync.api.runs import build_run_options, open_run
 from configdb_sync.api.session import Session
-from configdb_sync.api.sources import MCOLLECTIVE, find_last_source, read_environment_ids
+from configdb_sync.api.sources import MCOLLECTIVE, find_last_source, get_provider, read_environment_ids
 from configdb_sync.api.tracking import is_deleted_in_fuel, refresh_deployments
 from configdb_sync.common.clock import generate_run_id
 from configdb_sync.common.exit_codes import ExitCode, get_exit_code
+from configdb_sync.deploy.health import HealthMonitor
+from configdb_sync.deploy.journal import RolloutJournal
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.findings.detection import get_findings_exit_code
+from configdb_sync.findings.lifecycle import record_outages
+from configdb_sync.findings.model import Finding, FindingKind
 from configdb_sync.findings.notifications import update_notifications
 from configdb_sync.findings.store import FORGOTTEN, SKIPPED, FindingStore, WatchRound
 from configdb_sync.overrides.manager import OverrideManager
@@ -109,7 +113,15 @@ class Watcher:
         checks: list[EnvironmentCheck] = []
         with closing(self.session.open_database()) as database:
             refresh = partial(refresh_deployments, self.session)
-            watch = Watch(database, self._open_run, self.session.clock, self.limits, refresh, self._open_manager)
+            watch = Watch(
+                database,
+                self._open_run,
+                self.session.clock,
+                self.limits,
+                refresh,
+                self._open_manager,
+                partial(self._check_outages, database),
+            )
             with watch.lock(self.session.run_id, socket.gethostname()):
                 for environment_id in self.environment_ids or self._list_environments(database):
                     if is_deleted_in_fuel(self.session, environment_id):
@@ -203,6 +215,21 @@ class Watcher:
 
     def _open_manager(self, environment_id: int) -> AbstractContextManager[OverrideManager]:
         return open_manager(self.session.for_environment(environment_id), environment_id)
+
+    def _check_outages(self, database: Database, environment_id: int) -> list[Finding]:
+        """Ask the nodes on which a rollout has left something down. If that fails, the findings stay (U37)."""
+        session, journal = self.session.for_environment(environment_id), RolloutJournal(database, environment_id)
+        store = FindingStore(database, session.clock)
+        try:
+            if journal.load().stopped_services and (nailgun := session.connect_nailgun(fail_fast=True)):
+                with nailgun:
+                    is_online = {node.uid: node.online for node in nailgun.list_nodes(environment_id)}
+                services = get_provider(self._get_source(environment_id)).get_services(session)
+                HealthMonitor(services, session.clock).recheck_outages(journal, is_online)
+            record_outages(store, journal)
+        except ConfigDBSyncError as error:
+            _LOG.warning("cannot check the services of environment %s: %s", environment_id, error)
+        return [finding for finding in store.list_open(environment_id) if finding.kind is FindingKind.SERVICE_DOWN]
 
     def _notify_fuel(self, database: Database, environment_id: int, finding_count: int) -> None:
         """Update the notifications and the dashboard link. A failure is only logged, because the next round retries."""

@@ -60,17 +60,19 @@ class BatchOutput(Struct, frozen=True):
 
 
 class RolloutPlanOutput(Struct, frozen=True):
-    """What ``deploy`` would do. ``not_quick`` and ``left_out`` have reasons by node ID."""
+    """What ``deploy`` would do. ``together``, ``not_quick`` and ``left_out`` have reasons by node ID."""
 
     environment: int
     noop: bool
     deployed_known: bool
     keys: list[ChangedKeyOutput]
     batches: list[BatchOutput]
+    together: dict[str, str]
     not_quick: dict[str, str]
     left_out: dict[str, str]
     postponed: list[str]
     warnings: list[str]
+    errors: list[str]
 
     @classmethod
     def from_plan(cls, plan: RolloutPlan) -> Self:
@@ -91,10 +93,12 @@ class RolloutPlanOutput(Struct, frozen=True):
                 )
                 for batch in plan.batches
             ],
+            together=dict(plan.together_reasons),
             not_quick=dict(plan.complete_reasons),
             left_out=dict(plan.left_out),
             postponed=list(plan.postponed_ids),
             warnings=list(plan.warnings),
+            errors=list(plan.errors),
         )
 
 
@@ -113,7 +117,10 @@ class RolloutReportOutput(Struct, frozen=True):
     undeployed: dict[str, list[list[str]]]
     not_started: list[str]
     notes: list[str]
+    checked: list[str]
+    not_checked: list[str]
     problems: list[ProblemOutput]
+    way_back: str | None
 
     @classmethod
     def from_report(cls, report: RolloutReport) -> Self:
@@ -129,6 +136,9 @@ class RolloutReportOutput(Struct, frozen=True):
             not_started=report.unstarted_ids,
             notes=list(report.notes),
             problems=list(map(ProblemOutput.from_error, report.problems)),
+            checked=list(report.checked),
+            not_checked=list(report.not_checked),
+            way_back=report.way_back,
         )
 
 
@@ -184,6 +194,16 @@ class _ProgressPrinter(RolloutListener):
     help="Nodes per batch after the first: a number or a percentage.",
 )
 @click.option(
+    "--together",
+    multiple=True,
+    metavar="ROLES",
+    callback=split_names,
+    help="Deploy these clusters at once, such as controller.",
+)
+@click.option("--check", metavar="COMMAND", help="Run this after each batch, and stop if it fails.")
+@click.option("--allow-degraded", is_flag=True, help="Go on although a cluster has a weak member.")
+@click.option("--allow-agent-restart", is_flag=True, help="Restart L3 and DHCP agents. That loses traffic.")
+@click.option(
     "--allow-stop", multiple=True, metavar="LIST", callback=split_names, help="Services that are meant to stop."
 )
 @click.option("--dry-run", is_flag=True, help="Show the plan, and change nothing.")
@@ -198,6 +218,10 @@ def deploy(
     quick: bool,
     task: tuple[str, ...] | None,
     batch: str,
+    together: tuple[str, ...] | None,
+    check: str | None,
+    allow_degraded: bool,
+    allow_agent_restart: bool,
     allow_stop: tuple[str, ...] | None,
     dry_run: bool,
     noop: bool,
@@ -206,8 +230,8 @@ def deploy(
 ) -> ExitCode:
     """Redeploy the nodes whose overrides have changed.
 
-    Shows the plan and asks for confirmation. Then syncs and redeploys the controllers, one other node, and the
-    rest in batches. Services may restart. Stops if a task fails, or if a service that ran before no longer runs.
+    Shows the plan and asks for confirmation. Then syncs and redeploys one controller at a time, one other node, and
+    the rest in batches. Services may restart. Stops if a task fails, or if what was healthy before no longer is.
 
     After an interruption, run it again: it follows the same transaction. Exits with 3 if a selected key stays
     undeployed.
@@ -216,7 +240,7 @@ def deploy(
         raise SettingsError("--yes cannot be combined with --dry-run", hint="give only one of them")
     is_text = output_format == "text"
     if dry_run:
-        plan = env.plan_rollout(node=node, role=role, quick=quick, task=task, batch=batch, noop=noop)
+        plan = env.plan_rollout(node=node, role=role, quick=quick, task=task, batch=batch, together=together, noop=noop)
         if is_text:
             show_escaped_lines(render_rollout_plan(plan))
         else:
@@ -237,7 +261,11 @@ def deploy(
             task=task,
             batch=batch,
             noop=noop,
+            together=together,
+            check=check,
             allow_stop=allow_stop,
+            allow_degraded=allow_degraded,
+            allow_agent_restart=allow_agent_restart,
             confirm=confirm,
             listener=printer,
         )

@@ -6,13 +6,13 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cache, cached_property
 
-from configdb_sync.common.jsonvalues import ABSENT
+from configdb_sync.common.jsonvalues import ABSENT, find_changed_paths
 from configdb_sync.common.masking import Masker, contains_mask
 from configdb_sync.common.names import CONFIGURATION_KEY
 from configdb_sync.deploy.planning import ChangedKey, NodeChanges, NodeCondition, SecretDigests
 from configdb_sync.deploy.tracker import DeploymentTracker
 from configdb_sync.deploy.tracking import NodeKeys, add_sync
-from configdb_sync.hiera.keys import KeyPath
+from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory.keys import get_value
 from configdb_sync.inventory.nodes import Inventory, Node
 from configdb_sync.nailgun.client import NailgunClient
@@ -71,18 +71,23 @@ class ChangeFinder:
             )
             warnings = tuple(warning.message for warning in find_state_warnings(rendering))
             is_pending = bool(list_pending_keys(rendering)) or any(key.is_pending for key in keys)
-            changes[node.id] = replace(changes[node.id], keys=keys, is_pending=is_pending, warnings=warnings)
+            names = tuple(name for key in keys for name in _name_changes(rendering, key, masker))
+            changes[node.id] = replace(
+                changes[node.id], keys=keys, is_pending=is_pending, warnings=warnings, changed_names=names
+            )
         # Nodes are too large to keep in memory, so they are read again if a secret has changed.
         for rendering in _render(manager, rule_set, nodes if secret_keys else (), {key[0] for key in secret_keys}):
             node_id = rendering.data.node.id
             changes[node_id] = replace(changes[node_id], secrets=self._digest_secrets(rendering, secret_keys, masker))
         for node in self.list_unknown_nodes(manager.inventory):
             condition = conditions.get(node.id)
-            if condition and condition.has_failed:
-                condition = NodeCondition("its first deployment did not finish")
-            # One that cannot be synced would be reported every time, so it counts only if it lacks an override.
-            if condition and (not condition.obstacle or select_active_rules(rule_set.rules, node, manager.now)):
-                changes[node.id] = NodeChanges(node, (), condition=condition, is_pending=True)
+            if condition is None:
+                continue
+            if condition.has_failed:
+                condition = NodeCondition("its first deployment did not finish", is_online=condition.is_online)
+            # One that cannot be synced would be reported every time, so it is pending only if it lacks an override.
+            is_pending = not condition.obstacle or bool(select_active_rules(rule_set.rules, node, manager.now))
+            changes[node.id] = NodeChanges(node, (), condition=condition, is_pending=is_pending)
         return list(changes.values())
 
     def _find_changed_keys(self, rendering: Rendering, tracked: NodeKeys, masker: Masker) -> Iterator[ChangedKey]:
@@ -117,6 +122,19 @@ class ChangeFinder:
             for key in keys
             if self._list_readers(key, data.node.roles) != ()
         }
+
+
+def _name_changes(rendering: Rendering, key: ChangedKey, masker: Masker) -> list[str]:
+    """Return the options under a key, or else its leaves that differ from Fuel's values, or else the key itself."""
+    if options := key.options | key.dropped_options:
+        return sorted(map(str, options))
+    paths = {
+        path
+        for source in rendering.targets.get(key.path, ())
+        if (own_value := get_value(rendering.data.values, (source, *key.path))) is not ABSENT
+        for path in find_changed_paths(own_value, get_value(rendering.effective, (source, *key.path)), key.path)
+    }
+    return sorted(format_key(masker.mask_path(path)) for path in paths or [key.path])
 
 
 def _holds_secret(rendering: Rendering, key: KeyPath, masker: Masker) -> bool:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from typing import Any
 
 import msgspec
 import sqlalchemy as sa
@@ -19,7 +20,7 @@ class OpenBatch:
     """A batch whose transaction was requested, and whose outcome has not been dealt with.
 
     Attributes:
-        services: The services that must run afterward, by ID of the nodes that can be checked.
+        services: The health items that must be healthy afterward, by ID of the nodes that can be checked.
         previous_id: The newest transaction before the request, or 0.
         id: The transaction. None until Nailgun has responded.
     """
@@ -35,7 +36,7 @@ class OpenBatch:
 class JournalEntry:
     """The journal of one environment.
 
-    ``stopped_services`` has, by node ID, the services that ran before a batch and have not been seen running since.
+    ``stopped_services`` has, by node ID, the health items that were healthy before a batch, and not since.
     Without it, a second attempt would take a service that the first one stopped for one that never ran.
     """
 
@@ -52,8 +53,27 @@ class RolloutJournal:
 
     def load(self) -> JournalEntry:
         """Return the entry. Raises ``DamagedStateError``."""
-        query = sa.select(ROLLOUTS.c.body).where(ROLLOUTS.c.environment == self.environment_id)
-        body = self.database.read(lambda connection: connection.execute(query).scalar())
+        return self.database.read(lambda connection: self._decode(connection.scalar(self._query)))
+
+    def save(self, entry: JournalEntry) -> None:
+        """Replace the entry."""
+        self.database.write(lambda connection: self._store(connection, entry))
+
+    def replace_stopped(self, entry: JournalEntry, stopped_services: Mapping[str, frozenset[str]]) -> None:
+        """Store other ``stopped_services``, unless the entry has changed since it was loaded. This needs no lock."""
+
+        def compare_and_store(connection: sa.Connection) -> None:
+            if self._decode(connection.scalar(self._query.with_for_update())) == entry:
+                self._store(connection, JournalEntry(entry.open_batch, stopped_services))
+
+        if stopped_services != entry.stopped_services:
+            self.database.write(compare_and_store)
+
+    @property
+    def _query(self) -> sa.Select[Any]:
+        return sa.select(ROLLOUTS.c.body).where(ROLLOUTS.c.environment == self.environment_id)
+
+    def _decode(self, body: bytes | None) -> JournalEntry:
         if body is None:
             return JournalEntry()
         try:
@@ -64,9 +84,9 @@ class RolloutJournal:
                 hint=f"restore a backup, or delete its row from the table {ROLLOUTS.name} of the state database",
             ) from None
 
-    def save(self, entry: JournalEntry) -> None:
-        """Replace the entry."""
+    def _store(self, connection: sa.Connection, entry: JournalEntry) -> None:
         body = msgspec.json.encode(entry, order="deterministic")
         insert = self.database.insert(ROLLOUTS).values(environment=self.environment_id, body=body)
-        upsert = insert.on_conflict_do_update(index_elements=["environment"], set_={"body": insert.excluded.body})
-        self.database.write(lambda connection: connection.execute(upsert))
+        connection.execute(
+            insert.on_conflict_do_update(index_elements=["environment"], set_={"body": insert.excluded.body})
+        )

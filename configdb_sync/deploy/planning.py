@@ -1,18 +1,20 @@
-"""Decide which nodes to deploy, in which batches, and with which tasks (U34). This module does no I/O."""
+"""Decide which nodes to deploy, in which batches, and with which tasks (U34, U37). This module does no I/O."""
 
 from __future__ import annotations
 
 import itertools
 import math
 import re
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cache, partial
 from typing import NamedTuple
 
-from configdb_sync.common.names import natural_sort_key
+from configdb_sync.common.names import format_names, natural_sort_key
 from configdb_sync.deploy import quick
+from configdb_sync.deploy.clusters import CLUSTERS, CONTROL_PLANE, ClusterKind, list_clustered_roles, list_peers
+from configdb_sync.deploy.hazards import HAZARDS, match_keys
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory.nodes import Node
@@ -21,9 +23,6 @@ from configdb_sync.overrides.derived_values import GLOBALS_TASK
 from configdb_sync.overrides.service_options import ServiceOption, is_file_option
 from configdb_sync.readers.model import ReaderMap
 from configdb_sync.sync.render.wording import format_node_ids, group_by_line
-
-_CONTROL_PLANE_ROLES = ("controller", "database", "keystone", "neutron", "rabbitmq")
-"""The controller's role, and its tags that can be moved to other nodes from Fuel 9.2 on."""
 
 
 class BatchSize(NamedTuple):
@@ -55,6 +54,7 @@ class PlanOptions:
     is_quick: bool = False
     extra_tasks: tuple[str, ...] = ()
     is_noop: bool = False
+    together: frozenset[ClusterKind] = frozenset()
 
 
 @dataclass(frozen=True)
@@ -101,10 +101,25 @@ class SecretDigests(NamedTuple):
 
 
 class NodeCondition(NamedTuple):
-    """A node's status in Fuel: why no task may run on it, if there is a reason, and whether its last run failed."""
+    """A node's status in Fuel and in the journal.
+
+    Attributes:
+        obstacle: Why no task may run on it, if there is a reason.
+        has_failed: Its last deployment failed, or has left something down.
+        down: The health items that a rollout has left down.
+    """
 
     obstacle: str | None = None
     has_failed: bool = False
+    is_online: bool = True
+    down: frozenset[str] = frozenset()
+
+    @property
+    def weakness(self) -> str:
+        """Why the node is known not to stand in for a peer, without asking it. It is empty if nothing is known."""
+        if not self.is_online:
+            return "offline"
+        return f"unhealthy: {format_names(sorted(self.down))}" if self.down else ""
 
 
 @dataclass(frozen=True)
@@ -115,6 +130,7 @@ class NodeChanges:
         secrets: The secrets that have changed on any node, and that a task of this node may read.
         is_pending: A sync may change an overridden key, even if ``keys`` is empty.
         warnings: Why some of its overrides have no effect.
+        changed_names: The single keys and options that change, with secrets masked. A rule on a mapping has several.
     """
 
     node: Node
@@ -123,6 +139,7 @@ class NodeChanges:
     condition: NodeCondition = field(default_factory=NodeCondition)
     is_pending: bool = False
     warnings: tuple[str, ...] = ()
+    changed_names: tuple[str, ...] = ()
 
     @property
     def paths(self) -> tuple[KeyPath, ...]:
@@ -144,7 +161,7 @@ class Batch:
     Attributes:
         keys: The changed keys by node ID.
         tasks: The tasks of a quick batch by node ID, or ``master``, apart from the plugin's own. None means all.
-        is_control_plane: These are the controllers.
+        is_control_plane: The nodes are controllers, or have one of their tags.
     """
 
     keys: Mapping[str, tuple[ChangedKey, ...]]
@@ -173,6 +190,9 @@ class RolloutPlan:
         postponed_ids: The nodes that need a deployment, but were not selected.
         pending_ids: The selected nodes that need a sync, even if there are no batches, except those that are left out.
         is_deployed_known: False without Nailgun. The plan may then list nodes that Fuel has deployed.
+        members: The clustered roles of all nodes that have one, by node ID. See ``clusters``.
+        together_reasons: By node ID, why a member of a cluster shares its batch with others.
+        errors: Why the plan must not be carried out.
     """
 
     environment: int
@@ -184,6 +204,9 @@ class RolloutPlan:
     is_noop: bool = False
     pending_ids: frozenset[str] = frozenset()
     is_deployed_known: bool = True
+    members: Mapping[str, frozenset[str]] = field(default_factory=dict)
+    together_reasons: Mapping[str, str] = field(default_factory=dict)
+    errors: tuple[str, ...] = ()
 
     @property
     def keys(self) -> dict[str, tuple[ChangedKey, ...]]:
@@ -202,6 +225,14 @@ class RolloutPlan:
         return effects.union((node_id, task) for node_id, tasks in task_lists for task in tasks)
 
 
+class _Group(NamedTuple):
+    """Members of a cluster that share a batch. Several need a ``reason``, and ``error`` says why it is too risky."""
+
+    nodes: list[NodeChanges]
+    reason: str = ""
+    error: str = ""
+
+
 def build_plan(
     environment_id: int,
     nodes: Sequence[NodeChanges],
@@ -211,58 +242,106 @@ def build_plan(
 ) -> RolloutPlan:
     """Plan the rollout of the changed keys. Raises ``UnknownTaskError``.
 
+    The members of clusters go first, one at a time. One other node follows alone, and then the rest in batches. With
+    the controllers 1 to 3, the computes 4 to 8 and a batch size of 2, that is: 1; 2; 3; 4; 5 and 6; 7 and 8.
+
     Args:
         nodes: All nodes of the environment.
         selected_ids: The nodes to deploy, or None for all.
         reader_map: Required for a quick rollout.
     """
+    # A node on which a rollout has left something down is due even without a changed key, so that Fuel starts it.
+    due_ids = {changes.node.id for changes in nodes if changes.keys or (changes.condition.down and not options.is_noop)}
     selected = [changes for changes in nodes if selected_ids is None or changes.node.id in selected_ids]
     left_out = {
         changes.node.id: changes.condition.obstacle
         for changes in selected
-        if changes.condition.obstacle and (changes.keys or changes.is_pending)
+        if changes.condition.obstacle and (changes.node.id in due_ids or changes.is_pending)
     }
-    planned = [changes for changes in selected if changes.keys and changes.node.id not in left_out]
-    planned_ids = {changes.node.id for changes in planned}
+    planned = [changes for changes in selected if changes.node.id in due_ids and changes.node.id not in left_out]
+    postponed_ids = due_ids - {changes.node.id for changes in selected}
+
+    groups, others = _group_members(planned, options)
     quick_map = reader_map if options.is_quick else None
-    reasons = _find_complete_reasons(planned, quick_map) if quick_map else {}
+    complete_reasons = {}
     if quick_map:
-        roles = {role for changes in planned for role in changes.node.roles}
-        quick.check_tasks(quick_map, options.extra_tasks, roles if planned else None)
-    batches = tuple(
-        Batch(
-            {changes.node.id: changes.keys for changes in group},
-            _choose_quick_tasks(group, quick_map, options) if quick_map and group[0].node.id not in reasons else None,
-            _is_control_plane(group[0].node),
-        )
-        for group in _split_into_batches(planned, options.batch_size, reasons)
-    )
+        planned_roles = {role for changes in planned for role in changes.node.roles}
+        quick.check_tasks(quick_map, options.extra_tasks, planned_roles if planned else None)
+        complete_reasons = _find_complete_reasons(planned, groups, quick_map)
+    node_lists = [group.nodes for group in groups]
+    node_lists += _split_into_batches(others, options.batch_size, complete_reasons)
+    batches = tuple(_build_batch(node_list, quick_map, complete_reasons, options) for node_list in node_lists)
+
+    members = {changes.node.id: roles for changes in nodes if (roles := list_clustered_roles(changes.node))}
     warnings = group_by_line((changes.node.id, warning) for changes in selected for warning in changes.warnings)
+    warnings += _warn_about_outages(nodes)
     if not options.is_noop:
         warnings += _warn_about_split_secrets(nodes, batches)
+        warnings += _warn_about_clusters(nodes, batches, members)
+        warnings += _warn_about_hazards(planned)
     elif batches:
         warnings.append(f"in a noop run {GLOBALS_TASK} writes nothing, so changes to the values it derives are missed")
     return RolloutPlan(
         environment_id,
         batches=batches,
-        complete_reasons=reasons,
+        complete_reasons=complete_reasons,
         left_out=left_out,
-        postponed_ids=tuple(
-            changes.node.id
-            for changes in nodes
-            if changes.keys and changes.node.id not in planned_ids and changes.node.id not in left_out
-        ),
+        postponed_ids=tuple(sorted(postponed_ids, key=natural_sort_key)),
         warnings=tuple(warnings),
         is_noop=options.is_noop,
         pending_ids=frozenset(changes.node.id for changes in selected if changes.is_pending).difference(left_out),
+        members=members,
+        together_reasons={changes.node.id: group.reason for group in groups if group.reason for changes in group.nodes},
+        errors=tuple(group.error for group in groups if group.error),
     )
 
 
-def _is_control_plane(node: Node) -> bool:
-    return any(map(node.has_role, _CONTROL_PLANE_ROLES))
+def _group_members(nodes: Sequence[NodeChanges], options: PlanOptions) -> tuple[list[_Group], list[NodeChanges]]:
+    """Return the batches of the clusters' members in order, and the other nodes. A node goes with its first cluster."""
+    groups: list[_Group] = []
+    remaining = list(nodes)
+    # A noop run can break nothing, so it need not be slow.
+    for cluster in [CONTROL_PLANE] if options.is_noop else CLUSTERS:
+        members = sorted((changes for changes in remaining if cluster.includes(changes.node)), key=_rank_member)
+        remaining = [changes for changes in remaining if not cluster.includes(changes.node)]
+        joint_group = _find_joint_group(cluster, members, options)
+        if len(joint_group.nodes) > 1:
+            groups.append(joint_group)
+            members = [changes for changes in members if changes not in joint_group.nodes]
+        groups += [_Group([changes]) for changes in members]
+    return groups, remaining
 
 
-def _find_complete_reasons(nodes: Sequence[NodeChanges], reader_map: ReaderMap) -> dict[str, str]:
+def _rank_member(changes: NodeChanges) -> tuple[object, ...]:
+    """Put a broken member first, so that no second one is at risk. Next is the primary, which creates the accounts."""
+    is_primary = any(role.startswith("primary-") for role in changes.node.roles)
+    condition = changes.condition
+    return not condition.down, not condition.has_failed, not is_primary, natural_sort_key(changes.node.id)
+
+
+def _find_joint_group(cluster: ClusterKind, members: list[NodeChanges], options: PlanOptions) -> _Group:
+    """Return the members that cannot or need not go one at a time. There may be none."""
+    if options.is_noop:
+        return _Group(members)
+    if cluster in options.together:
+        return _Group(members, "you have asked for it")
+    sharing = [changes for changes in members if match_keys(changes.changed_names, cluster.shared_keys)]
+    names = sorted({name for changes in sharing for name in changes.changed_names})
+    shared_names = match_keys(names, cluster.shared_keys)
+    reason = f"{format_names(shared_names)} must be the same on all members"
+    # A deployment applies all of a node's changes, so the others would lose their protection.
+    if other_names := [name for name in names if name not in shared_names]:
+        error = (
+            f"{reason}, so {format_names(other_names)} would reach them all at once too, unchecked. Set and deploy the"
+            f" two kinds one after the other, or accept that with `configdb-sync deploy --together {cluster.name}`"
+        )
+        return _Group(sharing, reason, error)
+    return _Group(sharing, reason)
+
+
+def _find_complete_reasons(
+    nodes: Sequence[NodeChanges], groups: Sequence[_Group], reader_map: ReaderMap
+) -> dict[str, str]:
     find_doubt = cache(partial(quick.find_doubt, reader_map))
     reasons = {}
     for changes in nodes:
@@ -271,34 +350,41 @@ def _find_complete_reasons(nodes: Sequence[NodeChanges], reader_map: ReaderMap) 
             reasons[changes.node.id] = "the last deployment failed"
         elif doubt := find_doubt(changes.paths, changes.node.roles):
             reasons[changes.node.id] = doubt
-    controller_ids = [changes.node.id for changes in nodes if _is_control_plane(changes.node)]
-    if any(node_id in reasons for node_id in controller_ids):
-        return dict.fromkeys(controller_ids, "the controllers are deployed together") | reasons
+    for group in groups:
+        node_ids = [changes.node.id for changes in group.nodes]
+        if any(node_id in reasons for node_id in node_ids):
+            reasons = dict.fromkeys(node_ids, "another node of its batch runs all tasks") | reasons
     return reasons
 
 
 def _split_into_batches(
     nodes: Sequence[NodeChanges], size: BatchSize, complete_ids: Collection[str]
 ) -> Iterator[list[NodeChanges]]:
-    """Yield the controllers, then one other node, then the rest. No batch mixes quick and complete deployments."""
-    # Fuel orders tasks across nodes only within a transaction, so the controllers must share one.
-    if controllers := [changes for changes in nodes if _is_control_plane(changes.node)]:
-        yield controllers
-    others = [changes for changes in nodes if not _is_control_plane(changes.node)]
+    """Yield one node, and then the rest. No batch mixes quick and complete deployments."""
     # A node that has failed goes first, so that a second attempt puts no other node at risk.
-    others.sort(
+    ordered = sorted(
+        nodes,
         key=lambda changes: (
             not changes.condition.has_failed,
             changes.node.id not in complete_ids,
             natural_sort_key(changes.node.id),
-        )
+        ),
     )
-    if others:
-        yield others[:1]
-    count = size.resolve(len(others))
-    for _, same_kind in itertools.groupby(others[1:], key=lambda changes: changes.node.id in complete_ids):
+    if ordered:
+        yield ordered[:1]
+    count = size.resolve(len(ordered))
+    for _, same_kind in itertools.groupby(ordered[1:], key=lambda changes: changes.node.id in complete_ids):
         group = list(same_kind)
         yield from (group[start : start + count] for start in range(0, len(group), count))
+
+
+def _build_batch(
+    nodes: Sequence[NodeChanges], quick_map: ReaderMap | None, complete_ids: Collection[str], options: PlanOptions
+) -> Batch:
+    tasks = None
+    if quick_map and nodes[0].node.id not in complete_ids:
+        tasks = _choose_quick_tasks(nodes, quick_map, options)
+    return Batch({changes.node.id: changes.keys for changes in nodes}, tasks, CONTROL_PLANE.includes(nodes[0].node))
 
 
 def _choose_quick_tasks(
@@ -317,6 +403,50 @@ def _choose_quick_tasks(
     # Some of the nodes' tasks also name the master. Only its exact name selects it, not a pattern.
     master_tasks |= {task.id for task in reader_map.tasks if task.id in named and MASTER_UID in task.roles}
     return {changes.node.id: tasks_by_roles[changes.node.roles] for changes in nodes} | {MASTER_UID: master_tasks}
+
+
+def describe_outage(items: Collection[str]) -> str:
+    """Return the sentence with which plans and findings name the health items that are down on a node."""
+    return f"down since a rollout: {format_names(sorted(items))}"
+
+
+def _warn_about_outages(nodes: Sequence[NodeChanges]) -> list[str]:
+    broken = [changes for changes in nodes if changes.condition.down]
+    return group_by_line((changes.node.id, describe_outage(changes.condition.down)) for changes in broken)
+
+
+def _warn_about_clusters(
+    nodes: Sequence[NodeChanges], batches: Sequence[Batch], members: Mapping[str, frozenset[str]]
+) -> Iterator[str]:
+    """Yield a warning for each batch for which no other node can stand in, and for the peers that are offline."""
+    offline_ids = {changes.node.id for changes in nodes if not changes.condition.is_online}
+    online_counts = Counter(role for node_id in members.keys() - offline_ids for role in members[node_id])
+    for batch in batches:
+        batch_counts = Counter(role for node_id in batch.keys for role in members.get(node_id, ()))
+        # Half of the members are enough, because Fuel requires no quorum of a cluster of two.
+        if roles := sorted(role for role, count in batch_counts.items() if online_counts[role] - count < count):
+            yield (
+                f"expect an interruption during the deployment of {format_node_ids(batch.node_ids)}: too few other"
+                f" nodes can serve as {format_names(roles)}"
+            )
+    peer_ids = list_peers({node_id for batch in batches for node_id in batch.keys}, members)
+    if offline_peer_ids := [peer_id for peer_id in peer_ids if peer_id in offline_ids]:
+        yield (
+            f"a member of the same cluster is offline ({format_node_ids(offline_peer_ids)}), so deploying another may"
+            " cost the quorum or the last replica. Except for a repair, that needs --allow-degraded"
+        )
+
+
+def _warn_about_hazards(nodes: Sequence[NodeChanges]) -> Iterator[str]:
+    for hazard in HAZARDS:
+        names_by_node = {
+            changes.node.id: match_keys(changes.changed_names, hazard.keys)
+            for changes in nodes
+            if any(map(changes.node.has_role, hazard.roles))
+        }
+        if node_ids := [node_id for node_id, names in names_by_node.items() if names]:
+            names = sorted({name for node_id in node_ids for name in names_by_node[node_id]})
+            yield f"deploying {format_names(names)} on {format_node_ids(node_ids)} {hazard.consequence}"
 
 
 def _warn_about_split_secrets(nodes: Sequence[NodeChanges], batches: Sequence[Batch]) -> Iterator[str]:

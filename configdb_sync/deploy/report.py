@@ -3,25 +3,35 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
+from typing import TypeVar
 
 from configdb_sync.common.exit_codes import ExitCode, get_exit_code
+from configdb_sync.common.hints import add_environment
 from configdb_sync.common.masking import Masker
+from configdb_sync.common.names import natural_sort_key
 from configdb_sync.deploy.noop import PropertyChange, extract_changes
 from configdb_sync.deploy.planning import Batch, RolloutPlan
-from configdb_sync.errors import ConfigDBSyncError
+from configdb_sync.errors import ConfigDBSyncError, NodeError, UnsafeError
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.nailgun.model import MASTER_UID
 from configdb_sync.nailgun.transactions import FINAL_STATUSES, TaskRun, TaskStatus
 from configdb_sync.overrides.derived_values import GLOBALS_TASK
-from configdb_sync.sync.render.wording import format_node_ids
+from configdb_sync.sync.render.wording import format_count, format_node_ids
 from configdb_sync.sync.report import Report
 from configdb_sync.sync.run_options import STAGE_TASKS, Stage
+
+T = TypeVar("T")
 
 RETRY_HINT = "run `configdb-sync deploy` again"
 
 _PUPPET_LOG = "/var/log/puppet.log"
+_WAY_BACK = (
+    "run `configdb-sync history undo last`, which reverts the latest change of the overrides, or unset the override."
+    " Then run `configdb-sync deploy` with the same options. While the override is set, any deployment in Fuel may"
+    " spread it."
+)
 
 
 class RolloutFailedError(ConfigDBSyncError):
@@ -29,7 +39,28 @@ class RolloutFailedError(ConfigDBSyncError):
 
 
 class ServiceStoppedError(RolloutFailedError):
-    """A service that ran before a batch does not run after it."""
+    """Something that was healthy before a batch is not healthy after it."""
+
+
+class DegradedClusterError(UnsafeError):
+    """A node was not deployed, because another member of its cluster is offline or unhealthy (U37)."""
+
+
+def unwrap_results(results: Mapping[str, T | NodeError], action: str) -> dict[str, T]:
+    """Return the nodes' results of an action such as "list the services", or raise ``RolloutFailedError``."""
+    values = {}
+    for node_id, result in results.items():
+        if isinstance(result, NodeError):
+            raise build_node_error(node_id, action, result)
+        values[node_id] = result
+    return values
+
+
+def build_node_error(node_id: str, action: str, cause: NodeError) -> RolloutFailedError:
+    """Return the error for an action that has failed on a node."""
+    return RolloutFailedError(
+        f"cannot {action} on node {node_id}: {cause.message}", hint=f"check the node, then {RETRY_HINT}"
+    )
 
 
 @dataclass(frozen=True)
@@ -57,6 +88,7 @@ class TransactionResult:
         message: Nailgun's explanation of an error, masked.
         progress: In percent.
         is_resumed: An earlier call started it.
+        is_stopped: Someone has stopped it in Fuel.
     """
 
     id: int
@@ -67,6 +99,7 @@ class TransactionResult:
     progress: int = 0
     is_quick: bool = False
     is_resumed: bool = False
+    is_stopped: bool = False
 
     @property
     def is_running(self) -> bool:
@@ -81,8 +114,15 @@ class TransactionResult:
                 node_ids_by_task[result.task].append(result.node)
         return dict(node_ids_by_task)
 
-    def find_failures(self) -> Iterator[RolloutFailedError]:
-        """Yield why the finished transaction did not do its work, even if Nailgun calls it ``ready``."""
+    def find_failures(self, offline_ids: Collection[str] = ()) -> Iterator[RolloutFailedError]:
+        """Yield why the finished transaction did not do its work, even if Nailgun calls it ``ready``.
+
+        One cause leaves many rows of the history unfinished, so only the cause is named. ``offline_ids`` are the nodes
+        that Nailgun now lists as offline.
+        """
+        if self.is_stopped:
+            yield RolloutFailedError(f"transaction {self.id} was stopped in Fuel", hint=f"to go on, {RETRY_HINT}")
+            return
         failed_tasks = self.group_nodes(TaskStatus.ERROR)
         for task, node_ids in failed_tasks.items():
             yield RolloutFailedError(
@@ -97,11 +137,25 @@ class TransactionResult:
                 hint=f"see the logs of Nailgun and Astute on the master, then {RETRY_HINT}",
             )
             return
-        unfinished_tasks = self.group_nodes(TaskStatus.PENDING, TaskStatus.RUNNING, TaskStatus.MISSING)
-        for task, node_ids in unfinished_tasks.items():
+        yield from self._explain_unfinished_tasks(offline_ids)
+
+    def _explain_unfinished_tasks(self, offline_ids: Collection[str]) -> Iterator[RolloutFailedError]:
+        statuses = [TaskStatus.PENDING, TaskStatus.MISSING]
+        if not self.is_noop:  # In noop mode, Astute never reports the end of a task that uploads or copies files.
+            statuses.append(TaskStatus.RUNNING)
+        unfinished = self.group_nodes(*statuses)
+        affected_ids = {node_id for node_ids in unfinished.values() for node_id in node_ids}
+        if lost_ids := sorted(affected_ids.intersection(offline_ids), key=natural_sort_key):
             yield RolloutFailedError(
-                f"transaction {self.id} ended without running the task {task} on {_format_location(node_ids)}",
-                hint=f"check with `fuel node` that the node is online, then {RETRY_HINT}",
+                f"transaction {self.id} did not finish, because {format_node_ids(lost_ids)} went offline",
+                hint=f"when `fuel node` shows it online, {RETRY_HINT}",
+            )
+        elif unfinished:
+            (task, node_ids), *others = unfinished.items()
+            suffix = f", and {format_count(len(others), 'other task')}" if others else ""
+            yield RolloutFailedError(
+                f"transaction {self.id} ended without running the task {task} on {_format_location(node_ids)}{suffix}",
+                hint=f"Nailgun gives no reason; see /var/log/astute/astute.log on the master, then {RETRY_HINT}",
             )
 
 
@@ -161,6 +215,8 @@ class RolloutReport:
         notes: What was done to the nodes' services, and what could not be checked.
         has_unchecked: Some of the notes are of the second kind.
         is_declined: The plan was not confirmed.
+        checked: The checks that the nodes have passed.
+        not_checked: What is beyond those checks.
     """
 
     plan: RolloutPlan
@@ -172,6 +228,15 @@ class RolloutReport:
     notes: tuple[str, ...] = ()
     has_unchecked: bool = False
     is_declined: bool = False
+    checked: tuple[str, ...] = ()
+    not_checked: tuple[str, ...] = ()
+
+    @property
+    def way_back(self) -> str | None:
+        """How to revert a rollout that has stopped halfway, or None if it has not (U37)."""
+        if not (self.problems or self.undeployed):
+            return None
+        return add_environment(_WAY_BACK, self.plan.environment)
 
     @property
     def problems(self) -> tuple[ConfigDBSyncError, ...]:

@@ -1,23 +1,26 @@
-"""The flow of a rollout: resume, plan, confirm, and then sync, run and check each batch (U34).
+"""The flow of a rollout: resume, plan, confirm, and then sync, run and check each batch (U34, U37).
 
 Only the open batch is recorded. What remains to be done after an interruption follows from a new plan.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Protocol
 
 from configdb_sync.common.masking import Masker
-from configdb_sync.common.names import natural_sort_key
+from configdb_sync.common.names import format_names, natural_sort_key
+from configdb_sync.deploy.clusters import CONTROL_PLANE
+from configdb_sync.deploy.health import HealthMonitor, describe_stopped
 from configdb_sync.deploy.journal import JournalEntry, OpenBatch
 from configdb_sync.deploy.planning import Batch, ChangedKey, NodeChanges, RolloutPlan
+from configdb_sync.deploy.probe import PROBE_ITEM, CommandProbe
 from configdb_sync.deploy.report import RETRY_HINT, RolloutFailedError, RolloutReport, TransactionResult
-from configdb_sync.deploy.services import ServiceSupervisor, describe_stopped
+from configdb_sync.deploy.services import ServiceSupervisor
 from configdb_sync.deploy.tracker import DeploymentTracker
 from configdb_sync.deploy.transactions import FuelTransactions
-from configdb_sync.errors import ConfigDBSyncError, NodeError, PlanChangedError, RunOutcomeUnknownError
+from configdb_sync.errors import ConfigDBSyncError, NodeError, PlanChangedError, RunOutcomeUnknownError, UnsafeError
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.sync.render.wording import format_node_ids, group_by_line
 from configdb_sync.sync.report import Report
@@ -46,7 +49,7 @@ class RolloutTarget(Protocol):
         """Return what is left to deploy on some nodes, by node ID. Those that have left the environment are omitted."""
 
     def refresh(self) -> None:
-        """Bring the keys' status up to date."""
+        """Bring the keys' status and the findings up to date."""
 
 
 @dataclass
@@ -57,6 +60,9 @@ class RolloutRunner:
     transactions: FuelTransactions
     tracker: DeploymentTracker
     services: ServiceSupervisor
+    health: HealthMonitor
+    probe: CommandProbe | None
+    allow_degraded: bool
     sync: Callable[[Collection[str]], Report]
     masker: Masker
     confirm: Callable[[RolloutPlan], bool]
@@ -74,18 +80,39 @@ class RolloutRunner:
             if not self._has_started:
                 raise
             self._add_errors(error.detach())
-        notes = group_by_line(dict.fromkeys([*self.services.notes, *self.services.unchecked]))
-        return replace(self._report, notes=tuple(notes), has_unchecked=bool(self.services.unchecked))
+        unchecked = [*self.health.unchecked, *self.services.unchecked]
+        return replace(
+            self._report,
+            notes=tuple(group_by_line(dict.fromkeys([*self.services.notes, *unchecked]))),
+            has_unchecked=bool(unchecked),
+            checked=tuple(group_by_line(dict.fromkeys(self.health.checked))),
+            not_checked=tuple(self._list_blind_spots()),
+        )
+
+    def _list_blind_spots(self) -> Iterator[str]:
+        """Yield what may be broken on the deployed nodes although they have passed."""
+        report = self._report
+        roles = {role for node_id in report.deployed_ids for role in report.plan.members.get(node_id, ())}
+        if storage_roles := sorted(roles.difference(CONTROL_PLANE.roles)):
+            yield f"whether the replicas of {format_names(storage_roles)} have caught up"
+        if report.deployed_ids and self.probe is None:
+            yield "whether real requests succeed; --check runs your own probe"
 
     def _deploy(self) -> None:
-        if (interrupted := self.transactions.journal.load().open_batch) is not None:
-            self._finish(interrupted, is_resumed=True)
+        entry = self.transactions.journal.load()
+        if entry.open_batch is not None:
+            self._finish(entry.open_batch, is_resumed=True)
+        if entry.stopped_services:
+            is_online = {node_id: node.is_online for node_id, node in self.transactions.find_conditions().items()}
+            self.health.recheck_outages(self.transactions.journal, is_online)
+            self.target.refresh()
         plan = self.target.plan()
         self._report = replace(self._report, plan=plan)
         if self._report.errors or not (plan.batches or plan.pending_ids):
             return
         self.transactions.list_plugin_tasks()  # It raises if the plugin is not enabled.
         self.transactions.check_idle()
+        self._check_safe(plan, plan.batches)
         if not self._ask(plan):
             return
         # The later batches are synced in their turn, so that a failure leaves their files as they are.
@@ -98,6 +125,7 @@ class RolloutRunner:
         left_out = {node_id: "the node could not be synced" for node_id in unsynced_ids if node_id not in plan.keys}
         self._report = replace(self._report, plan=replace(plan, left_out={**plan.left_out, **left_out}))
         for number, batch in enumerate(plan.batches, start=1):
+            self._check_safe(plan, [batch])
             self.listener.on_batch_start(batch, number, len(plan.batches))
             if number > 1 or not first_ids.issuperset(batch.keys):
                 unsynced_ids = self._sync(batch.node_ids)
@@ -107,8 +135,17 @@ class RolloutRunner:
                     hint="see `configdb-sync plan` for the cause, or leave the nodes out with `node`",
                 )
             self._finish(self._start(batch, noop=plan.is_noop), is_resumed=False)
-            if self._report.errors:
+            # A value that a member's daemon has not read is untested. On the others, it would wait for their restart.
+            if self._report.errors or self._report.undeployed.keys() & batch.keys.keys() & plan.members.keys():
                 return
+
+    def _check_safe(self, plan: RolloutPlan, batches: Sequence[Batch]) -> None:
+        """Raise ``UnsafeError`` if these batches put more than one member of a cluster at risk without consent."""
+        if plan.errors:
+            raise UnsafeError(plan.errors[0])
+        has_member = any(node_id in plan.members for batch in batches for node_id in batch.keys)
+        if has_member and not plan.is_noop and not self.allow_degraded:
+            self.health.check_peers(batches, plan.members, self.transactions.find_conditions())
 
     def _ask(self, plan: RolloutPlan) -> bool:
         is_confirmed = self.confirm(plan)
@@ -123,10 +160,8 @@ class RolloutRunner:
         if noop:
             return self.transactions.start(batch, {}, self.masker, noop=True)
         stopped_earlier = self.transactions.journal.load().stopped_services
-        expected = {
-            node_id: names.union(stopped_earlier.get(node_id, ()))
-            for node_id, names in self.services.list_running(batch).items()
-        }
+        down = {node_id: items - {PROBE_ITEM} for node_id, items in stopped_earlier.items()}
+        expected = self.health.take_baseline(batch.node_ids, down)
         if any(key.dropped_options for keys in batch.keys.values() for key in keys):
             self._set_outcome(batch, batch.keys)
             self.services.remove_options(batch)
@@ -164,9 +199,11 @@ class RolloutRunner:
         if result is not None:
             transactions = (*self._report.transactions, replace(result, is_resumed=is_resumed))
             self._report = replace(self._report, transactions=transactions)
+        conditions = self.transactions.find_conditions()
         # One that was found without its ID may be someone else's, so it proves nothing, and the batch is repeated.
         if result is not None and request.id is not None:
-            self._add_errors(*result.find_failures())
+            offline_ids = [node_id for node_id, condition in conditions.items() if not condition.is_online]
+            self._add_errors(*result.find_failures(offline_ids))
             if request.is_noop and not result.is_noop:
                 self._add_errors(
                     RolloutFailedError(
@@ -179,36 +216,63 @@ class RolloutRunner:
         if request.is_noop and (result is None or result.is_noop):
             self.transactions.save(None)
         else:
-            self._inspect(request, result, has_succeeded=bool(result and request.id and not self._report.errors))
+            has_succeeded = bool(result and request.id and not self._report.errors)
+            self._inspect(request, result, conditions.keys() & request.batch.keys, has_succeeded=has_succeeded)
 
-    def _inspect(self, request: OpenBatch, result: TransactionResult | None, *, has_succeeded: bool) -> None:
-        """Sync the nodes of a batch that may have run, check their services, and record which keys are deployed."""
-        existing_ids = self.transactions.find_conditions().keys() & request.batch.keys
-        keys = {node_id: request.batch.keys[node_id] for node_id in sorted(existing_ids, key=natural_sort_key)}
+    def _inspect(
+        self, request: OpenBatch, result: TransactionResult | None, node_ids: set[str], *, has_succeeded: bool
+    ) -> None:
+        """Finish a batch whose tasks may have run, and close it. ``node_ids`` are those of its nodes that still exist.
+
+        A node's keys count as deployed only if every step succeeds there. The health check also follows failed tasks,
+        because those are the likeliest to leave a service down. Each step can be repeated, and the batch is closed
+        last, so that a killed rollout resumes here.
+        """
+        keys = {node_id: request.batch.keys[node_id] for node_id in sorted(node_ids, key=natural_sort_key)}
         batch = replace(request.batch, keys=keys)
+        baseline = {node_id: items for node_id, items in request.services.items() if node_id in node_ids}
+        down_before = self.transactions.journal.load().stopped_services
+
+        self.services.restore_quorum_policy(baseline)
         unsynced_ids = self._sync_after_tasks(batch)
         unread: Mapping[str, Collection[str]] = {}
-        try:
-            unread = self.services.reload_options(batch) if has_succeeded else {}
-        except RolloutFailedError as error:
-            has_succeeded = False
-            self._add_errors(error)
-        expected = {node_id: names for node_id, names in request.services.items() if node_id in existing_ids}
-        stopped = self.services.find_stopped(expected)
-        self._add_errors(*describe_stopped(stopped))
-        healthy_ids = existing_ids - {*stopped, *unsynced_ids} if has_succeeded else set()
+        if has_succeeded:
+            try:
+                unread = self.services.reload_options(batch, down_before)
+            except RolloutFailedError as error:
+                has_succeeded = False
+                self._add_errors(error)
+
+        down = self._check_health(baseline)
+        healthy_ids = node_ids - {*down, *unsynced_ids} if has_succeeded else set()
+        if healthy_ids and not self._run_probe(healthy_ids):
+            down |= dict.fromkeys(healthy_ids, frozenset({PROBE_ITEM}))
+            healthy_ids = set()
+
         if result is not None:
             self.tracker.record_batch(batch, self.transactions.find_history_id(result.id), healthy_ids, unread)
-        journal = self.transactions.journal
-        stopped_services = {
-            **{node_id: names for node_id, names in journal.load().stopped_services.items() if node_id not in expected},
-            **{
-                node_id: expected[node_id] if isinstance(names, NodeError) else names
-                for node_id, names in stopped.items()
-            },
-        }
-        journal.save(JournalEntry(None, stopped_services))
+        down_elsewhere = {node_id: items for node_id, items in down_before.items() if node_id not in request.batch.keys}
+        self.transactions.journal.save(JournalEntry(None, down_elsewhere | down))
         self._report_outcome(request.batch, healthy_ids, unread)
+
+    def _check_health(self, baseline: Mapping[str, frozenset[str]]) -> dict[str, frozenset[str]]:
+        """Report the items that are no longer healthy, and return them by node ID. On a silent node, that is all."""
+        stopped = self.health.find_stopped(baseline)
+        # What is down is more urgent than why the tasks ended, so it comes first.
+        self._report = replace(self._report, errors=(*describe_stopped(stopped), *self._report.errors))
+        return {
+            node_id: baseline[node_id] if isinstance(items, NodeError) else items for node_id, items in stopped.items()
+        }
+
+    def _run_probe(self, node_ids: Collection[str]) -> bool:
+        """Return whether the operator's command succeeds, or there is none."""
+        if self.probe is None:
+            return True
+        if error := self.probe.run(node_ids):
+            self._add_errors(error)
+            return False
+        self.health.checked += [(node_id, "your command") for node_id in sorted(node_ids, key=natural_sort_key)]
+        return True
 
     def _report_outcome(
         self, batch: Batch, healthy_ids: Collection[str], unread: Mapping[str, Collection[str]]

@@ -49,9 +49,11 @@ def _iter_plan_lines(plan: RolloutPlan) -> Iterator[str]:
         yield f"Nothing can be deployed in environment {plan.environment}."
     else:
         yield f"Nothing to deploy in environment {plan.environment}."
+    yield from (f"Together: {line}" for line in group_by_line(plan.together_reasons.items()))
     yield from (f"Not quick: {line}" for line in group_by_line(plan.complete_reasons.items()))
     yield from _render_omissions(plan)
     yield from (f"Warning: {warning}" for warning in plan.warnings)
+    yield from (f"Refused: {error}" for error in plan.errors)
     if not plan.is_deployed_known:
         yield Note("Without Nailgun, it is unknown what is already deployed.")
     if plan.batches and not plan.is_noop:
@@ -64,8 +66,10 @@ def _iter_plan_lines(plan: RolloutPlan) -> Iterator[str]:
 
 
 def _describe_changes(plan: RolloutPlan) -> Iterator[str]:
-    node_ids_by_lines = defaultdict(list)
+    node_ids_by_lines: dict[tuple[str, ...], list[str]] = defaultdict(list)
     for node_id, keys in plan.keys.items():
+        if not keys:
+            node_ids_by_lines["no changed key; the tasks run to start what is down",].append(node_id)
         for key in keys:
             node_ids_by_lines[tuple(_describe_key(key, plan))].append(node_id)
     lines_by_node_ids: dict[tuple[str, ...], list[str]] = defaultdict(list)
@@ -101,9 +105,9 @@ def _describe_batches(batches: tuple[Batch, ...]) -> Iterator[str]:
 
 
 def format_batch(batch: Batch) -> str:
-    """Return a line such as ``redeploy nodes 1, 2, 3 (controllers)``."""
+    """Return a line such as ``redeploy node 1 (control plane)``."""
     action = "run some tasks on" if batch.is_quick else "redeploy"
-    return f"{action} {format_node_ids(batch.node_ids)}{' (controllers)' if batch.is_control_plane else ''}"
+    return f"{action} {format_node_ids(batch.node_ids)}{' (control plane)' if batch.is_control_plane else ''}"
 
 
 def _render_omissions(plan: RolloutPlan) -> Iterator[str]:
@@ -123,9 +127,13 @@ def render_rollout_report(report: RolloutReport) -> Iterator[str]:
         yield from render_rollout_plan(report.plan)
         return
     for transaction in report.transactions:
-        yield from _render_transaction(transaction)
+        yield from _render_transaction(transaction, report.plan)
+    yield from (f"Checked: {line}" for line in report.checked)
+    yield from (f"Not checked: {line}" for line in report.not_checked)
     yield from (Note(f"Note: {note}") for note in dict.fromkeys(report.notes))
     yield from (f"Problem: {problem}" for problem in format_problems(report.problems))
+    if report.way_back:
+        yield f"To go back, {report.way_back}"
     if not report.is_declined:
         yield from _render_omissions(report.plan)
     if report.exit_code is not ExitCode.OK and (report.deployed_ids or report.undeployed or report.errors):
@@ -150,7 +158,7 @@ def _render_node_outcomes(report: RolloutReport) -> Iterator[str]:
         yield f"Not started: {format_node_ids(report.unstarted_ids)}"
 
 
-def _render_transaction(transaction: TransactionResult) -> Iterator[str]:
+def _render_transaction(transaction: TransactionResult, plan: RolloutPlan) -> Iterator[str]:
     tasks = [task for task in transaction.tasks if task.node != MASTER_UID]
     node_ids = sorted({task.node for task in tasks}, key=natural_sort_key)
     remarks = ["noop"] if transaction.is_noop else []
@@ -163,18 +171,34 @@ def _render_transaction(transaction: TransactionResult) -> Iterator[str]:
         skipped = append_node_ids(transaction.group_nodes(TaskStatus.SKIPPED))
         yield from (f"  skipped by Fuel, because its condition is false: {line}" for line in skipped)
     if transaction.is_noop:
-        yield from _render_noop_results(task for task in tasks if task.out_of_sync or task.changes)
+        yield from _render_noop_results([task for task in tasks if task.out_of_sync or task.changes], plan)
 
 
-def _render_noop_results(tasks: Iterable[TaskResult]) -> Iterator[str]:
-    lines = []
+def _render_noop_results(tasks: Iterable[TaskResult], plan: RolloutPlan) -> Iterator[str]:
+    """Yield the overrides' changes first. Fuel's manifests report many others in every run, such as each ``Exec``."""
+    keys_by_node = plan.keys
+    named_lines, reader_lines, other_lines = [], [], []
     for task in tasks:
-        lines.append((task.node, f"  {task.task} would change {format_count(task.out_of_sync or 0, 'resource')}"))
-        lines += [
-            (task.node, f"  {task.task}: {change.resource}/{change.name}: {change.before} -> {change.after}")
-            for change in task.changes
-        ]
-    yield from group_by_line(lines) or ["  Puppet reported no changes"]
+        keys = keys_by_node.get(task.node, ())
+        task_lines = [(task.node, f"  {task.task} would change {format_count(task.out_of_sync or 0, 'resource')}")]
+        for change in task.changes:
+            line = task.node, f"  {task.task}: {change.resource}/{change.name}: {change.before} -> {change.after}"
+            if any(_is_named_after(change.resource, key) for key in keys):
+                named_lines.append(line)
+            else:
+                task_lines.append(line)
+        if any(task.task in (key.readers or ()) for key in keys):
+            reader_lines += task_lines
+        else:
+            other_lines += task_lines
+    yield from group_by_line([*named_lines, *reader_lines, *other_lines]) or ["  Puppet reported no changes"]
+
+
+def _is_named_after(resource: str, key: ChangedKey) -> bool:
+    """Return whether a resource is one of a key's options, or an option with its name, like ``DEFAULT/debug``."""
+    if options := key.options | key.dropped_options:
+        return any(resource == f"{option.resource_type.capitalize()}[{option.title}]" for option in options)
+    return resource.endswith(f"/{key.key[-1]}]")
 
 
 def _summarize(report: RolloutReport) -> str:

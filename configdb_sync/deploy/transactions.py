@@ -34,7 +34,7 @@ from configdb_sync.errors import (
 from configdb_sync.nailgun.client import NailgunClient
 from configdb_sync.nailgun.model import MASTER_UID, NailgunNode
 from configdb_sync.nailgun.roster import FAILED_STATUSES, READY, get_skip_reason
-from configdb_sync.nailgun.transactions import PARENT_NAME, Transaction
+from configdb_sync.nailgun.transactions import PARENT_NAME, Transaction, was_stopped
 from configdb_sync.sync.run_options import STAGE_TASKS
 
 PENDING_SECONDS = 900.0
@@ -105,6 +105,8 @@ class FuelTransactions:
             node.uid: NodeCondition(
                 _get_obstacle(node, is_ours=node.uid in open_ids),
                 has_failed=node.status in FAILED_STATUSES or node.uid in entry.stopped_services,
+                is_online=node.online,
+                down=entry.stopped_services.get(node.uid, frozenset()),
             )
             for node in self.nailgun.list_nodes(self.environment_id)
         }
@@ -156,8 +158,16 @@ class FuelTransactions:
         runs = self.nailgun.get_task_runs(transaction, [*batch.node_ids, MASTER_UID], include_summary=request.is_noop)
         tasks = build_task_results(batch, runs, masker, is_noop=transaction.is_dry_run)
         message = mask_message(transaction.message, masker) if transaction.status == "error" else ""
+        all_transactions = self.nailgun.list_transactions(self.environment_id)
         result = TransactionResult(
-            transaction.id, transaction.status, tasks, message, transaction.is_dry_run, 100, batch.is_quick
+            transaction.id,
+            transaction.status,
+            tasks,
+            message,
+            is_noop=transaction.is_dry_run,
+            progress=100,
+            is_quick=batch.is_quick,
+            is_stopped=was_stopped(self.find_history_id(transaction.id), all_transactions),
         )
         on_progress(result)
         failpoints.hit("transaction-ended")

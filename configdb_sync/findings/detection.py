@@ -9,6 +9,7 @@ from datetime import datetime, timedelta
 from configdb_sync.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.common.hints import shorten_message
 from configdb_sync.common.names import natural_sort_key, sanitize_line
+from configdb_sync.deploy.planning import describe_outage
 from configdb_sync.errors import (
     AccessError,
     BusError,
@@ -123,12 +124,20 @@ def collect_deployment_findings(environment_id: int, summary: DeploymentSummary)
     return findings
 
 
+def collect_outage_findings(environment_id: int, down: Mapping[str, frozenset[str]]) -> list[Finding]:
+    """Return a finding for each node on which a rollout has left these health items down (U37)."""
+    return [
+        Finding(environment_id, FindingKind.SERVICE_DOWN, describe_outage(items), node=node_id, count=len(items))
+        for node_id, items in down.items()
+    ]
+
+
 def get_findings_exit_code(findings: Iterable[Finding], failure: ConfigDBSyncError | None = None) -> ExitCode:
     """Return the exit code of the planning ``failure`` if there is one, else that of the most serious finding."""
     kinds = {finding.kind for finding in findings}
     if failure is not None:
         return get_exit_code(failure)
-    if FindingKind.NODE_FAILED in kinds:
+    if kinds & {FindingKind.NODE_FAILED, FindingKind.SERVICE_DOWN}:
         return ExitCode.PARTIAL
     if FindingKind.WITHHELD in kinds:
         return ExitCode.UNSAFE

@@ -9,8 +9,15 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable
 
 from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.deploy.journal import RolloutJournal
 from configdb_sync.errors import DoubtError
-from configdb_sync.findings.detection import find_failed, find_undecided, find_uploaded_edits, is_unreadable
+from configdb_sync.findings.detection import (
+    collect_outage_findings,
+    find_failed,
+    find_undecided,
+    find_uploaded_edits,
+    is_unreadable,
+)
 from configdb_sync.findings.model import DIFFERING_FILE_KINDS, FILE_KINDS, Finding, FindingKind
 from configdb_sync.findings.overrides import OverrideFindings
 from configdb_sync.findings.store import DELETED, FORGOTTEN, FindingStore, WatchRound
@@ -100,6 +107,12 @@ def record_deployments(store: FindingStore, environment_id: int, summary: Deploy
     )
 
 
+def record_outages(store: FindingStore, journal: RolloutJournal) -> None:
+    """Open a finding for each node on which the journal has something down, and resolve the others (U37)."""
+    findings = collect_outage_findings(journal.environment_id, journal.load().stopped_services)
+    store.save(journal.environment_id, findings, lambda finding: finding.kind is FindingKind.SERVICE_DOWN)
+
+
 def record_forgotten_nodes(store: FindingStore, environment_id: int, node_ids: Collection[str]) -> None:
     """Resolve the findings of nodes whose data was deleted."""
     store.resolve(environment_id, lambda finding: finding.node in node_ids)
@@ -137,8 +150,8 @@ def build_recheck_filter(plan: Plan | None) -> Callable[[Finding], bool]:
     def was_rechecked(finding: Finding) -> bool:
         if finding.kind in _PLAN_FAILURE_KINDS or finding.kind in _RUN_KINDS:
             return True
-        # A plan says nothing about deployments. Their findings are resolved when Nailgun's history is read.
-        if plan is None or finding.kind is FindingKind.NOT_DEPLOYED:
+        # A plan says nothing about deployments. Their findings follow Nailgun's history and the rollouts' journal.
+        if plan is None or finding.kind in {FindingKind.NOT_DEPLOYED, FindingKind.SERVICE_DOWN}:
             return False
         # ConfigDB shows which overridden keys are pending, even for a node that cannot be read.
         if finding.kind in DIFFERING_FILE_KINDS or finding.is_pending_without_keys:

@@ -27,6 +27,7 @@ class FindingKind(StrEnum):
     GLOBALS_STALE = "globals-stale"
     ROLE_MISMATCH = "role-mismatch"
     NOT_DEPLOYED = "not-deployed"
+    SERVICE_DOWN = "service-down"
     RUN_FAILED = "run-failed"
     RUN_MISSING = "run-missing"
     CONFIGDB_UNAVAILABLE = "configdb-unavailable"
@@ -55,6 +56,7 @@ HEADLINES = {
     FindingKind.GLOBALS_STALE: "Fuel's globals task must run",
     FindingKind.ROLE_MISMATCH: "nodes have other roles in their files than in Fuel",
     FindingKind.NOT_DEPLOYED: "changes are synced but not deployed",
+    FindingKind.SERVICE_DOWN: "a rollout has left services down",
     FindingKind.RUN_FAILED: "the last run failed",
     FindingKind.RUN_MISSING: "there has been no recent run",
     FindingKind.CONFIGDB_UNAVAILABLE: "ConfigDB is unavailable",
@@ -71,6 +73,7 @@ NEXT_COMMANDS = {
     FindingKind.OVERRIDE_EXPIRED: "sync",
     FindingKind.GLOBALS_STALE: "deploy",
     FindingKind.NOT_DEPLOYED: "deploy",
+    FindingKind.SERVICE_DOWN: "deploy",
 }
 """The command to run next, for the kinds that have one."""
 

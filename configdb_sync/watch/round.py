@@ -94,7 +94,8 @@ class Watch:
     """Checks environments. ``open_run`` opens a run, which is only used for planning, by environment ID.
 
     ``refresh_deployments`` brings an environment's tracked keys up to date, and resolves their findings.
-    ``open_manager`` opens an environment's overrides for reading.
+    ``open_manager`` opens an environment's overrides for reading. ``check_outages`` looks again at what
+    rollouts have left down, and returns its findings.
     """
 
     database: Database
@@ -103,6 +104,7 @@ class Watch:
     limits: WatchLimits
     refresh_deployments: Callable[[int], DeploymentSummary]
     open_manager: Callable[[int], AbstractContextManager[OverrideManager]]
+    check_outages: Callable[[int], list[Finding]]
 
     @contextmanager
     def lock(self, holder: str, host: str) -> Iterator[None]:
@@ -143,7 +145,7 @@ class Watch:
             Approvals(self.database, self.clock).record_planned(environment_id, overrides.plan.unsafe_changes)
         record_check(self._store, environment_id, findings, overrides, has_judged_nodes=plan_findings.has_judged_nodes)
 
-        exit_code = get_findings_exit_code(findings, plan_findings.failure)
+        exit_code = get_findings_exit_code([*findings, *self.check_outages(environment_id)], plan_findings.failure)
         failure_text = "" if plan_findings.failure is None else findings[0].text
         watch_round = WatchRound(environment_id, started_at, now, exit_code.name, failure_text)
         if overrides is not None:

@@ -110,6 +110,13 @@ groups:
         annotations:
           summary: Nodes of environment {{ $labels.environment }} have other roles in their files than in Fuel
           description: Run `configdb-sync watch --last` to see the nodes, and find out who changed their files.
+      - alert: ConfigDBSyncServiceDown
+        expr: max by (environment, tenant) (configdb_sync_findings{kind="service-down"}) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: A rollout has left services down in environment {{ $labels.environment }}
+          description: Run `configdb-sync watch --last` to see the nodes and the services.
       - alert: ConfigDBSyncNotDeployed
         # The finding stays open while Nailgun is down, whereas configdb_sync_keys_undeployed disappears.
         expr: max by (environment, tenant) (configdb_sync_findings{kind="not-deployed"}) > 0

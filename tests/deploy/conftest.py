@@ -60,7 +60,7 @@ def format_option_key(title: str) -> str:
 
 @dataclass
 class FuelCloud:
-    """Node 1 is the controller, and the others are computes.
+    """The first ``controller_count`` nodes are controllers, and the others are computes.
 
     Attributes:
         seen: What each (node, task) last read.
@@ -175,12 +175,24 @@ def node_count() -> int:
 
 
 @pytest.fixture
+def controller_count() -> int:
+    return 1
+
+
+@pytest.fixture
 def fuel(
-    release: str, node_count: int, cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    release: str,
+    node_count: int,
+    controller_count: int,
+    cli: CommandLine,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
 ) -> Iterator[FuelCloud]:
     modules = tmp_path / "modules"
     cloud = Cloud(tmp_path / "trees", cli, {**DEFAULT_SETTINGS, "manifests": str(modules)})
-    roles = {node_id: ["compute" if node_id > 1 else "controller"] for node_id in range(1, node_count + 1)}
+    roles = {
+        node_id: ["compute" if node_id > controller_count else "controller"] for node_id in range(1, node_count + 1)
+    }
     fuel = FuelCloud(cloud, create_nailgun(release, cloud.environment_id, roles), modules)
     for task, (task_roles, condition, keys) in TASKS.items():
         fuel.add_task(task, task_roles, condition, "".join(f"$_ = hiera('{key}')\n" for key in keys))
@@ -192,8 +204,8 @@ def fuel(
     # Every release has this task. Here it is only in the task files so that `quick` knows of it.
     upload = {"id": "upload_configuration", "type": "upload_file", "role": ["master", "/.*/"]}
     write_files(modules, {"upload/tasks.yaml": yaml.safe_dump([upload | {"condition": {"yaql_exp": "changed($)"}}])})
-    for node_id in roles:
-        fuel.add_node(node_id, "compute" if node_id > 1 else "primary-controller")
+    for node_id, (role,) in roles.items():
+        fuel.add_node(node_id, role if node_id > 1 else "primary-controller")
     monkeypatch.setattr(type(sources.get_provider(cloud.root)), "get_services", lambda *_: fuel.bus.services)
     with serve_with_login(fuel.nailgun) as url:
         cloud.settings["nailgun"] = url

@@ -46,6 +46,10 @@ class AfterSync(RolloutListener):
             self.action()
 
 
+def list_secret_warnings(plan: RolloutPlan) -> tuple[str, ...]:
+    return tuple(warning for warning in plan.warnings if "shared secret" in warning)
+
+
 def read_passwords(fuel: FuelCloud) -> set[str]:
     readers = [("1", "neutron-db"), ("1", "neutron-server"), ("2", "neutron-agent"), ("3", "neutron-agent")]
     return {value["database"]["passwd"] for reader in readers for value in fuel.seen[reader].values()}
@@ -73,7 +77,7 @@ def test_setting_and_removing_a_key_redeploys_only_its_node_and_nova_has_the_val
 @on_all_releases(default="newton")
 def test_password_reaches_the_controller_first_and_then_the_computes(fuel: FuelCloud) -> None:
     fuel.env.overrides.set(PASSWORD_KEY, NEW_PASSWORD, all_nodes=True)
-    (warning,) = fuel.deploy().plan.warnings
+    (warning,) = list_secret_warnings(fuel.deploy().plan)
     assert (read_passwords(fuel), fuel.list_batches()) == ({NEW_PASSWORD}, ["1", "2", "3"])
     assert f"{PASSWORD_KEY} differs between the nodes until the last batch" in warning
 
@@ -119,10 +123,10 @@ def test_selected_node_is_deployed_and_the_others_files_stay_untouched(fuel: Fue
 @pytest.mark.slow
 def test_splitting_a_shared_secret_is_warned_about(fuel: FuelCloud) -> None:
     fuel.env.overrides.set(PASSWORD_KEY, NEW_PASSWORD, role="controller")
-    (scope_warning,) = fuel.env.plan_rollout().warnings
+    (scope_warning,) = list_secret_warnings(fuel.env.plan_rollout())
     assert f"{PASSWORD_KEY}: it keeps another value on nodes 2, 3" in scope_warning
     fuel.env.overrides.set(PASSWORD_KEY, NEW_PASSWORD, role="compute")
-    assert fuel.env.plan_rollout(node=1).warnings == (scope_warning,)
+    assert list_secret_warnings(fuel.env.plan_rollout(node=1)) == (scope_warning,)
     fuel.nailgun.get_node("3")["online"] = False
     plan = fuel.env.plan_rollout()
     assert ("on node 3," in plan.warnings[0], plan.left_out) == (True, {"3": "the node is offline"})
@@ -131,16 +135,18 @@ def test_splitting_a_shared_secret_is_warned_about(fuel: FuelCloud) -> None:
 @pytest.mark.long
 def test_removal_that_ends_a_split_is_not_warned_about(fuel: FuelCloud) -> None:
     fuel.env.overrides.set(PASSWORD_KEY, NEW_PASSWORD, node=1)
-    assert fuel.deploy().plan.warnings
+    assert list_secret_warnings(fuel.deploy().plan)
     fuel.env.overrides.unset(PASSWORD_KEY, node=1)
-    assert not fuel.deploy().plan.warnings
+    assert not list_secret_warnings(fuel.deploy().plan)
 
 
 @pytest.mark.slow
 def test_new_secret_is_shared_only_by_the_nodes_that_get_it(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("quantum_settings.new_password", NEW_PASSWORD, role="compute", new_key=True)
-    assert ["until the last batch" in warning for warning in fuel.env.plan_rollout().warnings] == [True]
-    assert ["another value on node 3" in warning for warning in fuel.env.plan_rollout(node=2).warnings] == [True]
+    assert ["until the last batch" in warning for warning in list_secret_warnings(fuel.env.plan_rollout())] == [True]
+    assert [
+        "another value on node 3" in warning for warning in list_secret_warnings(fuel.env.plan_rollout(node=2))
+    ] == [True]
 
 
 def test_plan_changes_nothing_and_needs_no_nailgun(fuel: FuelCloud) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from configdb_sync.common.masking import Masker
+from configdb_sync.deploy.clusters import CONTROL_PLANE
 from configdb_sync.deploy.noop import extract_changes
 from configdb_sync.deploy.planning import BatchSize, ChangedKey, NodeChanges, PlanOptions, build_plan
 from configdb_sync.deploy.text import render_rollout_plan
@@ -20,13 +21,13 @@ def build_nodes(*roles: str) -> list[NodeChanges]:
 
 @pytest.mark.parametrize(
     ("size", "expected_sizes"),
-    [("20%", [3, 1, 3, 3, 3, 1]), ("100%", [3, 1, 10]), (4, [3, 1, 4, 4, 2]), ("1%", [3, *[1] * 11])],
+    [("20%", [3, 3, 3, 1]), ("100%", [10]), (4, [4, 4, 2]), ("1%", [1] * 10)],
 )
-def test_controllers_go_first_then_one_node_then_batches(size: int | str, expected_sizes: list[int]) -> None:
+def test_controllers_go_singly_then_one_node_then_batches(size: int | str, expected_sizes: list[int]) -> None:
     nodes = build_nodes(*["compute"] * 11, "controller", "primary-controller", "primary-database")
     batches = build_plan(1, nodes, None, PlanOptions(BatchSize.parse(size)), None).batches
-    assert [len(batch.node_ids) for batch in batches] == expected_sizes
-    assert [node_id for batch in batches for node_id in batch.node_ids] == list(map(str, (12, 13, 14, *range(1, 12))))
+    assert [len(batch.node_ids) for batch in batches] == [1, 1, 1, 1, *expected_sizes]
+    assert [node_id for batch in batches for node_id in batch.node_ids] == list(map(str, (13, 14, 12, *range(1, 12))))
 
 
 @pytest.mark.parametrize("size", [0, -1, "0%", "101%", "1.5", "", "five", True])
@@ -47,7 +48,7 @@ def test_task_that_one_node_needs_brings_its_companions_on_the_others_of_the_bat
             ScannedTask("start", ("database",), condition_keys=condition | {"more"}),
         ),
     )
-    options = PlanOptions(BatchSize.parse(1), is_quick=True)
+    options = PlanOptions(BatchSize.parse(1), is_quick=True, together=frozenset({CONTROL_PLANE}))
     (batch,) = build_plan(1, build_nodes("controller", "database"), None, options, reader_map).batches
     assert batch.tasks == {"1": frozenset({"read", "stop"}), "2": frozenset({"stop", "start"}), "master": frozenset()}
 

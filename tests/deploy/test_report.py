@@ -49,3 +49,14 @@ def test_planned_task_without_a_row_is_a_failure() -> None:
 
 def test_message_of_a_failed_transaction_is_masked() -> None:
     assert mask_message("Cannot serialize known-hunter", MASKER).startswith("Cannot serialize <masked")
+
+
+@pytest.mark.parametrize(("offline_ids", "cause"), [(["5"], "and 11 other tasks"), (["2", "5"], "node 2 went offline")])
+def test_unfinished_rows_are_one_failure_that_blames_only_a_node_that_is_offline(
+    offline_ids: list[str], cause: str
+) -> None:
+    runs = [TaskRun(*key, status) for key, status in GOOD_RUNS.items()]
+    runs += [TaskRun("2", f"task-{number}", "pending") for number in range(12)]
+    tasks = build_task_results(Batch({"2": ()}), runs, MASKER, is_noop=False)
+    (failure,) = TransactionResult(1, "ready", tasks).find_failures(offline_ids)
+    assert failure.message.endswith(cause)

@@ -22,7 +22,7 @@ def test_stopped_service_fails_the_first_node_and_no_later_batch_starts(fuel: Fu
     fuel.env.overrides.set("debug", True, all_nodes=True)
     result = fuel.cloud.cli("deploy", "--yes")
     assert (result.code, fuel.list_batches()) == (ExitCode.PARTIAL, ["1", "2"])
-    for text in ("nova-compute ran before", "on node 2", "history undo", "--allow-stop"):
+    for text in ("before the deployment: nova-compute", "on node 2", "history undo", "--allow-stop"):
         assert text in result.out
     assert result.out.endswith(
         "Has the change: node 1\nMay have a part of the change: debug (node 2)\nNot started: node 3\nStopped.\n"
@@ -48,7 +48,7 @@ def test_service_that_an_earlier_attempt_stopped_is_still_expected_until_the_sto
 def test_service_that_a_failed_transaction_left_stopped_is_named(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("debug", True, node=2)
     fuel.engine.failing.add(("2", "enable_nova_compute_service"))
-    assert [type(error) for error in fuel.env.deploy().errors] == [RolloutFailedError, ServiceStoppedError]
+    assert [type(error) for error in fuel.env.deploy().errors] == [ServiceStoppedError, RolloutFailedError]
 
 
 @pytest.mark.parametrize("node_count", [4])
@@ -92,12 +92,12 @@ def test_check_that_cannot_run_is_reported(fuel: FuelCloud, monkeypatch: pytest.
     fuel.get_node(2).init_system = "none"
     fuel.env.overrides.set("debug", True, node=2)
     text = fuel.cloud.cli("deploy", "--yes").out
-    assert "Note: the services were not checked: neither Upstart" in text
+    assert "Note: services were not checked: neither Upstart" in text
     assert text.endswith("Deployed node 2, but not everything could be checked.\n")
     monkeypatch.setattr(type(sources.get_provider(fuel.cloud.root)), "get_services", lambda *_: None)
     fuel.env.overrides.set(format_option_key(NEW_OPTION), 600, node=3)
     report = fuel.env.deploy()
-    assert report.notes == ("the services were not checked: that needs MCollective (node 3)",)
+    assert report.notes == ("services were not checked: that needs MCollective (node 3)",)
     assert (report.exit_code, fuel.list_remaining()) == (ExitCode.PARTIAL, ["3"])
 
 
@@ -156,10 +156,10 @@ def test_option_is_not_deployed_until_a_daemon_that_we_cannot_restart_has_read_i
     node.unmanaged.add("nova-api")
     fuel.env.overrides.set(format_option_key(NEW_OPTION), 600, node=[1, 2])
     report = fuel.env.deploy()
-    assert (report.exit_code, report.deployed_ids, list(report.undeployed)) == (ExitCode.PARTIAL, ("2",), ["1"])
+    assert (report.exit_code, report.deployed_ids, list(report.undeployed)) == (ExitCode.PARTIAL, (), ["1"])
     assert "nova-api started before /etc/nova/nova.conf changed" in report.notes[0]
     node.restart("nova-api")
-    assert fuel.deploy(quick=True).deployed_ids == ("1",)
+    assert fuel.deploy(quick=True).deployed_ids == ("1", "2")
 
 
 def test_removal_ends_once_a_daemon_that_we_cannot_restart_was_restarted(fuel: FuelCloud) -> None:

@@ -1,6 +1,6 @@
 """Nodes with services, which reply to the commands of ``nodes.services`` as the scripts do.
 
-``tests/nodes/test_services.py`` runs the real scripts.
+``tests/nodes`` runs the real scripts against the real supervisors.
 """
 
 from __future__ import annotations
@@ -9,13 +9,15 @@ import itertools
 import re
 import shlex
 from collections import defaultdict
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import nullcontext
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
+from configdb_sync.errors import NodeError
 from configdb_sync.hiera.option_files import OPTION_FILES
 from configdb_sync.mcollective.outcomes import NoReply, Outcome, Reply, Rpc
+from configdb_sync.nodes.health import QUORUM_ITEM, HealthSample, get_program
 from configdb_sync.nodes.services import NodeServices
 
 _ticks = itertools.count(1)
@@ -40,8 +42,11 @@ class ServiceNode:
     Attributes:
         options: The lines of that file.
         hiera_options: The options that Hiera had when the last task ran.
-        unmanaged: The daemons that the init system does not know, like those that Pacemaker runs.
+        unmanaged: The daemons that no supervisor knows.
         crashing: The services that the init system keeps starting again.
+        items: The health items apart from the init system's. Each is healthy while its program runs.
+        bad_values: What each of these option values breaks: an item, or a daemon, which then does not start.
+        quorum_policy: Pacemaker's setting, or None if the node has no Pacemaker.
     """
 
     processes: dict[str, Process] = field(default_factory=dict)
@@ -49,13 +54,17 @@ class ServiceNode:
     hiera_options: dict[str, Any] = field(default_factory=dict)
     unmanaged: set[str] = field(default_factory=set)
     crashing: set[str] = field(default_factory=set)
+    items: set[str] = field(default_factory=set)
+    bad_values: dict[str, str] = field(default_factory=dict)
+    quorum_policy: str | None = None
     init_system: str = "upstart"
     is_reachable: bool = True
     changed_at: int = 0
 
     def start(self, name: str) -> None:
         """Start a daemon, unless it runs."""
-        self.processes.setdefault(name, Process(next(_ticks), dict(self.options)))
+        if name not in self._list_broken(self.options):
+            self.processes.setdefault(name, Process(next(_ticks), dict(self.options)))
 
     def stop(self, name: str) -> None:
         self.processes.pop(name, None)
@@ -70,13 +79,35 @@ class ServiceNode:
         if new_options != self.options:
             self.options, self.changed_at = new_options, next(_ticks)
 
+    def check_health(self) -> HealthSample:
+        """Return a sample. As on a real node, a stopped service or a lost connection is merely absent from it."""
+        if self.init_system == "none":
+            return HealthSample(unchecked={"services": "neither Upstart nor systemd was found"})
+        for name in self.crashing & self.processes.keys():
+            self.restart(name)
+        outside_init = {get_program(item) for item in self.items if item.startswith(("pacemaker:", "apache:"))}
+        healthy = {
+            item: str(process.pid)
+            for item in self.items | (self.processes.keys() - outside_init - self.unmanaged)
+            if (process := self.processes.get(get_program(item))) and item not in self._list_broken(process.options)
+        }
+        if self.quorum_policy == "stop":
+            healthy[QUORUM_ITEM] = ""
+        unhealthy = frozenset(item for item in self.items - healthy.keys() if not item.startswith("rabbitmq:"))
+        return HealthSample(healthy, unhealthy, checked=("services",))
+
+    def restart_supervised(self, names: Collection[str]) -> frozenset[str]:
+        """Restart or start those of the daemons that have a supervisor, and return them."""
+        supervised = frozenset(names) - self.unmanaged
+        for name in supervised:
+            self.restart(name)
+        return supervised
+
+    def _list_broken(self, options: Mapping[str, Any]) -> set[str]:
+        return {item for value, item in self.bad_values.items() if value in options.values()}
+
     def run(self, script: str, arguments: list[str]) -> list[str]:
         """Return the lines that a script prints."""
-        if script == "services":
-            for name in self.crashing & self.processes.keys():
-                self.restart(name)
-            lines = [f"{process.pid} {name}" for name, process in self.processes.items() if name not in self.unmanaged]
-            return ["none"] if self.init_system == "none" else [self.init_system, *lines]
         if script == "programs":
             return [
                 f"{'current' if self.processes[name].pid > self.changed_at else 'outdated'} {name}"
@@ -87,10 +118,8 @@ class ServiceNode:
             for title in arguments[2:]:
                 if title in self.hiera_options and self.options.get(title) != self.hiera_options[title]:
                     raise ScriptError(f"the tasks did not write {title}")
-        elif script == "restart":
-            assert self.unmanaged.isdisjoint(arguments), "that would start a second copy"
-            for name in arguments:
-                self.restart(name)
+        elif script == "quorum":
+            self.quorum_policy = "stop"
         else:
             assert script == "puppet"
             resources = re.findall(r"(\w+) \{ '(.*?)': ensure => absent \}", arguments[0])
@@ -109,7 +138,7 @@ class ServiceBus(Rpc):
     @property
     def services(self) -> NodeServices:
         """The product's client for these nodes."""
-        return NodeServices(lambda: nullcontext(self), 60)
+        return _SimulatedServices(lambda: nullcontext(self), 60, self)
 
     def call_each(
         self, agent: str, action: str, requests: Mapping[str, Mapping[str, Any]], **_options: Any
@@ -130,3 +159,25 @@ class ServiceBus(Rpc):
 
     def discover(self, *, timeout: float, expected: Collection[str] = ()) -> list[str]:
         raise NotImplementedError
+
+
+@dataclass(frozen=True)
+class _SimulatedServices(NodeServices):
+    """Skips the output formats of Pacemaker, HAProxy and Apache, which have tests of their own."""
+
+    bus: ServiceBus
+
+    def check_health(self, node_ids: Collection[str]) -> dict[str, HealthSample | NodeError]:
+        return self._call("health", node_ids, lambda node_id: self.bus.nodes[node_id].check_health())
+
+    def restart(self, programs: Mapping[str, Collection[str]]) -> dict[str, frozenset[str] | NodeError]:
+        nodes = self.bus.nodes
+        return self._call("restart", programs, lambda node_id: nodes[node_id].restart_supervised(programs[node_id]))
+
+    def _call(self, script: str, node_ids: Collection[str], action: Callable[[str], Any]) -> dict[str, Any]:
+        if node_ids:
+            self.bus.calls.append((script, sorted(node_ids)))
+        return {
+            node_id: action(node_id) if self.bus.nodes[node_id].is_reachable else NodeError("the node is down")
+            for node_id in node_ids
+        }

@@ -123,6 +123,14 @@ tests:
       - expr: count(ALERTS{alertname="ConfigDBSyncRoleMismatch",alertstate="firing"})
         eval_time: 2h
         exp_samples: [{labels: "{}", value: 1}]
+  - name: a service that a rollout has left down
+    interval: 5m
+    input_series:
+      - {series: 'configdb_sync_findings{environment="1",kind="service-down"}', values: "1x10"}
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="ConfigDBSyncServiceDown",alertstate="firing"})
+        eval_time: 15m
+        exp_samples: [{labels: "{}", value: 1}]
   - name: changes that are not deployed, and an environment where that is unknown
     interval: 5m
     input_series:

@@ -1,0 +1,70 @@
+"""The changes that cost traffic however carefully they are rolled out, so that a plan announces them (U37). No I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+from fnmatch import fnmatchcase
+from typing import NamedTuple
+
+ROUTING_AGENTS = frozenset({"neutron-l3-agent", "neutron-dhcp-agent"})
+"""Stopping one of these under Pacemaker deletes its network namespaces, so a rollout needs consent for that."""
+
+
+class Hazard(NamedTuple):
+    """What happens if a key that matches one of the globs in ``keys`` changes on a node with one of the ``roles``."""
+
+    roles: tuple[str, ...]
+    keys: tuple[str, ...]
+    consequence: str
+
+
+_NETWORK_ROLES = ("controller", "neutron")
+_LOST_TRAFFIC = "That deletes the routers' namespaces, so instances lose traffic until they are rebuilt"
+
+HAZARDS = (
+    Hazard(
+        _NETWORK_ROLES,
+        ("neutron.conf:*", "l3_agent.ini:*", "dhcp_agent.ini:*"),
+        f"restarts the L3 or DHCP agent; from 9.2 on, Fuel restarts both for any change of neutron.conf."
+        f" {_LOST_TRAFFIC}. If Fuel does not restart an agent, the rollout stops at that node, unless you give"
+        " --allow-agent-restart",
+    ),
+    # The tasks that write neutron.conf and the agents' own files read these keys.
+    Hazard(
+        _NETWORK_ROLES,
+        (
+            *("debug", "verbose", "use_syslog", "use_stderr", "syslog_log_facility_neutron", "default_log_levels"),
+            *("quantum_settings", "neutron_*", "openstack_network", "network_scheme", "nova.user*", "nova_endpoint"),
+            *("rabbit", "amqp_*", "transport_url", "kombu_compression", "ceilometer.enabled", "*memcached_server*"),
+            *("database_vip", "management_vip", "service_endpoint", "region", "use_ssl", "workers_max"),
+            *("idle_timeout", "max_overflow", "max_pool_size", "max_retries"),
+        ),
+        f"may change Neutron's files, and then Fuel restarts the L3 and DHCP agents. {_LOST_TRAFFIC}",
+    ),
+    Hazard(
+        ("controller", "rabbitmq", "standalone-rabbitmq"),
+        ("debug", "rabbit.debug", "rabbit.user", "rabbit.password", "rabbit_ocf", "erlang_cookie", "amqp_port"),
+        "changes RabbitMQ's resource in Pacemaker, which may restart all brokers at once",
+    ),
+    Hazard(
+        ("controller", "database", "standalone-database"),
+        ("mysql.wsrep_password",),
+        "changes MySQL's resource in Pacemaker, which may restart the whole database at once",
+    ),
+    # These should agree, but a wrong value takes the service down. So it is the operator who chooses the risk.
+    Hazard(
+        ("controller", "keystone", "standalone-keystone", "neutron"),
+        (
+            *("token_provider", "keystone.conf:token/provider", "keystone.conf:*/driver", "region"),
+            *("*:DEFAULT/control_exchange", "*:DEFAULT/*_topic", "*/amqp_durable_queues", "*/rabbit_virtual_host"),
+            *("ml2_conf.ini:ml2/*_drivers", "quantum_settings.L2", "*/memcache_security_strategy"),
+        ),
+        "may fail requests while the controllers differ. For a value that you have tested, --together controller"
+        " shortens that time",
+    ),
+)
+
+
+def match_keys(names: Iterable[str], globs: Collection[str]) -> list[str]:
+    """Return the names that match a glob or lie below a match, as ``rabbit.user`` lies below ``rabbit``."""
+    return [name for name in names if any(fnmatchcase(name, glob) or fnmatchcase(name, f"{glob}.*") for glob in globs)]
