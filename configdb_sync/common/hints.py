@@ -17,7 +17,7 @@ _COMMAND_FOR_ONE_ENVIRONMENT = re.compile(
     r"(plan|sync|deploy|watch|doctor|lookup|find|diff|override|history|node|config|admin (dump|hiera-backend))\b"
 )
 """The other commands have no ``--env``, or are suggested for what they say about all environments."""
-_MESSAGE_FIELDS = frozenset({"message", "hint", "notes", "warnings", "errors", "left_out", "unevaluated"})
+_MESSAGE_FIELDS = frozenset({"message", "hint", "notes", "warnings", "errors", "left_out", "unevaluated", "way_back"})
 
 
 def add_environment(text: str, environment_id: int | None) -> str:

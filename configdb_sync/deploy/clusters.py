@@ -34,6 +34,10 @@ class ClusterKind(NamedTuple):
         """The name by which the operator refers to it."""
         return self.roles[0]
 
+    def is_replica(self, item: str) -> bool:
+        """Return whether every member should have a health item."""
+        return bool(re.match(self.replicas, item))
+
     def includes(self, node: Node) -> bool:
         """Return whether a node is a member."""
         return any(map(node.has_role, self.roles))

@@ -51,6 +51,13 @@ HAZARDS = (
         ("mysql.wsrep_password",),
         "changes MySQL's resource in Pacemaker, which may restart the whole database at once",
     ),
+    # An option of a known file has a name like nova.conf:DEFAULT/debug, and any other one like aodh_config[a/b].
+    Hazard(
+        ("controller",),
+        ("*_config[[]*", "*_ini[[]*"),
+        "cannot be checked, because it is unknown which service reads that file. Deploy one controller with --node, and"
+        " restart the service there, before you deploy the others",
+    ),
     # These should agree, but a wrong value takes the service down. So it is the operator who chooses the risk.
     Hazard(
         ("controller", "keystone", "standalone-keystone", "neutron"),

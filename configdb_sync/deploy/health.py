@@ -14,7 +14,7 @@ from fnmatch import fnmatchcase
 
 from configdb_sync.common.clock import Clock
 from configdb_sync.common.names import format_names
-from configdb_sync.deploy.clusters import find_weak_items, list_peers
+from configdb_sync.deploy.clusters import CONTROL_PLANE, find_weak_items, list_peers
 from configdb_sync.deploy.journal import RolloutJournal
 from configdb_sync.deploy.planning import Batch, NodeCondition
 from configdb_sync.deploy.report import (
@@ -74,6 +74,18 @@ class HealthMonitor:
                 self.unchecked.append((node_id, f"already unhealthy, so not checked: {format_names(sorted(broken))}"))
         return baseline
 
+    def take_peer_baseline(self, peer_ids: Collection[str]) -> dict[str, frozenset[str]]:
+        """Return the replicas that must stay healthy on the other controllers, by ID of those that respond.
+
+        One controller's tasks can harm the others, because they also change accounts and Pacemaker's resources.
+        """
+        return {
+            peer_id: items
+            for peer_id, health in self._sample(peer_ids).items()
+            if isinstance(health, HealthSample)
+            and (items := frozenset(filter(CONTROL_PLANE.is_replica, health.healthy)))
+        }
+
     def find_stopped(self, expected: Mapping[str, frozenset[str]]) -> dict[str, frozenset[str] | NodeError]:
         """Wait for the expected items to be healthy. Return, by node ID, those that are not, or why that is unknown."""
         if self.nodes is None or not expected:
@@ -94,16 +106,12 @@ class HealthMonitor:
             previous = {node_id: current[node_id] for node_id in stopped}
 
     def recheck_outages(self, journal: RolloutJournal, is_online: Mapping[str, bool]) -> None:
-        """Take the items that are healthy again, or may stop, out of the journal. An empty one costs no request.
+        """Take the items that are healthy again out of the journal. An empty one costs no request.
 
         ``is_online`` has all nodes of the environment. The items of any other node are forgotten.
         """
         entry = journal.load()
-        down = {
-            node_id: self._drop_ignored(items)
-            for node_id, items in entry.stopped_services.items()
-            if node_id in is_online
-        }
+        down = {node_id: items for node_id, items in entry.stopped_services.items() if node_id in is_online}
         first = self._sample([node_id for node_id, items in down.items() if items and is_online[node_id]])
         recovering_ids = [
             node_id
@@ -127,7 +135,12 @@ class HealthMonitor:
         """
         members = {node_id: roles for node_id, roles in members.items() if node_id in conditions}
         pairs = list(_pair_with_peers(batches, members, conditions))
-        problems = {peer_id: conditions[peer_id].weakness for _, peer_id in pairs if conditions[peer_id].weakness}
+        problems = {}
+        for node_id, peer_id in pairs:
+            if not conditions[peer_id].is_online:
+                problems[peer_id] = "offline"
+            elif items := self._drop_ignored(conditions[peer_id].down - conditions[node_id].down):
+                problems[peer_id] = f"unhealthy: {format_names(sorted(items))}"
         # HAProxy shows a single slow reply for some seconds, which is no reason to refuse.
         if not problems and self._find_weak_peers(pairs, members):
             self.clock.sleep(SETTLE_SECONDS)
@@ -162,14 +175,13 @@ class HealthMonitor:
             return dict.fromkeys(node_ids, _WITHOUT_BUS)
         return self.nodes.check_health(node_ids)
 
-    def _drop_ignored(self, items: Iterable[str]) -> frozenset[str]:
-        """Drop the items that may stop. A program's name covers its resource and its connection too."""
+    def may_stop(self, item: str) -> bool:
+        """Return whether an item need not stay healthy. A program's name covers its resource and connection too."""
         globs = (*_TRANSIENT_SERVICES, *self.allowed_stops)
-        return frozenset(
-            item
-            for item in items
-            if not any(fnmatchcase(item, glob) or fnmatchcase(get_program(item), glob) for glob in globs)
-        )
+        return any(fnmatchcase(item, glob) or fnmatchcase(get_program(item), glob) for glob in globs)
+
+    def _drop_ignored(self, items: Iterable[str]) -> frozenset[str]:
+        return frozenset(item for item in items if not self.may_stop(item))
 
 
 def _pair_with_peers(
@@ -178,13 +190,18 @@ def _pair_with_peers(
     """Yield each node of the batches with each peer that must already be well now."""
     # A peer in an earlier batch may be repaired by it. It is judged when the node's own batch is about to start.
     deployed_ids: set[str] = set()
+    paired_roles = set()
     for batch in batches:
         deployed_ids.update(batch.keys)
         member_ids = [node_id for node_id in batch.node_ids if node_id in members]
-        if member_ids and all(conditions[node_id].down for node_id in member_ids):
-            return  # Neither its own peers nor a later batch may keep a rollout from repairing what one has broken.
-        for node_id in member_ids:
-            yield from ((node_id, peer_id) for peer_id in list_peers([node_id], members) if peer_id not in deployed_ids)
+        is_repair = bool(member_ids) and all(conditions[node_id].down for node_id in member_ids)
+        is_going_back = is_repair and all(key.is_removed for keys in batch.keys.values() for key in keys)
+        for node_id in () if is_going_back else member_ids:
+            if members[node_id] not in paired_roles:  # A later node with the same roles has no other peers.
+                paired_roles.add(members[node_id])
+                yield from ((node_id, peer) for peer in list_peers([node_id], members) if peer not in deployed_ids)
+        if is_repair:
+            return  # What would stop a later batch must not prevent the repair.
 
 
 def _find_unstable(

@@ -114,13 +114,6 @@ class NodeCondition(NamedTuple):
     is_online: bool = True
     down: frozenset[str] = frozenset()
 
-    @property
-    def weakness(self) -> str:
-        """Why the node is known not to stand in for a peer, without asking it. It is empty if nothing is known."""
-        if not self.is_online:
-            return "offline"
-        return f"unhealthy: {format_names(sorted(self.down))}" if self.down else ""
-
 
 @dataclass(frozen=True)
 class NodeChanges:
@@ -333,7 +326,8 @@ def _find_joint_group(cluster: ClusterKind, members: list[NodeChanges], options:
     if other_names := [name for name in names if name not in shared_names]:
         error = (
             f"{reason}, so {format_names(other_names)} would reach them all at once too, unchecked. Set and deploy the"
-            f" two kinds one after the other, or accept that with `configdb-sync deploy --together {cluster.name}`"
+            f" two kinds one after the other, as separate rules, or accept that with"
+            f" `configdb-sync deploy --together {cluster.name}`"
         )
         return _Group(sharing, reason, error)
     return _Group(sharing, reason)

@@ -14,7 +14,7 @@ from configdb_sync.deploy.report import RolloutFailedError
 from configdb_sync.sync.render.wording import format_node_ids
 
 PROBE_ITEM = "check:command"
-"""Stands for a failed probe among a node's health items, until the node is deployed again."""
+"""Stands for the command among a node's health items. Only a rollout can check it, because it is not stored."""
 
 _STANDARD_ERROR = 2
 

@@ -8,7 +8,6 @@ from dataclasses import dataclass, field
 from typing import TypeVar
 
 from configdb_sync.common.exit_codes import ExitCode, get_exit_code
-from configdb_sync.common.hints import add_environment
 from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import natural_sort_key
 from configdb_sync.deploy.noop import PropertyChange, extract_changes
@@ -27,11 +26,6 @@ T = TypeVar("T")
 RETRY_HINT = "run `configdb-sync deploy` again"
 
 _PUPPET_LOG = "/var/log/puppet.log"
-_WAY_BACK = (
-    "run `configdb-sync history undo last`, which reverts the latest change of the overrides, or unset the override."
-    " Then run `configdb-sync deploy` with the same options. While the override is set, any deployment in Fuel may"
-    " spread it."
-)
 
 
 class RolloutFailedError(ConfigDBSyncError):
@@ -217,6 +211,7 @@ class RolloutReport:
         is_declined: The plan was not confirmed.
         checked: The checks that the nodes have passed.
         not_checked: What is beyond those checks.
+        way_back: How to revert it, if it has stopped halfway.
     """
 
     plan: RolloutPlan
@@ -230,13 +225,7 @@ class RolloutReport:
     is_declined: bool = False
     checked: tuple[str, ...] = ()
     not_checked: tuple[str, ...] = ()
-
-    @property
-    def way_back(self) -> str | None:
-        """How to revert a rollout that has stopped halfway, or None if it has not (U37)."""
-        if not (self.problems or self.undeployed):
-            return None
-        return add_environment(_WAY_BACK, self.plan.environment)
+    way_back: str | None = None
 
     @property
     def problems(self) -> tuple[ConfigDBSyncError, ...]:

@@ -6,24 +6,34 @@ Only the open batch is recorded. What remains to be done after an interruption f
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Protocol
 
 from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import format_names, natural_sort_key
-from configdb_sync.deploy.clusters import CONTROL_PLANE
+from configdb_sync.deploy.clusters import CLUSTERS, CONTROL_PLANE
 from configdb_sync.deploy.health import HealthMonitor, describe_stopped
 from configdb_sync.deploy.journal import JournalEntry, OpenBatch
 from configdb_sync.deploy.planning import Batch, ChangedKey, NodeChanges, RolloutPlan
 from configdb_sync.deploy.probe import PROBE_ITEM, CommandProbe
-from configdb_sync.deploy.report import RETRY_HINT, RolloutFailedError, RolloutReport, TransactionResult
+from configdb_sync.deploy.report import (
+    RETRY_HINT,
+    DegradedClusterError,
+    RolloutFailedError,
+    RolloutReport,
+    TransactionResult,
+)
 from configdb_sync.deploy.services import ServiceSupervisor
 from configdb_sync.deploy.tracker import DeploymentTracker
 from configdb_sync.deploy.transactions import FuelTransactions
+from configdb_sync.deploy.way_back import describe_way_back
 from configdb_sync.errors import ConfigDBSyncError, NodeError, PlanChangedError, RunOutcomeUnknownError, UnsafeError
-from configdb_sync.hiera.keys import format_key
+from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.sync.render.wording import format_node_ids, group_by_line
 from configdb_sync.sync.report import Report
+
+_MISSING_PROBE_HINT = f"give `check` again, or go on without it with `allow_stop={PROBE_ITEM}`"
 
 
 class RolloutListener:
@@ -48,6 +58,9 @@ class RolloutTarget(Protocol):
     def find_changes(self, node_ids: Collection[str]) -> Mapping[str, NodeChanges]:
         """Return what is left to deploy on some nodes, by node ID. Those that have left the environment are omitted."""
 
+    def list_revert_commands(self, keys: Mapping[str, Collection[KeyPath]]) -> list[str]:
+        """Return the commands that revert the present overrides of some keys, which are given by node ID."""
+
     def refresh(self) -> None:
         """Bring the keys' status and the findings up to date."""
 
@@ -69,6 +82,7 @@ class RolloutRunner:
     listener: RolloutListener
     check_lock: Callable[[], None]
     _report: RolloutReport = field(init=False)
+    _begun_keys: dict[str, tuple[ChangedKey, ...]] = field(default_factory=dict, init=False)
     _has_started: bool = field(default=False, init=False)
 
     def run(self) -> RolloutReport:
@@ -85,9 +99,32 @@ class RolloutRunner:
             self._report,
             notes=tuple(group_by_line(dict.fromkeys([*self.services.notes, *unchecked]))),
             has_unchecked=bool(unchecked),
-            checked=tuple(group_by_line(dict.fromkeys(self.health.checked))),
+            checked=tuple(
+                group_by_line(sorted(set(self.health.checked), key=lambda pair: (pair[1], natural_sort_key(pair[0]))))
+            ),
             not_checked=tuple(self._list_blind_spots()),
+            way_back=self._describe_way_back() if self._report.problems or self._report.undeployed else None,
         )
+
+    def _describe_way_back(self) -> str:
+        """Return the commands that revert the keys of the batches that have begun, and that are not refused."""
+        plan, commands, options = self._report.plan, [], []
+        keys = {node_id: [key.path for key in keys] for node_id, keys in (self._begun_keys or plan.keys).items()}
+        # ConfigDB may be what has failed. The advice is then less specific.
+        with suppress(ConfigDBSyncError):
+            commands = self.target.list_revert_commands(keys)
+            if any(PROBE_ITEM in items for items in self.transactions.journal.load().stopped_services.values()):
+                options.append(f"--allow-stop {PROBE_ITEM}")  # It may fail until all nodes have gone back.
+        joint_clusters = {
+            next(cluster.name for cluster in CLUSTERS if plan.members[node_id].intersection(cluster.roles))
+            for node_id in plan.together_reasons
+        }
+        options += [f"--together {name}" for name in sorted(joint_clusters)]
+        if self.allow_degraded or any(isinstance(error, DegradedClusterError) for error in self._report.errors):
+            options.append("--allow-degraded")
+        if self.services.may_restart_agents:
+            options.append("--allow-agent-restart")
+        return describe_way_back(commands, options)
 
     def _list_blind_spots(self) -> Iterator[str]:
         """Yield what may be broken on the deployed nodes although they have passed."""
@@ -143,6 +180,10 @@ class RolloutRunner:
         """Raise ``UnsafeError`` if these batches put more than one member of a cluster at risk without consent."""
         if plan.errors:
             raise UnsafeError(plan.errors[0])
+        down = self.transactions.journal.load().stopped_services
+        probed_ids = [node_id for batch in batches for node_id in batch.node_ids if PROBE_ITEM in down.get(node_id, ())]
+        if probed_ids and not plan.is_noop and self._is_probe_missing:
+            raise UnsafeError(_describe_missing_probe(probed_ids), hint=_MISSING_PROBE_HINT)
         has_member = any(node_id in plan.members for batch in batches for node_id in batch.keys)
         if has_member and not plan.is_noop and not self.allow_degraded:
             self.health.check_peers(batches, plan.members, self.transactions.find_conditions())
@@ -159,9 +200,7 @@ class RolloutRunner:
         self._check_unchanged(batch)
         if noop:
             return self.transactions.start(batch, {}, self.masker, noop=True)
-        stopped_earlier = self.transactions.journal.load().stopped_services
-        down = {node_id: items - {PROBE_ITEM} for node_id, items in stopped_earlier.items()}
-        expected = self.health.take_baseline(batch.node_ids, down)
+        expected = self._take_baseline(batch)
         if any(key.dropped_options for keys in batch.keys.values() for key in keys):
             self._set_outcome(batch, batch.keys)
             self.services.remove_options(batch)
@@ -170,6 +209,23 @@ class RolloutRunner:
         except RunOutcomeUnknownError:
             self._set_outcome(batch, batch.keys)
             raise
+
+    def _take_baseline(self, batch: Batch) -> dict[str, frozenset[str]]:
+        """Return the health items that must be healthy after a batch, by node ID."""
+        baseline = self.health.take_baseline(batch.node_ids, self.transactions.journal.load().stopped_services)
+        if batch.is_control_plane:
+            members = self._report.plan.members
+            peer_ids = [
+                node_id
+                for node_id, condition in self.transactions.find_conditions().items()
+                if condition.is_online
+                and node_id not in batch.keys
+                and not members.get(node_id, frozenset()).isdisjoint(CONTROL_PLANE.roles)
+            ]
+            baseline |= self.health.take_peer_baseline(peer_ids)
+        if self.probe is not None:  # So a call that resumes this batch knows if it lacks the command.
+            baseline |= {node_id: baseline.get(node_id, frozenset()) | {PROBE_ITEM} for node_id in batch.keys}
+        return baseline
 
     def _check_unchanged(self, batch: Batch) -> None:
         """Raise unless a batch is as it was confirmed. The plugin's stages would sync, and so deploy, any new rule."""
@@ -193,6 +249,7 @@ class RolloutRunner:
             self._has_started = True
             self.listener.on_progress(replace(result, is_resumed=is_resumed))
 
+        self._begun_keys |= request.batch.keys
         if not request.is_noop:
             self._set_outcome(request.batch, request.batch.keys)
         result = self.transactions.follow(request, self.masker, report_progress)
@@ -217,43 +274,68 @@ class RolloutRunner:
             self.transactions.save(None)
         else:
             has_succeeded = bool(result and request.id and not self._report.errors)
-            self._inspect(request, result, conditions.keys() & request.batch.keys, has_succeeded=has_succeeded)
+            self._inspect(request, result, set(conditions), has_succeeded=has_succeeded)
 
     def _inspect(
-        self, request: OpenBatch, result: TransactionResult | None, node_ids: set[str], *, has_succeeded: bool
+        self, request: OpenBatch, result: TransactionResult | None, existing_ids: set[str], *, has_succeeded: bool
     ) -> None:
-        """Finish a batch whose tasks may have run, and close it. ``node_ids`` are those of its nodes that still exist.
+        """Finish a batch whose tasks may have run, and close it. ``existing_ids`` are the environment's nodes.
 
         A node's keys count as deployed only if every step succeeds there. The health check also follows failed tasks,
         because those are the likeliest to leave a service down. Each step can be repeated, and the batch is closed
         last, so that a killed rollout resumes here.
         """
+        node_ids = existing_ids.intersection(request.batch.keys)
         keys = {node_id: request.batch.keys[node_id] for node_id in sorted(node_ids, key=natural_sort_key)}
         batch = replace(request.batch, keys=keys)
-        baseline = {node_id: items for node_id, items in request.services.items() if node_id in node_ids}
+        baseline = {
+            node_id: items - {PROBE_ITEM}
+            for node_id, items in request.services.items()
+            if node_id in existing_ids and items - {PROBE_ITEM}
+        }
         down_before = self.transactions.journal.load().stopped_services
+        unrepaired = {
+            node_id: down_before[node_id] & baseline[node_id]
+            for node_id in node_ids.intersection(down_before, baseline)
+        }
 
         self.services.restore_quorum_policy(baseline)
         unsynced_ids = self._sync_after_tasks(batch)
         unread: Mapping[str, Collection[str]] = {}
+        has_succeeded = has_succeeded and not self._has_withdrawn_option(batch)
         if has_succeeded:
             try:
-                unread = self.services.reload_options(batch, down_before)
+                self.services.revive(batch, unrepaired)
+                unread = self.services.reload_options(batch)
             except RolloutFailedError as error:
                 has_succeeded = False
                 self._add_errors(error)
 
         down = self._check_health(baseline)
-        healthy_ids = node_ids - {*down, *unsynced_ids} if has_succeeded else set()
-        if healthy_ids and not self._run_probe(healthy_ids):
+        has_harmed_peer = not down.keys() <= node_ids
+        healthy_ids = node_ids - {*down, *unsynced_ids} if has_succeeded and not has_harmed_peer else set()
+        if healthy_ids and not self._run_probe(request, healthy_ids):
             down |= dict.fromkeys(healthy_ids, frozenset({PROBE_ITEM}))
             healthy_ids = set()
 
         if result is not None:
             self.tracker.record_batch(batch, self.transactions.find_history_id(result.id), healthy_ids, unread)
-        down_elsewhere = {node_id: items for node_id, items in down_before.items() if node_id not in request.batch.keys}
-        self.transactions.journal.save(JournalEntry(None, down_elsewhere | down))
+        for node_id in down_before.keys() - request.batch.keys:
+            down[node_id] = down_before[node_id].union(down.get(node_id, ()))
+        self.transactions.journal.save(JournalEntry(None, down))
         self._report_outcome(request.batch, healthy_ids, unread)
+
+    def _has_withdrawn_option(self, batch: Batch) -> bool:
+        """Return whether an option's rule has changed since the batch began. A restart would activate the old value."""
+        digests = {
+            (node_id, key.path): key.digest for node_id, keys in batch.keys.items() for key in keys if key.options
+        }
+        nodes = self.target.find_changes(batch.node_ids) if digests else {}
+        return any(
+            digests.get((node_id, key.path), key.digest) != key.digest
+            for node_id, changes in nodes.items()
+            for key in changes.keys
+        )
 
     def _check_health(self, baseline: Mapping[str, frozenset[str]]) -> dict[str, frozenset[str]]:
         """Report the items that are no longer healthy, and return them by node ID. On a silent node, that is all."""
@@ -264,8 +346,15 @@ class RolloutRunner:
             node_id: baseline[node_id] if isinstance(items, NodeError) else items for node_id, items in stopped.items()
         }
 
-    def _run_probe(self, node_ids: Collection[str]) -> bool:
-        """Return whether the operator's command succeeds, or there is none."""
+    @property
+    def _is_probe_missing(self) -> bool:
+        return self.probe is None and not self.health.may_stop(PROBE_ITEM)
+
+    def _run_probe(self, request: OpenBatch, node_ids: Collection[str]) -> bool:
+        """Return whether the operator's command succeeds, or none was asked for."""
+        if self._is_probe_missing and any(PROBE_ITEM in items for items in request.services.values()):
+            self._add_errors(RolloutFailedError(_describe_missing_probe(node_ids), hint=_MISSING_PROBE_HINT))
+            return False
         if self.probe is None:
             return True
         if error := self.probe.run(node_ids):
@@ -339,3 +428,8 @@ class RolloutRunner:
 
     def _add_errors(self, *errors: ConfigDBSyncError) -> None:
         self._report = replace(self._report, errors=(*self._report.errors, *errors))
+
+
+def _describe_missing_probe(node_ids: Collection[str]) -> str:
+    nodes = format_node_ids(sorted(node_ids, key=natural_sort_key))
+    return f"the command of an earlier `check` has not succeeded for {nodes}"

@@ -59,11 +59,29 @@ class ServiceSupervisor:
         if self.nodes:
             unwrap_results(self.nodes.remove_resources(removals), "remove the service options")
 
-    def reload_options(self, batch: Batch, down: Mapping[str, frozenset[str]]) -> dict[str, set[str]]:
+    def revive(self, batch: Batch, down: Mapping[str, Collection[str]]) -> None:
+        """Start the daemons of the health items that an earlier rollout left down. Raises ``RolloutFailedError``.
+
+        Fuel starts a daemon before it corrects an unmanaged option, and not at all once Pacemaker has given up on it.
+        Any other daemon that is still down was left so by the tasks, perhaps on purpose.
+        """
+        if self.nodes is None:
+            return
+        changed_types = {name for keys in batch.keys.values() for key in keys for name in key.option_types}
+        for resource_type, (path, programs) in OPTION_FILES.items():
+            prefix = "" if resource_type in changed_types else "pacemaker:"
+            wanted = {
+                node_id: {get_program(item) for item in items if item.startswith(prefix)}.intersection(programs)
+                for node_id, items in down.items()
+            }
+            states = self.nodes.check_programs([node_id for node_id, names in wanted.items() if names], path, programs)
+            running = unwrap_results(states, f"check {path}")
+            self._restart(self.nodes, {node_id: wanted[node_id] - running[node_id].keys() for node_id in running}, path)
+
+    def reload_options(self, batch: Batch) -> dict[str, set[str]]:
         """Check the changed options, and restart the services that have not read them. Raises ``RolloutFailedError``.
 
-        ``down`` has the health items that an earlier rollout has left down, by node ID. Returns, by node ID, the
-        resource types whose options a program may still lack.
+        Returns, by node ID, the resource types whose options a program may still lack.
         """
         node_ids_by_type = self._group_by_option_type(batch)
         unread_types: dict[str, set[str]] = defaultdict(set)
@@ -71,7 +89,6 @@ class ServiceSupervisor:
             if self.nodes is None:
                 unread_ids = node_ids
             else:
-                self._revive(self.nodes, resource_type, {node_id: down.get(node_id, ()) for node_id in node_ids})
                 _check_written(self.nodes, batch, resource_type, node_ids)
                 # Controllers are restarted one by one, so that the others keep serving.
                 groups = [[node_id] for node_id in node_ids] if batch.is_control_plane else [node_ids]
@@ -90,23 +107,12 @@ class ServiceSupervisor:
                     self.unchecked.append((node_id, f"it is unknown which service reads {resource_type}; restart it"))
         return node_ids_by_type
 
-    def _revive(self, nodes: NodeServices, resource_type: str, down: Mapping[str, Collection[str]]) -> None:
-        """Start the readers of one file that a bad value has stopped. Fuel tried that before it corrected the file."""
-        path, programs = OPTION_FILES[resource_type]
-        broken_ids = [node_id for node_id, items in down.items() if items]
-        stopped = {
-            node_id: set(map(get_program, down[node_id])).intersection(programs).difference(running)
-            for node_id, running in unwrap_results(
-                nodes.check_programs(broken_ids, path, programs), f"check {path}"
-            ).items()
-        }
-        self._restart(nodes, stopped, path)
-
     def _reload(self, nodes: NodeServices, resource_type: str, node_ids: list[str]) -> Iterator[str]:
         """Restart the outdated readers of one file, and yield the nodes on which one remains."""
         path, programs = OPTION_FILES[resource_type]
         before = unwrap_results(nodes.check_programs(node_ids, path, programs), f"check {path}")
-        self._restart(nodes, {node_id: _list_outdated(programs, states) for node_id, states in before.items()}, path)
+        restartable = set(programs) - self._protected_programs
+        self._restart(nodes, {node_id: _list_outdated(restartable, states) for node_id, states in before.items()}, path)
         for node_id, states in unwrap_results(nodes.check_programs(node_ids, path, programs), f"check {path}").items():
             if outdated := _list_outdated(programs, states):
                 advice = f"restart it, then {RETRY_HINT}"
@@ -114,12 +120,14 @@ class ServiceSupervisor:
                     advice = "a restart loses traffic, so it needs `configdb-sync deploy --allow-agent-restart`"
                 self.notes.append((node_id, f"{', '.join(sorted(outdated))} started before {path} changed; {advice}"))
                 yield node_id
-            elif not states and not before[node_id]:
+            elif vanished := sorted(before[node_id].keys() - states.keys()):
+                # It has crashed, or Pacemaker has moved its single instance to a node that may have the old file.
+                self.unchecked.append((node_id, f"{', '.join(vanished)} was not seen running with the new {path}"))
+            elif not states:
                 self.unchecked.append((node_id, f"no running service was found that reads {path}"))
 
     def _restart(self, nodes: NodeServices, programs: Mapping[str, set[str]], path: str) -> None:
-        allowed = {node_id: sorted(names - self._protected_programs) for node_id, names in programs.items()}
-        results = nodes.restart({node_id: names for node_id, names in allowed.items() if names})
+        results = nodes.restart({node_id: sorted(names) for node_id, names in programs.items() if names})
         for node_id, restarted in unwrap_results(results, "restart a service").items():
             if restarted:
                 self.notes.append((node_id, f"restarted {', '.join(sorted(restarted))} to read {path}"))

@@ -133,7 +133,7 @@ def render_rollout_report(report: RolloutReport) -> Iterator[str]:
     yield from (Note(f"Note: {note}") for note in dict.fromkeys(report.notes))
     yield from (f"Problem: {problem}" for problem in format_problems(report.problems))
     if report.way_back:
-        yield f"To go back, {report.way_back}"
+        yield report.way_back
     if not report.is_declined:
         yield from _render_omissions(report.plan)
     if report.exit_code is not ExitCode.OK and (report.deployed_ids or report.undeployed or report.errors):

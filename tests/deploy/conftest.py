@@ -12,7 +12,7 @@ import pytest
 import yaml
 from werkzeug.wrappers import Request
 
-from configdb_sync.api import Environment, Report, RolloutReport, sources
+from configdb_sync.api import Environment, Report, RolloutListener, RolloutReport, TransactionResult, sources
 from configdb_sync.hiera.keys import OPTION_PARAMETERS
 from configdb_sync.sync.run_options import Stage
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
@@ -56,6 +56,12 @@ def on_all_releases(*, default: str) -> pytest.MarkDecorator:
 
 def format_option_key(title: str) -> str:
     return f"nova.conf:{title}"
+
+
+class Interrupter(RolloutListener):
+    def on_progress(self, transaction: TransactionResult) -> None:
+        del transaction
+        raise KeyboardInterrupt
 
 
 @dataclass

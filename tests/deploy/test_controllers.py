@@ -10,7 +10,7 @@ import pytest
 
 from configdb_sync.api import DegradedClusterError, ExitCode, SettingsError
 from configdb_sync.deploy.probe import CommandProbe
-from tests.deploy.conftest import NEW_PASSWORD, PASSWORD_KEY, FuelCloud
+from tests.deploy.conftest import NEW_PASSWORD, PASSWORD_KEY, FuelCloud, Interrupter
 
 pytestmark = pytest.mark.slow
 
@@ -75,9 +75,12 @@ def set_online(fuel: FuelCloud, node_id: int, *, is_online: bool) -> None:
 
 
 def go_back(fuel: FuelCloud, output: str) -> None:
-    (line,) = re.findall(r"^To go back.*", output, re.MULTILINE)
-    undo, deploy = (shlex.split(command) for command in re.findall(r"`configdb-sync ([^`]+)`", line))
-    assert fuel.cloud.cli(*undo).code == ExitCode.OK
+    (line,) = re.findall(
+        r"^(?:To go back|If the override is already reverted)[^\n]*?`configdb-sync deploy[^`]*`", output, re.MULTILINE
+    )
+    *reverts, deploy = (shlex.split(command) for command in re.findall(r"`configdb-sync ([^`]+)`", line))
+    for command in reverts:
+        assert fuel.cloud.cli(*command).code == ExitCode.OK
     assert fuel.cloud.cli(*deploy, "--yes").code == ExitCode.OK
 
 
@@ -139,6 +142,36 @@ def test_way_back_works_after_all_controllers_broke_together(fuel: FuelCloud) ->
     assert list_serving(fuel) == [1, 2, 3]
 
 
+def test_way_back_reverts_all_begun_keys_and_never_brings_one_back(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set(*BAD_VALUES[0][:2], role="controller")
+    fuel.env.overrides.set(GOOD_OPTION, 7200, role="controller")
+    fuel.env.overrides.set("workers", 5, node=4)
+    output = fuel.cloud.cli("deploy", "--yes").out
+    for revision in re.findall(r"history undo (\d+)", output):
+        assert fuel.cloud.cli("history", "undo", revision).code == ExitCode.OK
+    fuel.engine.failing.add(("1", "logging"))
+    output = fuel.cloud.cli("deploy", "--yes").out
+    fuel.engine.failing.clear()
+    go_back(fuel, output)
+    assert (list_serving(fuel), len(fuel.env.overrides.list())) == ([1, 2, 3], 1)
+
+
+def test_resumed_rollout_does_not_activate_a_value_that_was_withdrawn(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set(*BAD_VALUES[4][:2], role="controller")
+    with pytest.raises(KeyboardInterrupt):
+        fuel.env.deploy(listener=Interrupter())
+    fuel.engine.advance()
+    fuel.env.overrides.unset(BAD_VALUES[4][0], role="controller")
+    fuel.deploy()
+
+
+def test_accepted_stop_counts_only_once_the_node_is_deployed(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set(*BAD_VALUES[0][:2], role="controller")
+    assert fuel.env.deploy().errors
+    assert fuel.env.deploy(allow_stop="nova-*", confirm=lambda _: False).is_declined
+    assert list_outages(fuel, "--last")
+
+
 class TestWeakCluster:
     @pytest.mark.parametrize("fault", ["offline", "unreachable", "keystone-main", "nova-scheduler"])
     def test_is_refused_before_anything_changes(self, fuel: FuelCloud, fault: str) -> None:
@@ -158,18 +191,34 @@ class TestWeakCluster:
         fuel.env.overrides.set("workers", 5, role="controller")
         fuel.deploy()
 
-    def test_member_that_fails_meanwhile_stops_the_rollout(self, fuel: FuelCloud) -> None:
-        fuel.engine.actions["logging"] = lambda _: fuel.get_node(3).stop("heat-api")
+    def test_member_that_goes_offline_meanwhile_stops_the_rollout(self, fuel: FuelCloud) -> None:
+        fuel.engine.actions["logging"] = lambda _: fuel.nailgun.get_node("3").update(online=False)
         fuel.env.overrides.set("workers", 5, role="controller")
-        report = fuel.env.deploy()
-        assert (report.exit_code, report.deployed_ids, bool(report.way_back)) == (ExitCode.UNSAFE, ("1",), True)
-        assert fuel.cloud.read(2)["workers"] != 5
+        result = fuel.cloud.cli("deploy", "--yes")
+        assert (result.code, fuel.list_batches(), fuel.cloud.read(2)["workers"]) == (ExitCode.UNSAFE, ["1"], 2)
+        go_back(fuel, result.out)
+
+    def test_harm_to_a_peer_fails_even_the_last_batch(self, fuel: FuelCloud) -> None:
+        fuel.engine.actions["logging"] = lambda _: fuel.get_node(3).stop("nova-scheduler")
+        fuel.env.overrides.set("workers", 5, node=1)
+        result = fuel.cloud.cli("deploy", "--yes")
+        assert (result.code, "down on node 3" in result.out) == (ExitCode.PARTIAL, True)
+        del fuel.engine.actions["logging"]
+        go_back(fuel, result.out)
+        assert list_serving(fuel) == [1, 2, 3]
+
+    def test_broken_member_itself_can_be_deployed(self, fuel: FuelCloud) -> None:
+        fuel.get_node(3).stop("heat-api")
+        fuel.env.overrides.set("workers", 5, role="controller")
         fuel.deploy(node=3)
 
     def test_going_back_needs_no_option(self, fuel: FuelCloud) -> None:
         set_online(fuel, 3, is_online=False)
         fuel.env.overrides.set(*BAD_VALUES[0][:2], role="controller")
-        go_back(fuel, fuel.cloud.cli("deploy", "--yes", "--allow-degraded").out)
+        assert fuel.env.deploy(allow_degraded=True).errors
+        assert fuel.cloud.cli("deploy", "--yes").code == ExitCode.UNSAFE
+        fuel.env.overrides.unset(BAD_VALUES[0][0], role="controller")
+        fuel.deploy()
 
     def test_intended_stop_does_not_block_the_next_member(self, fuel: FuelCloud) -> None:
         fuel.env.overrides.set(*BAD_VALUES[3][:2], role="controller")
@@ -196,8 +245,15 @@ class TestProbe:
         assert (result.code, log.read_text()) == (ExitCode.PARTIAL, "1\n2\n")
         assert "--check exited with 1 after the deployment of node 2" in result.out
         assert "CANARY" not in result.out + result.err
+        assert fuel.cloud.cli("deploy", "--yes").code == ExitCode.UNSAFE
         go_back(fuel, result.out)
         assert (fuel.list_batches(), list_outages(fuel)) == (["1", "2", "2", "1"], [])
+
+    def test_is_not_forgotten_by_an_interruption(self, fuel: FuelCloud) -> None:
+        fuel.env.overrides.set("workers", 5, role="controller")
+        with pytest.raises(KeyboardInterrupt):
+            fuel.env.deploy(check="false", listener=Interrupter())
+        assert (fuel.env.deploy().exit_code, fuel.list_batches()) == (ExitCode.PARTIAL, ["1"])
 
     def test_must_be_a_command_that_ends(self, fuel: FuelCloud) -> None:
         with pytest.raises(SettingsError, match="`check` is empty"):

@@ -4,21 +4,15 @@ from __future__ import annotations
 
 import pytest
 
-from configdb_sync.api import ExitCode, RolloutListener, ServiceStoppedError, SettingsError, TransactionResult
+from configdb_sync.api import ExitCode, ServiceStoppedError, SettingsError
 from configdb_sync.common import failpoints
 from configdb_sync.errors import RunOutcomeUnknownError
-from tests.deploy.conftest import NEW_OPTION, NEW_PASSWORD, NOVA, FuelCloud, format_option_key
+from tests.deploy.conftest import NEW_OPTION, NEW_PASSWORD, NOVA, FuelCloud, Interrupter, format_option_key
 from tests.support import processes
 
 pytestmark = pytest.mark.slow
 
 _DEFAULT_CASES = {("9.2", "transaction-started:1"), ("9.2", "transaction-requested:1")}
-
-
-class Interrupter(RolloutListener):
-    def on_progress(self, transaction: TransactionResult) -> None:
-        del transaction
-        raise KeyboardInterrupt
 
 
 def interrupt(fuel: FuelCloud, **options: bool) -> None:
