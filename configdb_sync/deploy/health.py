@@ -86,7 +86,9 @@ class HealthMonitor:
             and (items := frozenset(filter(CONTROL_PLANE.is_replica, health.healthy)))
         }
 
-    def find_stopped(self, expected: Mapping[str, frozenset[str]]) -> dict[str, frozenset[str] | NodeError]:
+    def find_stopped(
+        self, expected: Mapping[str, frozenset[str]], batch_ids: Collection[str]
+    ) -> dict[str, frozenset[str] | NodeError]:
         """Wait for the expected items to be healthy. Return, by node ID, those that are not, or why that is unknown."""
         if self.nodes is None or not expected:
             return dict.fromkeys(expected, NodeError("that needs MCollective"))
@@ -99,7 +101,7 @@ class HealthMonitor:
             for node_id, health in current.items():
                 if result := _find_unstable(self._drop_ignored(expected[node_id]), previous[node_id], health):
                     stopped[node_id] = result
-                elif isinstance(health, HealthSample):
+                elif isinstance(health, HealthSample) and node_id in batch_ids:  # A peer has passed only a part.
                     self.checked.append((node_id, ", ".join(health.checked)))
             if not stopped or self.clock.monotonic() >= deadline:
                 return stopped

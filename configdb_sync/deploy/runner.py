@@ -311,7 +311,7 @@ class RolloutRunner:
                 has_succeeded = False
                 self._add_errors(error)
 
-        down = self._check_health(baseline)
+        down = self._check_health(baseline, node_ids)
         has_harmed_peer = not down.keys() <= node_ids
         healthy_ids = node_ids - {*down, *unsynced_ids} if has_succeeded and not has_harmed_peer else set()
         if healthy_ids and not self._run_probe(request, healthy_ids):
@@ -337,9 +337,11 @@ class RolloutRunner:
             for key in changes.keys
         )
 
-    def _check_health(self, baseline: Mapping[str, frozenset[str]]) -> dict[str, frozenset[str]]:
+    def _check_health(
+        self, baseline: Mapping[str, frozenset[str]], batch_ids: Collection[str]
+    ) -> dict[str, frozenset[str]]:
         """Report the items that are no longer healthy, and return them by node ID. On a silent node, that is all."""
-        stopped = self.health.find_stopped(baseline)
+        stopped = self.health.find_stopped(baseline, batch_ids)
         # What is down is more urgent than why the tasks ended, so it comes first.
         self._report = replace(self._report, errors=(*describe_stopped(stopped), *self._report.errors))
         return {
