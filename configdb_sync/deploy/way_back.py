@@ -50,5 +50,5 @@ def describe_way_back(commands: Sequence[str], deploy_options: Sequence[str]) ->
             f"If the override is already reverted, run {deploy} to finish going back. Otherwise, first undo the change;"
             " `configdb-sync history list` shows it."
         )
-    steps = ", ".join(f"`configdb-sync {command}`" for command in commands)
+    steps = ", ".join(f"`configdb-sync {revert_command}`" for revert_command in commands)
     return f"To go back, run {steps}, and then {deploy}. Until then, any deployment in Fuel may spread the value."

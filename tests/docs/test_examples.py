@@ -128,6 +128,8 @@ def test_example_keys_in_docs_and_help_are_real_keys_that_puppet_reads() -> None
     compute_keys = load_keys_read_on_compute_node()
     used_keys, problems = set(), []
     for location, line in read_lines(*USER_TEXTS):
+        if location.startswith("configdb_sync/deploy/hazards.py"):
+            continue  # Its keys are no examples, and include some that only a manifest's default defines.
         for key in (key for pattern in KEY_PATTERNS for key in re.findall(pattern, line)):
             used_keys.add(key)
             is_controller = re.search(r"(--node |nodes=)1 ", line)
