@@ -197,7 +197,8 @@ class SerializingTransport:
     tuning-box inserts missing rows without a lock, even for a GET. On PostgreSQL, overlapping requests leave duplicate
     rows, which break a level for good. On SQLite, they fail with "database is locked", even for different nodes.
 
-    A request waits at most ``timeout`` seconds for its turn, so that the timeouts of a hung server do not add up.
+    A request waits for its turn as long as others get responses, so that a long queue fails no stage (F8). It gives up
+    after ``timeout`` seconds without one, so that the timeouts of a hung server do not add up.
     """
 
     def __init__(self, transport: Transport, timeout: float) -> None:
@@ -205,6 +206,7 @@ class SerializingTransport:
         self._timeout = timeout
         self._lock = threading.Lock()
         self._allows_concurrency = False
+        self._response_count = 0
 
     @property
     def base_url(self) -> str:
@@ -215,14 +217,23 @@ class SerializingTransport:
         """Send a request; see ``Transport.send``. Raises ``ConnectionLostError`` if its turn does not come in time."""
         if self._allows_concurrency:
             return self._transport.send(request)
-        if not self._lock.acquire(timeout=self._timeout):
-            raise ConnectionLostError(f"{self.base_url}: still busy with earlier requests after {self._timeout:g} s")
+        self._wait_for_turn()
         try:
             response = self._transport.send(request)
+            self._response_count += 1
             self._allows_concurrency |= _is_embedded_server(response)
             return response
         finally:
             self._lock.release()
+
+    def _wait_for_turn(self) -> None:
+        while True:
+            earlier_count = self._response_count
+            if self._lock.acquire(timeout=self._timeout):
+                return
+            if self._response_count == earlier_count:
+                reason = f"still busy with earlier requests after {self._timeout:g} s"
+                raise ConnectionLostError(f"{self.base_url}: {reason}")
 
     def close(self) -> None:
         """Close the pooled connections."""
