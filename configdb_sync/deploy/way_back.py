@@ -23,12 +23,12 @@ def list_revert_commands(rule_set: RuleSet, rules: Collection[Rule], raw_keys: C
     for change in _iter_undoable_changes(rule_set.history):
         block_keys = {block.key for block in change.blocks if block.kind == "overrides"}
         if remaining_rules.intersection(change.added) or remaining_keys & block_keys:
-            commands.append(f"history undo {change.revision}")
+            commands.append(f"configdb-sync history undo {change.revision}")
             remaining_rules -= set(change.added)
             remaining_keys -= block_keys
     for rule in sorted(remaining_rules, key=lambda rule: rule.precedence):
         scope = ["--all"] if rule.scope.kind == "all" else [f"--{rule.scope.kind}", rule.scope.name]
-        commands.append(shlex.join(["override", "unset", format_key(rule.key), *scope]))
+        commands.append(shlex.join(["configdb-sync", "override", "unset", format_key(rule.key), *scope]))
     return commands
 
 
@@ -50,5 +50,5 @@ def describe_way_back(commands: Sequence[str], deploy_options: Sequence[str]) ->
             f"If the override is already reverted, run {deploy} to finish going back. Otherwise, first undo the change;"
             " `configdb-sync history list` shows it."
         )
-    steps = ", ".join(f"`configdb-sync {revert_command}`" for revert_command in commands)
+    steps = ", ".join(f"`{command}`" for command in commands)
     return f"To go back, run {steps}, and then {deploy}. Until then, any deployment in Fuel may spread the value."

@@ -36,7 +36,6 @@ PLACEHOLDERS = {
     r"bookkeeping": "bookkeeping",
     r"data_source|^NAME$": "astute",
     r"cluster\.name": "controller",
-    r"revert_command": "history undo 1",
     r"level": "nodes=2",
     r"^KEY=VALUE$": "debug=true",
     r"key": "debug",
