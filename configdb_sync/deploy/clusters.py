@@ -13,7 +13,7 @@ from typing import NamedTuple
 from configdb_sync.common.names import natural_sort_key
 from configdb_sync.errors import SettingsError
 from configdb_sync.inventory.nodes import Node
-from configdb_sync.nodes.health import HealthSample
+from configdb_sync.nodes.health import OSD_PREFIX, HealthSample
 
 
 class ClusterKind(NamedTuple):
@@ -72,7 +72,7 @@ CONTROL_PLANE = ClusterKind(
         *("standalone-database", "standalone-keystone", "standalone-rabbitmq"),
     ),
     replicas=(
-        r"ceph-mon|apache:keystone.*|pacemaker:p_(mysqld?|rabbitmq-server|haproxy)$"
+        r"ceph[-:]mon|apache:keystone.*|pacemaker:p_(mysqld?|rabbitmq-server|haproxy)$"
         r"|(pacemaker:(p_)?|rabbitmq:)?(nova|cinder|glance|heat|neutron)-"
         r"(api|conductor|consoleauth|engine|registry|scheduler|server|(l3|dhcp|metadata)-agent)$"
     ),
@@ -125,6 +125,9 @@ def find_weak_items(
     on all controllers blocks nothing, and can be repaired. If it is down on nodes 1 and 2, only node 3 is refused.
     """
     weak_items = set(peer.unhealthy - own.unhealthy)
+    # No two nodes share an OSD's item, but a node without a working OSD has none to lose either.
+    if not any(item.startswith(OSD_PREFIX) for item in own.healthy):
+        weak_items = {item for item in weak_items if not item.startswith(OSD_PREFIX)}
     # A daemon that was simply stopped is not reported as unhealthy. It only shows in a comparison of like nodes.
     for cluster in CLUSTERS:
         roles = own_roles.intersection(cluster.roles)

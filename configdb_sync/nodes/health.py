@@ -7,6 +7,7 @@ node to which it does not apply.
 from __future__ import annotations
 
 import csv
+import json
 import re
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
@@ -23,12 +24,16 @@ MEMBERSHIP = "pacemaker:membership"
 """The item for the node itself: Pacemaker responds, and the node is online, has quorum and is not in standby."""
 QUORUM_ITEM = "pacemaker:no-quorum-policy"
 """Healthy if Pacemaker requires a quorum, as Fuel has it do with three or more controllers."""
+OSD_PREFIX = "ceph:osd."
+"""The start of an OSD's item, which ends with its ID."""
+_MONGODB_MEMBER = "mongodb:member"
 
 CHECK_SECONDS = 25
 """The time limit of each check. A node runs them all at once."""
 _REQUEST_SECONDS = 20
 
 _NUMBER_AND_NAME = re.compile(r"(?P<number>[0-9]{1,20}) (?P<name>[ -~]{1,256})")
+_OSD = re.compile(r"osd\.(?P<id>[0-9]{1,10}) (?P<state>(up|down) (in|out)) (?P<up_from>[0-9]{1,10})")
 _BACKEND = re.compile(r"[\w.:-]{1,256}", re.ASCII)
 _BACKEND_PROGRAMS = {
     "ceilometer": "ceilometer-api",
@@ -54,8 +59,8 @@ _CONNECTED_PROGRAMS = (
 class HealthSample:
     """One sample of a node's health. An item in a doubtful state is neither healthy nor unhealthy.
 
-    An item is the name of an init service, ``pacemaker:PRIMITIVE``, ``haproxy:BACKEND``, ``apache:APPLICATION`` or
-    ``rabbitmq:PROGRAM``.
+    An item is the name of an init service, ``pacemaker:PRIMITIVE``, ``haproxy:BACKEND``, ``apache:APPLICATION``,
+    ``rabbitmq:PROGRAM``, ``ceph:osd.ID``, ``ceph:mon``, ``ceph:connection`` or ``mongodb:member``.
 
     Attributes:
         healthy: For each item that works, a mark that stays equal while it is stable, such as a process ID.
@@ -98,6 +103,10 @@ def get_program(item: str) -> str:
             return _BACKEND_PROGRAMS.get(backend, backend)
         case ["apache" | "rabbitmq", program]:
             return program
+        case ["ceph", daemon]:
+            return f"ceph-{daemon.partition('.')[0]}"
+        case ["mongodb", _]:
+            return "mongodb"
         case _:
             return item
 
@@ -216,6 +225,32 @@ def _parse_rabbitmq(lines: list[str]) -> HealthSample:
     return HealthSample({f"rabbitmq:{program}": str(min(numbers)) for program, numbers in inodes.items() if numbers})
 
 
+def _parse_ceph(lines: list[str]) -> HealthSample:
+    osds = match_lines(_OSD, [line for line in lines if line.startswith("osd.")])
+    # An OSD that keeps dropping out of the cluster comes up in a new epoch each time.
+    healthy = {OSD_PREFIX + osd["id"]: osd["up_from"] for osd in osds if osd["state"] == "up in"}
+    unhealthy = {OSD_PREFIX + osd["id"] for osd in osds if osd["state"] == "down in"}
+    if local_names := {line.removeprefix("mon.") for line in lines if line.startswith("mon.")}:
+        try:
+            status = json.loads("".join(line for line in lines if not line.startswith(("osd.", "mon."))))
+            quorum_names = set(status["quorum_names"])
+            known_names = {monitor["name"] for monitor in status["monmap"]["mons"]}
+        except (ValueError, KeyError, TypeError, RecursionError):
+            raise ValueError("the status of Ceph's quorum is malformed") from None
+        if local_names & quorum_names:
+            healthy["ceph:mon"] = ""
+        elif local_names & known_names:  # A monitor that was removed from the cluster may have left its directory.
+            unhealthy.add("ceph:mon")
+    return HealthSample(healthy, frozenset(unhealthy))
+
+
+def _parse_mongodb(lines: list[str]) -> HealthSample:
+    # The shell prints its warnings to standard output too.
+    if "true" in lines:
+        return HealthSample({_MONGODB_MEMBER: ""})
+    return HealthSample(unhealthy=frozenset({_MONGODB_MEMBER}))
+
+
 CHECKS = (
     Check("init", "services", _parse_init, is_required=True),
     Check(
@@ -229,4 +264,6 @@ CHECKS = (
     Check("haproxy", "HAProxy's rows", _parse_haproxy, lambda node_id: [node_id]),
     Check("apache", "Apache's applications", _parse_apache, lambda _: [str(_REQUEST_SECONDS)]),
     Check("rabbitmq", "connections to RabbitMQ", _parse_rabbitmq, lambda _: _CONNECTED_PROGRAMS),
+    Check("ceph", "Ceph's daemons", _parse_ceph, unhealthy_on_failure=frozenset({"ceph:connection"})),
+    Check("mongodb", "MongoDB's replicas", _parse_mongodb, unhealthy_on_failure=frozenset({_MONGODB_MEMBER})),
 )
