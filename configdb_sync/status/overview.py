@@ -55,10 +55,14 @@ def summarize_nodes(matrix: SyncMatrix, findings: Sequence[Finding], edits: Iter
     )
 
 
-def describe_failures(matrix: SyncMatrix) -> str | None:
-    """Return one line about the first failed node, or None if no node has failed."""
-    rows = [row for row in matrix.rows if row.problems]
-    if not rows:
+def describe_failures(matrix: SyncMatrix, findings: Iterable[Finding]) -> str | None:
+    """Return one line about the first failed node, or None. A service that is down precedes a failed sync (U37)."""
+    messages = {finding.node: finding.text for finding in findings if finding.kind is FindingKind.SERVICE_DOWN}
+    for row in matrix.rows:
+        if row.problems:
+            messages.setdefault(row.node, row.problems[0].message)
+    if not messages:
         return None
-    others = f" (and {format_count(len(rows) - 1, 'more node')})" if len(rows) > 1 else ""
-    return shorten_message(f"node {rows[0].node}{others}: {rows[0].problems[0].message}")
+    (node_id, message), *rest = messages.items()
+    others = f" (and {format_count(len(rest), 'more node')})" if rest else ""
+    return shorten_message(f"node {node_id}{others}: {message}")

@@ -179,7 +179,7 @@ class StatusReader:
             last_run,
             len(findings),
             nodes=nodes,
-            failure_details=overview.describe_failures(matrix),
+            failure_details=overview.describe_failures(matrix, findings),
             is_deleted=is_deleted,
         )
 
