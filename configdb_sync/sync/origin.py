@@ -13,6 +13,7 @@ from enum import Enum
 from typing import NamedTuple
 
 from configdb_sync.common.jsonvalues import ABSENT, Document, JsonOrAbsent, is_json_equal
+from configdb_sync.common.masking import is_secret_path
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.inventory.keys import get_value, is_prefix, iter_leaves
 from configdb_sync.overrides.derived_values import contains_copy, list_input_keys
@@ -105,12 +106,13 @@ def _is_removed_with_its_block(leaf: OverriddenLeaf, evidence: Evidence) -> bool
 
     It is also gone if null, a scalar or a list has taken its place. That counts like Fuel's change, whoever made it.
     Discarding it would bring back the mapping's other keys, which no override names and which Fuel does not keep up to
-    date. One of them may be a retired password (F8).
+    date. One of them may be a retired password (F8). So may the value below the override itself, which is why a mapping
+    with a secret stays removed even if all of it was overridden.
     """
     if evidence.is_base_file or evidence.is_globals or isinstance(leaf.file_value, dict):
         return False
     return isinstance(leaf.node_value, dict) and any(
-        is_json_equal(get_value(written_value, path), own_value)
+        is_json_equal(get_value(written_value, path), own_value) or is_secret_path((*leaf.path, *path))
         for path, own_value in iter_leaves(leaf.node_value, ())
         for written_value in leaf.written_values
     )

@@ -519,3 +519,18 @@ def test_rule_brings_back_no_key_of_a_mapping_that_was_replaced(
     cloud.env.overrides.unset("app.db.port", node=2)
     cloud.env.sync()
     assert FIRST_PASSWORD not in path.read_text()
+
+
+@pytest.mark.parametrize(("key", "value"), [("app.db.password", "new-Secret"), ("app.db", {"password": "new-Secret"})])
+def test_password_below_a_rule_does_not_return_to_a_deleted_block(cloud: Cloud, key: str, value: Any) -> None:
+    cloud.write(2, COPIED, {"app": {"db": {"password": FIRST_PASSWORD}}, "a": 1, "b": 1})
+    cloud.sync()
+    cloud.env.overrides.set(key, value, node=2)
+    cloud.sync()
+    path = cloud.path(2, COPIED)
+    marker = "".join(line for line in path.read_text().splitlines(keepends=True) if line.startswith("#"))
+    path.write_text(f"{marker}a: 1\nb: 1\n")
+    cloud.env.sync()
+    cloud.env.overrides.unset(key, node=2)
+    cloud.env.sync()
+    assert cloud.read(2, COPIED) == {"a": 1, "b": 1}
