@@ -29,14 +29,14 @@ from configdb_sync.deploy.runner import RolloutListener, RolloutRunner
 from configdb_sync.deploy.services import ServiceSupervisor
 from configdb_sync.deploy.tracker import DeploymentTracker
 from configdb_sync.deploy.transactions import FuelTransactions
-from configdb_sync.deploy.way_back import list_revert_commands
+from configdb_sync.deploy.way_back import find_causes
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.findings.lifecycle import record_deployments, record_outages
 from configdb_sync.findings.store import FindingStore
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.inventory.nodes import select_nodes
 from configdb_sync.nailgun.client import NailgunClient
-from configdb_sync.overrides.rules import Rule, select_active_rules
+from configdb_sync.overrides.rules import Change
 from configdb_sync.plugin.fuel_settings import build_no_nailgun_error
 from configdb_sync.readers.model import ReaderMap
 from configdb_sync.readers.tasks import build_task_list
@@ -192,15 +192,11 @@ class _Target:
                 conditions = {node_id: conditions[node_id] for node_id in node_ids if node_id in conditions}
             return {changes.node.id: changes for changes in self.finder.find(manager, conditions)}
 
-    def list_revert_commands(self, keys: Mapping[str, Collection[KeyPath]]) -> list[str]:
+    def find_causes(self, keys: Collection[tuple[str, KeyPath]]) -> list[Change]:
         with open_manager(self.session, self.request.environment_id) as manager:
-            rule_set = manager.read_rules()
-            rules: set[Rule] = set()
-            for node in manager.inventory.nodes:
-                winners = {rule.key: rule for rule in select_active_rules(rule_set.rules, node, manager.now)}
-                rules |= {winners[key] for key in keys.get(node.id, ()) if key in winners}
-            raw_keys = {address.key for address in manager.storage.list_raw_addresses(manager.inventory)}
-        return list_revert_commands(rule_set, rules, raw_keys & {key[0] for paths in keys.values() for key in paths})
+            nodes = {node.id: node for node in manager.inventory.nodes}
+            node_keys = [(nodes[node_id], key) for node_id, key in keys if node_id in nodes]
+            return find_causes(manager.read_rules().history, node_keys, manager.now)
 
     def refresh(self) -> None:
         tracker, nailgun = self.finder.tracker, self.finder.nailgun

@@ -197,7 +197,8 @@ def _pair_with_peers(
         deployed_ids.update(batch.keys)
         member_ids = [node_id for node_id in batch.node_ids if node_id in members]
         is_repair = bool(member_ids) and all(conditions[node_id].down for node_id in member_ids)
-        is_going_back = is_repair and all(key.is_removed for keys in batch.keys.values() for key in keys)
+        keys = [key for node_keys in batch.keys.values() for key in node_keys]
+        is_going_back = is_repair and bool(keys) and all(key.is_removed for key in keys)
         for node_id in () if is_going_back else member_ids:
             if members[node_id] not in paired_roles:  # A later node with the same roles has no other peers.
                 paired_roles.add(members[node_id])

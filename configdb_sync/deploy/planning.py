@@ -295,7 +295,7 @@ def _group_members(nodes: Sequence[NodeChanges], options: PlanOptions) -> tuple[
     remaining = list(nodes)
     # A noop run can break nothing, so it need not be slow.
     for cluster in [CONTROL_PLANE] if options.is_noop else CLUSTERS:
-        members = sorted((changes for changes in remaining if cluster.includes(changes.node)), key=_rank_member)
+        members = _sort_members([changes for changes in remaining if cluster.includes(changes.node)])
         remaining = [changes for changes in remaining if not cluster.includes(changes.node)]
         joint_group = _find_joint_group(cluster, members, options)
         if len(joint_group.nodes) > 1:
@@ -305,11 +305,26 @@ def _group_members(nodes: Sequence[NodeChanges], options: PlanOptions) -> tuple[
     return groups, remaining
 
 
-def _rank_member(changes: NodeChanges) -> tuple[object, ...]:
+def _sort_members(members: Sequence[NodeChanges]) -> list[NodeChanges]:
     """Put a broken member first, so that no second one is at risk. Next is the primary, which creates the accounts."""
-    is_primary = any(role.startswith("primary-") for role in changes.node.roles)
-    condition = changes.condition
-    return not condition.down, not condition.has_failed, not is_primary, natural_sort_key(changes.node.id)
+    begun_effects = {key.effect for changes in members for key in changes.keys if not key.is_pending}
+
+    def rank(changes: NodeChanges) -> tuple[object, ...]:
+        condition = changes.condition
+        # If another member's batch has broken this one, giving it the same value would be no repair.
+        is_bystander = bool(condition.down) and any(
+            key.is_pending and not key.is_removed and key.effect in begun_effects for key in changes.keys
+        )
+        is_primary = any(role.startswith("primary-") for role in changes.node.roles)
+        return (
+            is_bystander,
+            not condition.down,
+            not condition.has_failed,
+            not is_primary,
+            natural_sort_key(changes.node.id),
+        )
+
+    return sorted(members, key=rank)
 
 
 def _find_joint_group(cluster: ClusterKind, members: list[NodeChanges], options: PlanOptions) -> _Group:

@@ -30,6 +30,7 @@ from configdb_sync.deploy.transactions import FuelTransactions
 from configdb_sync.deploy.way_back import describe_way_back
 from configdb_sync.errors import ConfigDBSyncError, NodeError, PlanChangedError, RunOutcomeUnknownError, UnsafeError
 from configdb_sync.hiera.keys import KeyPath, format_key
+from configdb_sync.overrides.rules import Change
 from configdb_sync.sync.render.wording import format_node_ids, group_by_line
 from configdb_sync.sync.report import Report
 
@@ -58,8 +59,8 @@ class RolloutTarget(Protocol):
     def find_changes(self, node_ids: Collection[str]) -> Mapping[str, NodeChanges]:
         """Return what is left to deploy on some nodes, by node ID. Those that have left the environment are omitted."""
 
-    def list_revert_commands(self, keys: Mapping[str, Collection[KeyPath]]) -> list[str]:
-        """Return the commands that revert the present overrides of some keys, which are given by node ID."""
+    def find_causes(self, keys: Collection[tuple[str, KeyPath]]) -> list[Change]:
+        """Return the changes of the overrides behind some pairs of node ID and key. See ``way_back``."""
 
     def refresh(self) -> None:
         """Bring the keys' status and the findings up to date."""
@@ -107,24 +108,44 @@ class RolloutRunner:
         )
 
     def _describe_way_back(self) -> str:
-        """Return the commands that revert the keys of the batches that have begun, and that are not refused."""
-        plan, commands, options = self._report.plan, [], []
-        keys = {node_id: [key.path for key in keys] for node_id, keys in (self._begun_keys or plan.keys).items()}
-        # ConfigDB may be what has failed. The advice is then less specific.
+        """Return how to revert the values that have begun to be deployed, also where they are still waiting."""
+        planned_keys = self._report.plan.keys
+        begun_effects = {key.effect for keys in (self._begun_keys or planned_keys).values() for key in keys}
+        suspect_keys = [
+            (node_id, key.path)
+            for node_id, keys in (planned_keys | self._begun_keys).items()
+            for key in keys
+            if key.effect in begun_effects
+        ]
+        causes: list[Change] = []
+        down: Mapping[str, frozenset[str]] = {}
+        # The state or ConfigDB may be what has failed. The advice is then less specific.
         with suppress(ConfigDBSyncError):
-            commands = self.target.list_revert_commands(keys)
-            if any(PROBE_ITEM in items for items in self.transactions.journal.load().stopped_services.values()):
-                options.append(f"--allow-stop {PROBE_ITEM}")  # It may fail until all nodes have gone back.
+            down = self.transactions.journal.load().stopped_services
+            causes = self.target.find_causes(suspect_keys)
+        return describe_way_back(causes, list(self._iter_way_back_arguments(down)))
+
+    def _iter_way_back_arguments(self, down: Mapping[str, frozenset[str]]) -> Iterator[str]:
+        """Yield the arguments with which ``deploy`` is not refused, and cannot reach a node that is still untouched."""
+        plan = self._report.plan
+        if node_ids := sorted({*self._begun_keys, *down}, key=natural_sort_key):
+            yield from ("--node", ",".join(node_ids))
         joint_clusters = {
             next(cluster.name for cluster in CLUSTERS if plan.members[node_id].intersection(cluster.roles))
             for node_id in plan.together_reasons
         }
-        options += [f"--together {name}" for name in sorted(joint_clusters)]
+        if joint_clusters:
+            yield from ("--together", ",".join(sorted(joint_clusters)))
+        # The operator's command may keep failing until the last node has gone back.
+        if allowed_stops := {
+            *self.health.allowed_stops,
+            *(PROBE_ITEM for items in down.values() if PROBE_ITEM in items),
+        }:
+            yield from ("--allow-stop", ",".join(sorted(allowed_stops)))
         if self.allow_degraded or any(isinstance(error, DegradedClusterError) for error in self._report.errors):
-            options.append("--allow-degraded")
+            yield "--allow-degraded"
         if self.services.may_restart_agents:
-            options.append("--allow-agent-restart")
-        return describe_way_back(commands, options)
+            yield "--allow-agent-restart"
 
     def _list_blind_spots(self) -> Iterator[str]:
         """Yield what may be broken on the deployed nodes although they have passed."""
@@ -317,6 +338,10 @@ class RolloutRunner:
         if healthy_ids and not self._run_probe(request, healthy_ids):
             down |= dict.fromkeys(healthy_ids, frozenset({PROBE_ITEM}))
             healthy_ids = set()
+        # A retry that fails before the operator's command has run must not erase that command's earlier verdict.
+        for node_id in node_ids - healthy_ids:
+            if PROBE_ITEM in down_before.get(node_id, ()):
+                down[node_id] = down.get(node_id, frozenset()) | {PROBE_ITEM}
 
         if result is not None:
             self.tracker.record_batch(batch, self.transactions.find_history_id(result.id), healthy_ids, unread)

@@ -1,54 +1,66 @@
 """Name the commands that take back a rollout that has stopped halfway (U37). This module does no I/O.
 
-``history undo last`` would not do: the last change may concern another key, or be the undo of the bad value itself.
+``history undo last`` would not do: the last change may concern another key, or be the undo of the bad value itself. So
+the advice starts from the last change of each key that the rollout has begun to deploy:
+
+==========================  ===========================================================================
+that change                 advice
+==========================  ===========================================================================
+set a value                 Undo it.
+removed a rule              Undo it, unless the removal was itself the way back. Only the operator knows.
+is an undo                  None, so that following the advice twice cannot bring a bad value back.
+has expired, or is unknown  None. The operator is pointed to the history.
+==========================  ===========================================================================
 """
 
 from __future__ import annotations
 
 import shlex
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Iterable, Sequence
+from datetime import datetime
 
-from configdb_sync.hiera.keys import format_key
-from configdb_sync.overrides.rules import Change, Rule, RuleSet
-
-
-def list_revert_commands(rule_set: RuleSet, rules: Collection[Rule], raw_keys: Collection[str]) -> list[str]:
-    """Return the commands that revert some rules in force, and the raw overrides of some top-level keys.
-
-    A rule's own change is undone, because that restores the value that it has replaced. If that is no longer possible,
-    the rule is unset. An undo is never undone, so following the advice twice cannot bring a bad value back.
-    """
-    commands = []
-    remaining_rules, remaining_keys = set(rules), set(raw_keys)
-    for change in _iter_undoable_changes(rule_set.history):
-        block_keys = {block.key for block in change.blocks if block.kind == "overrides"}
-        if remaining_rules.intersection(change.added) or remaining_keys & block_keys:
-            commands.append(f"configdb-sync history undo {change.revision}")
-            remaining_rules -= set(change.added)
-            remaining_keys -= block_keys
-    for rule in sorted(remaining_rules, key=lambda rule: rule.precedence):
-        scope = ["--all"] if rule.scope.kind == "all" else [f"--{rule.scope.kind}", rule.scope.name]
-        commands.append(shlex.join(["configdb-sync", "override", "unset", format_key(rule.key), *scope]))
-    return commands
+from configdb_sync.hiera.keys import KeyPath
+from configdb_sync.inventory.nodes import Node
+from configdb_sync.overrides.rules import Change
 
 
-def _iter_undoable_changes(history: Sequence[Change]) -> Iterator[Change]:
-    """Yield the changes whose rules and blocks no later one has touched, apart from undos. The newest is first."""
-    touched: set[object] = set()
-    for change in reversed(history):
-        subjects = {*(rule.id for rule in (*change.added, *change.removed)), *(block.id for block in change.blocks)}
-        if touched.isdisjoint(subjects) and not change.action.startswith("undo"):
-            yield change
-        touched |= subjects
+def find_causes(history: Sequence[Change], keys: Iterable[tuple[Node, KeyPath]], now: datetime) -> list[Change]:
+    """Return the changes whose undo would revert these keys on these nodes. The newest is first."""
+    causes = {}
+    for node, key in keys:
+        change = next((change for change in reversed(history) if _concerns(change, node, key)), None)
+        if change is None or change.action.startswith("undo"):
+            continue
+        if not any(rule.key == key and rule.is_expired(now) for rule in change.added):
+            causes[change.revision] = change
+    return [causes[revision] for revision in sorted(causes, reverse=True)]
 
 
-def describe_way_back(commands: Sequence[str], deploy_options: Sequence[str]) -> str:
-    """Return the advice, given the result of ``list_revert_commands`` and the options that ``deploy`` will need."""
-    deploy = f"`{' '.join(['configdb-sync deploy', *deploy_options])}`"
-    if not commands:
-        return (
-            f"If the override is already reverted, run {deploy} to finish going back. Otherwise, first undo the change;"
-            " `configdb-sync history list` shows it."
-        )
-    steps = ", ".join(f"`{command}`" for command in commands)
-    return f"To go back, run {steps}, and then {deploy}. Until then, any deployment in Fuel may spread the value."
+def _concerns(change: Change, node: Node, key: KeyPath) -> bool:
+    has_rule = any(rule.key == key and rule.scope.matches(node) for rule in (*change.added, *change.removed))
+    return has_rule or any(
+        (block.key,) == key and block.levels == node.levels[: len(block.levels)] for block in change.blocks
+    )
+
+
+def describe_way_back(causes: Sequence[Change], deploy_arguments: Sequence[str]) -> str:
+    """Return the advice, given the result of ``find_causes`` and the arguments that ``deploy`` will need."""
+    deploy = f"`{shlex.join(['configdb-sync', 'deploy', *deploy_arguments])}`"
+    settings = [change for change in causes if change.added or change.blocks]
+    removals = [change for change in causes if change not in settings]
+    if settings:
+        sentences = [f"To go back, run {_format_undos(settings)}, and then {deploy}."]
+    else:
+        sentences = [f"To go back, restore the overrides with which the nodes were well, and run {deploy}."]
+    if removals:
+        sentences.append(f"If it was removing an override that did the harm, first run {_format_undos(removals)}.")
+    if any(change.removed for change in settings):
+        sentences.append("An undo restores the previous value; if that never worked either, unset the override.")
+    if not causes:
+        sentences.append("`configdb-sync history list` shows whether you have already restored them.")
+    sentences.append("While a bad override is set, any deployment in Fuel may spread it.")
+    return " ".join(sentences)
+
+
+def _format_undos(changes: Sequence[Change]) -> str:
+    return ", ".join(f"`configdb-sync history undo {change.revision}`" for change in changes)

@@ -75,9 +75,7 @@ def set_online(fuel: FuelCloud, node_id: int, *, is_online: bool) -> None:
 
 
 def go_back(fuel: FuelCloud, output: str) -> None:
-    (line,) = re.findall(
-        r"^(?:To go back|If the override is already reverted)[^\n]*?`configdb-sync deploy[^`]*`", output, re.MULTILINE
-    )
+    (line,) = re.findall(r"^To go back[^\n]*?`configdb-sync deploy[^`]*`", output, re.MULTILINE)
     *reverts, deploy = (shlex.split(command) for command in re.findall(r"`configdb-sync ([^`]+)`", line))
     for command in reverts:
         assert fuel.cloud.cli(*command).code == ExitCode.OK
@@ -156,6 +154,28 @@ def test_way_back_reverts_all_begun_keys_and_never_brings_one_back(fuel: FuelClo
     assert (list_serving(fuel), len(fuel.env.overrides.list())) == ([1, 2, 3], 1)
 
 
+@pytest.mark.parametrize("change", ["replaced", "temporary", "per node", "replaced twice", "unset"])
+def test_way_back_keeps_a_deployed_value_and_touches_no_other_node(fuel: FuelCloud, change: str) -> None:
+    overrides = fuel.env.overrides
+    overrides.set("workers", 3, node=[1, 2])
+    fuel.deploy()
+    if change == "unset":
+        overrides.unset("workers", node=[1, 2])
+    elif change == "per node":
+        overrides.set("workers", 5, node=1)
+        overrides.set("workers", 5, node=2)
+    else:
+        for value in (4, 5) if change == "replaced twice" else (5,):
+            overrides.set("workers", value, node=[1, 2], duration="1h" if change == "temporary" else None)
+    for _ in range(2):  # The second failure must not advise to go back any further.
+        output = fuel.cloud.cli("deploy", "--yes", "--check", "false").out
+        for revision in re.findall(r"history undo (\d+)", output):
+            assert fuel.cloud.cli("history", "undo", revision).code == ExitCode.OK
+    go_back(fuel, output)
+    assert fuel.list_batches()[2:] == ["1"] * 3
+    assert [status.value for status in overrides.list()] == [4 if change == "replaced twice" else 3] * 2
+
+
 def test_resumed_rollout_does_not_activate_a_value_that_was_withdrawn(fuel: FuelCloud) -> None:
     fuel.env.overrides.set(*BAD_VALUES[4][:2], role="controller")
     with pytest.raises(KeyboardInterrupt):
@@ -207,6 +227,12 @@ class TestWeakCluster:
         go_back(fuel, result.out)
         assert list_serving(fuel) == [1, 2, 3]
 
+    def test_retry_does_not_give_the_value_to_a_peer_that_it_has_harmed(self, fuel: FuelCloud) -> None:
+        fuel.engine.actions["logging"] = lambda _: fuel.get_node(3).stop("nova-scheduler")
+        fuel.env.overrides.set("workers", 5, role="controller")
+        assert fuel.env.deploy().errors
+        assert (fuel.cloud.cli("deploy", "--yes").code, fuel.list_batches()) == (ExitCode.UNSAFE, ["1"])
+
     def test_broken_member_itself_can_be_deployed(self, fuel: FuelCloud) -> None:
         fuel.get_node(3).stop("heat-api")
         fuel.env.overrides.set("workers", 5, role="controller")
@@ -245,9 +271,12 @@ class TestProbe:
         assert (result.code, log.read_text()) == (ExitCode.PARTIAL, "1\n2\n")
         assert "--check exited with 1 after the deployment of node 2" in result.out
         assert "CANARY" not in result.out + result.err
+        fuel.engine.failing.add(("2", "logging"))
+        assert fuel.env.deploy(check="true").errors
+        fuel.engine.failing.clear()
         assert fuel.cloud.cli("deploy", "--yes").code == ExitCode.UNSAFE
         go_back(fuel, result.out)
-        assert (fuel.list_batches(), list_outages(fuel)) == (["1", "2", "2", "1"], [])
+        assert (fuel.list_batches(), list_outages(fuel)) == (["1", "2", "2", "2", "1"], [])
 
     def test_is_not_forgotten_by_an_interruption(self, fuel: FuelCloud) -> None:
         fuel.env.overrides.set("workers", 5, role="controller")
