@@ -11,6 +11,7 @@ import sqlalchemy as sa
 
 from configdb_sync.deploy.planning import Batch
 from configdb_sync.errors import DamagedStateError
+from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.store.database import Database
 from configdb_sync.store.schema import ROLLOUTS
 
@@ -38,10 +39,30 @@ class JournalEntry:
 
     ``stopped_services`` has, by node ID, the health items that were healthy before a batch, and not since.
     Without it, a second attempt would take a service that the first one stopped for one that never ran.
+
+    ``suspects`` has, for those of these nodes that another node's batch has harmed, that batch's keys and digests.
+    Without it, a second attempt would "repair" such a node by giving it the same values.
     """
 
     open_batch: OpenBatch | None = None
     stopped_services: Mapping[str, frozenset[str]] = field(default_factory=dict)
+    suspects: Mapping[str, frozenset[tuple[KeyPath, str]]] = field(default_factory=dict)
+
+    def replace_stopped(self, stopped_services: Mapping[str, frozenset[str]]) -> JournalEntry:
+        """Return the entry with other ``stopped_services``. A node that is well again has no suspects."""
+        suspects = {node_id: keys for node_id, keys in self.suspects.items() if node_id in stopped_services}
+        return JournalEntry(self.open_batch, stopped_services, suspects)
+
+    def close_batch(self, batch: Batch, down: Mapping[str, frozenset[str]]) -> JournalEntry:
+        """Return the entry after a batch, given the items that were found ``down`` on its nodes and on their peers."""
+        stopped = {node_id: items for node_id, items in self.stopped_services.items() if node_id not in batch.keys}
+        suspects = dict(self.suspects)
+        batch_keys = frozenset((key.path, key.digest) for keys in batch.keys.values() for key in keys)
+        for node_id, items in down.items():
+            stopped[node_id] = items.union(stopped.get(node_id, ()))
+            if node_id not in batch.keys:
+                suspects[node_id] = batch_keys.union(suspects.get(node_id, ()))
+        return JournalEntry(suspects=suspects).replace_stopped(stopped)
 
 
 @dataclass(frozen=True)
@@ -64,7 +85,7 @@ class RolloutJournal:
 
         def compare_and_store(connection: sa.Connection) -> None:
             if self._decode(connection.scalar(self._query.with_for_update())) == entry:
-                self._store(connection, JournalEntry(entry.open_batch, stopped_services))
+                self._store(connection, entry.replace_stopped(stopped_services))
 
         if stopped_services != entry.stopped_services:
             self.database.write(compare_and_store)

@@ -307,22 +307,11 @@ def _group_members(nodes: Sequence[NodeChanges], options: PlanOptions) -> tuple[
 
 def _sort_members(members: Sequence[NodeChanges]) -> list[NodeChanges]:
     """Put a broken member first, so that no second one is at risk. Next is the primary, which creates the accounts."""
-    begun_effects = {key.effect for changes in members for key in changes.keys if not key.is_pending}
 
     def rank(changes: NodeChanges) -> tuple[object, ...]:
         condition = changes.condition
-        # If another member's batch has broken this one, giving it the same value would be no repair.
-        is_bystander = bool(condition.down) and any(
-            key.is_pending and not key.is_removed and key.effect in begun_effects for key in changes.keys
-        )
         is_primary = any(role.startswith("primary-") for role in changes.node.roles)
-        return (
-            is_bystander,
-            not condition.down,
-            not condition.has_failed,
-            not is_primary,
-            natural_sort_key(changes.node.id),
-        )
+        return not condition.down, not condition.has_failed, not is_primary, natural_sort_key(changes.node.id)
 
     return sorted(members, key=rank)
 

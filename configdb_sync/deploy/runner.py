@@ -14,7 +14,7 @@ from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import format_names, natural_sort_key
 from configdb_sync.deploy.clusters import CLUSTERS, CONTROL_PLANE
 from configdb_sync.deploy.health import HealthMonitor, describe_stopped
-from configdb_sync.deploy.journal import JournalEntry, OpenBatch
+from configdb_sync.deploy.journal import OpenBatch
 from configdb_sync.deploy.planning import Batch, ChangedKey, NodeChanges, RolloutPlan
 from configdb_sync.deploy.probe import PROBE_ITEM, CommandProbe
 from configdb_sync.deploy.report import (
@@ -207,7 +207,20 @@ class RolloutRunner:
             raise UnsafeError(_describe_missing_probe(probed_ids), hint=_MISSING_PROBE_HINT)
         has_member = any(node_id in plan.members for batch in batches for node_id in batch.keys)
         if has_member and not plan.is_noop and not self.allow_degraded:
+            self._check_not_suspect(batches[0])
             self.health.check_peers(batches, plan.members, self.transactions.find_conditions())
+
+    def _check_not_suspect(self, batch: Batch) -> None:
+        """Raise ``DegradedClusterError`` if a node would get the very change that has harmed it from another node."""
+        suspects = self.transactions.journal.load().suspects
+        for node_id, keys in batch.keys.items():
+            if names := [format_key(key.key) for key in keys if (key.path, key.digest) in suspects.get(node_id, ())]:
+                raise DegradedClusterError(
+                    f"a service went down on node {node_id} when another member got the change of"
+                    f" {format_names(names)}, so the same change would be no repair",
+                    hint="correct the override, or start the service. If the change was not the cause, or all members"
+                    " need it, give `allow_degraded`",
+                )
 
     def _ask(self, plan: RolloutPlan) -> bool:
         is_confirmed = self.confirm(plan)
@@ -323,7 +336,11 @@ class RolloutRunner:
         self.services.restore_quorum_policy(baseline)
         unsynced_ids = self._sync_after_tasks(batch)
         unread: Mapping[str, Collection[str]] = {}
-        has_succeeded = has_succeeded and not self._has_withdrawn_option(batch)
+        if has_succeeded and self._has_withdrawn_option(batch):
+            has_succeeded = False
+            # The later batches rely on this one's check. A resumed batch has none, because a new plan follows it.
+            if self._report.plan.batches:
+                self._add_errors(PlanChangedError("an option's override changed during its batch", hint=RETRY_HINT))
         if has_succeeded:
             try:
                 self.services.revive(batch, unrepaired)
@@ -345,9 +362,8 @@ class RolloutRunner:
 
         if result is not None:
             self.tracker.record_batch(batch, self.transactions.find_history_id(result.id), healthy_ids, unread)
-        for node_id in down_before.keys() - request.batch.keys:
-            down[node_id] = down_before[node_id].union(down.get(node_id, ()))
-        self.transactions.journal.save(JournalEntry(None, down))
+        journal = self.transactions.journal
+        journal.save(journal.load().close_batch(request.batch, down))
         self._report_outcome(request.batch, healthy_ids, unread)
 
     def _has_withdrawn_option(self, batch: Batch) -> bool:

@@ -227,11 +227,21 @@ class TestWeakCluster:
         go_back(fuel, result.out)
         assert list_serving(fuel) == [1, 2, 3]
 
-    def test_retry_does_not_give_the_value_to_a_peer_that_it_has_harmed(self, fuel: FuelCloud) -> None:
+    @pytest.mark.parametrize("command", ["status", "sync", "watch --apply", "deploy --yes --noop"])
+    def test_retry_does_not_give_the_value_to_a_peer_that_it_has_harmed(self, fuel: FuelCloud, command: str) -> None:
         fuel.engine.actions["logging"] = lambda _: fuel.get_node(3).stop("nova-scheduler")
         fuel.env.overrides.set("workers", 5, role="controller")
-        assert fuel.env.deploy().errors
-        assert (fuel.cloud.cli("deploy", "--yes").code, fuel.list_batches()) == (ExitCode.UNSAFE, ["1"])
+        output = fuel.cloud.cli("deploy", "--yes").out
+        del fuel.engine.actions["logging"]
+        assert fuel.cloud.cli(*command.split()).code in {ExitCode.OK, ExitCode.PARTIAL}
+        batches = fuel.list_batches()
+        for selection in ([], ["--node", "3"]):
+            assert (fuel.cloud.cli("deploy", "--yes", *selection).code, fuel.list_batches()) == (
+                ExitCode.UNSAFE,
+                batches,
+            )
+        go_back(fuel, output)
+        assert list_serving(fuel) == [1, 2, 3]
 
     def test_broken_member_itself_can_be_deployed(self, fuel: FuelCloud) -> None:
         fuel.get_node(3).stop("heat-api")

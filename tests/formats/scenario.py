@@ -133,7 +133,11 @@ def _add_interrupted_rollout(run: Master) -> None:
     path, options = ("configuration", "nova_config"), frozenset({ServiceOption("nova_config", "DEFAULT/workers")})
     key = ChangedKey(path, path, "", ("top-role-compute",), is_removed=True, dropped_options=options)
     batch, services = Batch({"2": (key,)}, {"2": frozenset({"top-role-compute"})}), frozenset({"nova-compute"})
-    entry = JournalEntry(OpenBatch(batch, {"2": services}, is_noop=False, previous_id=7, id=8), {"1": services})
+    entry = JournalEntry(
+        OpenBatch(batch, {"2": services}, is_noop=False, previous_id=7, id=8),
+        {"1": services},
+        {"1": frozenset({(("debug",), "0" * 16)})},
+    )
     with closing(open_store(f"sqlite:///{run.cli.state}/configdb-sync.sqlite")) as database:
         RolloutJournal(database, 1).save(entry)
 
