@@ -11,6 +11,7 @@ from typing import TypeVar
 from configdb_sync.errors import NodeError
 from configdb_sync.mcollective.outcomes import Rpc
 from configdb_sync.nodes.health import CHECK_SECONDS, CHECKS, HealthSample, parse_health
+from configdb_sync.nodes.option_lines import FileOptions, OptionName, build_file_arguments, parse_option_lines
 from configdb_sync.nodes.remote.agents import Agents
 from configdb_sync.nodes.remote.command_output import (
     describe_command_failure,
@@ -58,6 +59,13 @@ class NodeServices:
     ) -> dict[str, Mapping[str, bool] | NodeError]:
         """Return, for each of the programs that runs, whether it started after a file last changed."""
         return self._run("programs", dict.fromkeys(node_ids, (path, *programs)), _parse_programs, self.timeout)
+
+    def read_options(self, options: Mapping[str, Collection[OptionName]]) -> dict[str, FileOptions | NodeError]:
+        """Return what the services' files have for some options, given by node ID, with one request per node (U38)."""
+        arguments = {node_id: build_file_arguments(names) for node_id, names in options.items() if names}
+        return self._run(
+            "options-read", arguments, lambda node_id, lines: parse_option_lines(options[node_id], lines), self.timeout
+        )
 
     def check_options(
         self, resource_type: str, former_type: str, titles: Mapping[str, Collection[str]]

@@ -34,6 +34,8 @@ FUEL_9_0_NAMES = {
 }
 """The resource types that have another name under ``configuration`` in Fuel 9.0."""
 
+_TYPES_BY_9_0_NAME = {old_name: resource_type for resource_type, old_name in FUEL_9_0_NAMES.items()}
+
 _KNOWN_TYPES = frozenset({*OPTION_FILES, *FUEL_9_0_NAMES, *FUEL_9_0_NAMES.values()})
 """Common types, to recognize misspellings of them. Their titles are ``SECTION/OPTION``."""
 
@@ -63,15 +65,21 @@ def is_file_option(option: ServiceOption) -> bool:
     return bool(is_option_type and re.fullmatch(r"[^/]+/.+", option.title) and option.title.isprintable())
 
 
+def parse_option(path: KeyPath) -> ServiceOption | None:
+    """Return the resource that a path under ``configuration`` sets a parameter of, with Puppet's name for its type."""
+    if len(path) < _PARAMETER_DEPTH:
+        return None
+    return ServiceOption(_TYPES_BY_9_0_NAME.get(path[1], path[1]), path[2])
+
+
 def list_options(documents: Documents, key: KeyPath) -> frozenset[ServiceOption]:
     """Return the options at, above or below a key in a node's documents, with Puppet's names for their types."""
-    types_by_old_name = {old_name: resource_type for resource_type, old_name in FUEL_9_0_NAMES.items()}
     prefix = key[: _PARAMETER_DEPTH - 1]
     options = frozenset(
-        ServiceOption(types_by_old_name.get(path[1], path[1]), path[2])
+        option
         for document in documents.values()
         for path, _ in iter_option_leaves(prefix, get_value(document, prefix))
-        if len(path) >= _PARAMETER_DEPTH
+        if (option := parse_option(path))
     )
     return options or _NO_OPTIONS
 

@@ -29,8 +29,8 @@ MAX_ARGUMENT_BYTES = 90_000
 
 _KILL_AFTER_SECONDS = 5
 _STANDALONE_SCRIPTS = frozenset({"read", "chunks", "ruby", "health", "options", "puppet", "quorum"})
-_DAEMON_SCRIPT_PREFIXES = ("health-", "programs", "restart")
-"""These scripts need ``daemons.sh``. The others need ``common.sh``, unless they are standalone."""
+_LIBRARIES = {"health": "daemons", "programs": "daemons", "restart": "daemons", "options": "ini"}
+"""The functions that a script needs, by the first word of its name. The default is ``common.sh``."""
 
 
 @dataclass(frozen=True)
@@ -156,7 +156,7 @@ def count_argument_bytes(argument: str) -> int:
 def load_script(name: str) -> str:
     """Return a script with its shared preamble, stripped of comments, indentation and blank lines."""
     directory = files(__package__) / "scripts"
-    library = "daemons" if name.startswith(_DAEMON_SCRIPT_PREFIXES) else "common"
+    library = _LIBRARIES.get(name.partition("-")[0], "common")
     script_names = ["environment", name] if name in _STANDALONE_SCRIPTS else ["environment", library, name]
     source = "".join((directory / f"{script_name}.sh").read_text(encoding="utf-8") for script_name in script_names)
     return re.sub(r"^(?:[ ]+|[ ]*#.*\n|\n)", "", source, flags=re.MULTILINE)
