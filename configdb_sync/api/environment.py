@@ -172,6 +172,7 @@ class Environment:
         *,
         node: Names | None = None,
         role: Names | None = None,
+        redeploy: bool = False,
         quick: bool = False,
         task: Names | None = None,
         batch: int | str = DEFAULT_BATCH_SIZE,
@@ -185,6 +186,7 @@ class Environment:
 
         Args:
             node, role: Deploy only these nodes. The default is all.
+            redeploy: Run all tasks even on a node that only gets service options, and so needs none (U38).
             quick: Run only the tasks that the changed keys are known to need. Other services may keep the old value.
             task: With ``quick``, also run these tasks, and those that Fuel always runs together with them.
             batch: How many nodes to deploy at once after the clusters and one other node: ``5`` or ``"20%"``.
@@ -196,7 +198,9 @@ class Environment:
         """
         from configdb_sync.api import rollout
 
-        options = rollout.parse_options(quick=quick, task=task, batch=batch, noop=noop, together=together)
+        options = rollout.parse_options(
+            quick=quick, task=task, batch=batch, noop=noop, together=together, redeploy=redeploy
+        )
         request = rollout.RolloutRequest(self.id, parse_selection(node, role), options)
         return rollout.plan_rollout(self.session, request)
 
@@ -205,6 +209,7 @@ class Environment:
         *,
         node: Names | None = None,
         role: Names | None = None,
+        redeploy: bool = False,
         quick: bool = False,
         task: Names | None = None,
         batch: int | str = DEFAULT_BATCH_SIZE,
@@ -218,6 +223,8 @@ class Environment:
         listener: RolloutListener | None = None,
     ) -> RolloutReport:
         """Sync the nodes whose overrides have changed, and have Fuel redeploy them in batches (U34).
+
+        A node that only gets service options runs no task, and gets its old lines back if it fails (U38).
 
         Services may restart. It stops if a task fails, or if what was healthy before a batch no longer is. A batch
         that an interrupted call left behind is finished first. In addition to the arguments of ``plan_rollout``:
@@ -237,7 +244,9 @@ class Environment:
         from configdb_sync.api import rollout
         from configdb_sync.deploy.runner import RolloutListener
 
-        options = rollout.parse_options(quick=quick, task=task, batch=batch, noop=noop, together=together)
+        options = rollout.parse_options(
+            quick=quick, task=task, batch=batch, noop=noop, together=together, redeploy=redeploy
+        )
         return rollout.deploy(
             self.session,
             rollout.RolloutRequest(self.id, parse_selection(node, role), options),

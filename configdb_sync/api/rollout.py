@@ -74,15 +74,16 @@ class Safeguards:
 
 
 def parse_options(
-    *, quick: bool, task: Names | None, batch: int | str, noop: bool, together: Names | None
+    *, quick: bool, task: Names | None, batch: int | str, noop: bool, together: Names | None, redeploy: bool
 ) -> PlanOptions:
     """Validate the arguments of ``Environment.plan_rollout``. Raises ``SettingsError``."""
     extra_tasks = parse_names(task, "task")
     if extra_tasks and not quick:
         raise SettingsError("`task` has no effect, because all tasks run", hint="add `quick`, or leave `task` out")
-    return PlanOptions(
-        BatchSize.parse(batch), quick, extra_tasks, noop, parse_clusters(parse_names(together, "together"))
-    )
+    if redeploy and quick:
+        raise SettingsError("`redeploy` runs all tasks, and `quick` only some", hint="give only one of them")
+    clusters = parse_clusters(parse_names(together, "together"))
+    return PlanOptions(BatchSize.parse(batch), quick, extra_tasks, noop, clusters, redeploy)
 
 
 def plan_rollout(session: Session, request: RolloutRequest) -> RolloutPlan:
@@ -91,7 +92,8 @@ def plan_rollout(session: Session, request: RolloutRequest) -> RolloutPlan:
         plan = target.plan()
         if target.transactions is None:
             return replace(plan, is_deployed_known=False)
-        return replace(plan, warnings=(*target.transactions.list_warnings(), *plan.warnings))
+        runs_tasks = plan.runs_tasks or not plan.batches
+        return replace(plan, warnings=(*target.transactions.list_warnings(runs_tasks=runs_tasks), *plan.warnings))
 
 
 def deploy(

@@ -39,7 +39,7 @@ from configdb_sync.deploy.text import (
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import KeyedOutput
 from configdb_sync.sync.render.outputs import ProblemOutput
-from configdb_sync.sync.render.wording import format_count
+from configdb_sync.sync.render.wording import format_count, format_node_ids
 
 
 class ChangedKeyOutput(KeyedOutput, frozen=True):
@@ -53,14 +53,18 @@ class ChangedKeyOutput(KeyedOutput, frozen=True):
 
 
 class BatchOutput(Struct, frozen=True):
-    """The nodes of one transaction. ``tasks`` are by node ID or ``master``, and null if all tasks run."""
+    """Nodes that are deployed at once. A ``direct`` batch runs no task.
+
+    In another one, ``tasks`` are by node ID or ``master``, and null if all tasks run.
+    """
 
     nodes: list[str]
     tasks: dict[str, list[str]] | None
+    direct: bool
 
 
 class RolloutPlanOutput(Struct, frozen=True):
-    """What ``deploy`` would do. ``together``, ``not_quick`` and ``left_out`` have reasons by node ID."""
+    """What ``deploy`` would do. The fields from ``together`` to ``left_out`` have reasons by node ID."""
 
     environment: int
     noop: bool
@@ -68,6 +72,7 @@ class RolloutPlanOutput(Struct, frozen=True):
     keys: list[ChangedKeyOutput]
     batches: list[BatchOutput]
     together: dict[str, str]
+    needs_tasks: dict[str, str]
     not_quick: dict[str, str]
     left_out: dict[str, str]
     postponed: list[str]
@@ -90,10 +95,12 @@ class RolloutPlanOutput(Struct, frozen=True):
                 BatchOutput(
                     batch.node_ids,
                     None if batch.tasks is None else {node: sorted(tasks) for node, tasks in batch.tasks.items()},
+                    batch.is_direct,
                 )
                 for batch in plan.batches
             ],
             together=dict(plan.together_reasons),
+            needs_tasks=dict(plan.task_reasons),
             not_quick=dict(plan.complete_reasons),
             left_out=dict(plan.left_out),
             postponed=list(plan.postponed_ids),
@@ -105,7 +112,8 @@ class RolloutPlanOutput(Struct, frozen=True):
 class RolloutReportOutput(Struct, frozen=True):
     """What ``deploy`` did. ``syncs`` are run IDs.
 
-    Each planned node is ``deployed``, ``not_started``, or has keys that are ``undeployed`` although its batch began.
+    Each planned node is ``deployed``, ``rolled_back``, ``not_started``, or has keys that are ``undeployed`` although
+    its batch began.
     """
 
     exit_code: int
@@ -115,6 +123,7 @@ class RolloutReportOutput(Struct, frozen=True):
     transactions: list[TransactionResult]
     deployed: list[str]
     undeployed: dict[str, list[list[str]]]
+    rolled_back: list[str]
     not_started: list[str]
     notes: list[str]
     checked: list[str]
@@ -133,6 +142,7 @@ class RolloutReportOutput(Struct, frozen=True):
             transactions=list(report.transactions),
             deployed=list(report.deployed_ids),
             undeployed={node_id: list(map(list, keys)) for node_id, keys in report.undeployed.items()},
+            rolled_back=list(report.rolled_back_ids),
             not_started=report.unstarted_ids,
             notes=list(report.notes),
             problems=list(map(ProblemOutput.from_error, report.problems)),
@@ -158,6 +168,9 @@ class _ProgressPrinter(RolloutListener):
     def on_batch_start(self, batch: Batch, number: int, count: int) -> None:
         show_notes([f"Batch {number} of {count}: {format_batch(batch)}"])
 
+    def on_rollback(self, batch: Batch) -> None:
+        show_notes([f"Putting the old lines back on {format_node_ids(batch.node_ids)}"])
+
     def on_progress(self, transaction: TransactionResult) -> None:
         if transaction.is_resumed and self.running_id != transaction.id:
             show_notes([f"Following transaction {transaction.id}, which an earlier call started"])
@@ -182,6 +195,7 @@ class _ProgressPrinter(RolloutListener):
 @command("deploy", example="configdb-sync deploy --node 3")
 @with_environment(*PLAN_SETTINGS, "wait", "keep_runs", "manifests", source=True)
 @selection_options
+@click.option("--redeploy", is_flag=True, help="Run all tasks, even to set a service option.")
 @click.option("--quick", is_flag=True, help="Run fewer tasks. Other services may keep the old value.")
 @target_option(
     "--task", multiple=True, metavar="LIST", callback=split_names, help="With --quick, also run these tasks."
@@ -215,6 +229,7 @@ def deploy(
     *,
     node: tuple[str, ...] | None,
     role: tuple[str, ...] | None,
+    redeploy: bool,
     quick: bool,
     task: tuple[str, ...] | None,
     batch: str,
@@ -230,17 +245,18 @@ def deploy(
 ) -> ExitCode:
     """Redeploy the nodes whose overrides have changed.
 
-    Shows the plan and asks for confirmation. Then syncs and redeploys one controller at a time, one other node, and
-    the rest in batches. Services may restart. Stops if a task fails, or if what was healthy before no longer is.
+    Shows the plan and asks. Then deploys one controller at a time, one other node, and the rest in batches. Service
+    options need no task of Fuel. Services may restart. Stops if a task or a health check fails.
 
-    After an interruption, run it again: it follows the same transaction. Exits with 3 if a selected key stays
-    undeployed.
+    After an interruption, run it again. Exits with 3 if a key stays undeployed.
     """
     if yes and dry_run:
         raise SettingsError("--yes cannot be combined with --dry-run", hint="give only one of them")
     is_text = output_format == "text"
     if dry_run:
-        plan = env.plan_rollout(node=node, role=role, quick=quick, task=task, batch=batch, together=together, noop=noop)
+        plan = env.plan_rollout(
+            node=node, role=role, redeploy=redeploy, quick=quick, task=task, batch=batch, together=together, noop=noop
+        )
         if is_text:
             show_escaped_lines(render_rollout_plan(plan))
         else:
@@ -257,6 +273,7 @@ def deploy(
         report = env.deploy(
             node=node,
             role=role,
+            redeploy=redeploy,
             quick=quick,
             task=task,
             batch=batch,

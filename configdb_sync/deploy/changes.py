@@ -9,6 +9,7 @@ from functools import cache, cached_property
 from configdb_sync.common.jsonvalues import ABSENT, find_changed_paths
 from configdb_sync.common.masking import Masker, contains_mask
 from configdb_sync.common.names import CONFIGURATION_KEY
+from configdb_sync.deploy import direct
 from configdb_sync.deploy.planning import ChangedKey, NodeChanges, NodeCondition, SecretDigests
 from configdb_sync.deploy.tracker import DeploymentTracker
 from configdb_sync.deploy.tracking import NodeKeys, add_sync
@@ -20,6 +21,7 @@ from configdb_sync.overrides.derived_values import GLOBALS
 from configdb_sync.overrides.ledger import compute_digest
 from configdb_sync.overrides.manager import OverrideManager
 from configdb_sync.overrides.node_data import Documents
+from configdb_sync.overrides.option_values import list_wanted_options
 from configdb_sync.overrides.rendering import Rendering, render
 from configdb_sync.overrides.rule_readers import list_reading_tasks
 from configdb_sync.overrides.rules import RuleSet, select_active_rules
@@ -75,6 +77,7 @@ class ChangeFinder:
             changes[node.id] = replace(
                 changes[node.id], keys=keys, is_pending=is_pending, warnings=warnings, changed_names=names
             )
+            changes[node.id] = self._add_options(changes[node.id], rendering, masker)
         # Nodes are too large to keep in memory, so they are read again if a secret has changed.
         for rendering in _render(manager, rule_set, nodes if secret_keys else (), {key[0] for key in secret_keys}):
             node_id = rendering.data.node.id
@@ -89,6 +92,23 @@ class ChangeFinder:
             is_pending = not condition.obstacle or bool(select_active_rules(rule_set.rules, node, manager.now))
             changes[node.id] = NodeChanges(node, (), condition=condition, is_pending=is_pending)
         return list(changes.values())
+
+    def _add_options(self, changes: NodeChanges, rendering: Rendering, masker: Masker) -> NodeChanges:
+        """Return a node's changes with what they want in the services' files, and whether that needs Fuel's tasks."""
+        options = {option for key in changes.keys for option in key.options}
+        if not options:
+            return changes
+        wanted = {option: entry for option, entry in list_wanted_options(rendering).items() if option in options}
+        data_obstacle = self._release_obstacle or direct.find_data_obstacle(rendering.effective, masker)
+        direct_obstacle = data_obstacle or direct.find_key_obstacle(changes.keys, wanted)
+        return replace(changes, wanted_options=wanted, direct_obstacle=direct_obstacle, data_obstacle=data_obstacle)
+
+    @cached_property
+    def _release_obstacle(self) -> str | None:
+        if self.nailgun is None:
+            return None
+        tasks = self.nailgun.get_deployment_tasks(self.tracker.environment_id)
+        return direct.find_release_obstacle([task.id for task in tasks])
 
     def _find_changed_keys(self, rendering: Rendering, tracked: NodeKeys, masker: Masker) -> Iterator[ChangedKey]:
         """Yield the keys that would be undeployed after a sync of the node."""

@@ -26,7 +26,7 @@ HAZARDS = (
         _NETWORK_ROLES,
         ("neutron.conf:*", "l3_agent.ini:*", "dhcp_agent.ini:*"),
         f"restarts the L3 or DHCP agent; from 9.2 on, Fuel restarts both for any change of neutron.conf."
-        f" {_LOST_TRAFFIC}. If Fuel does not restart an agent, the rollout stops at that node, unless you give"
+        f" {_LOST_TRAFFIC}. The rollout itself restarts them only if you give"
         " --allow-agent-restart",
     ),
     # The tasks that write neutron.conf and the agents' own files read these keys.

@@ -218,7 +218,9 @@ def _find_unstable(
     return items - {item for item, mark in current.healthy.items() if previous.healthy.get(item) == mark}
 
 
-def describe_stopped(stopped: Mapping[str, frozenset[str] | NodeError]) -> Iterator[RolloutFailedError]:
+def describe_stopped(
+    stopped: Mapping[str, frozenset[str] | NodeError], *, is_rollback: bool = False
+) -> Iterator[RolloutFailedError]:
     """Yield the errors for a result of ``find_stopped``."""
     node_ids_by_items = defaultdict(list)
     for node_id, result in stopped.items():
@@ -226,8 +228,9 @@ def describe_stopped(stopped: Mapping[str, frozenset[str] | NodeError]) -> Itera
             yield build_node_error(node_id, "check the services", result)
         else:
             node_ids_by_items[result].append(node_id)
+    remark = "even after the rollback" if is_rollback else "but healthy before the deployment"
     for items, node_ids in node_ids_by_items.items():
         yield ServiceStoppedError(
-            f"down on {format_node_ids(node_ids)}, but healthy before the deployment: {format_names(sorted(items))}",
+            f"down on {format_node_ids(node_ids)}, {remark}: {format_names(sorted(items))}",
             hint="see the service's log there. If the stop is intended, name it in `allow_stop`",
         )

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from dataclasses import dataclass, field
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 import msgspec
@@ -18,12 +18,13 @@ from configdb_sync.store.schema import ROLLOUTS
 
 @dataclass(frozen=True)
 class OpenBatch:
-    """A batch whose transaction was requested, and whose outcome has not been dealt with.
+    """A batch that has begun, and whose outcome has not been dealt with.
 
     Attributes:
         services: The health items that must be healthy afterward, by ID of the nodes that can be checked.
         previous_id: The newest transaction before the request, or 0.
-        id: The transaction. None until Nailgun has responded.
+        id: The transaction. None until Nailgun has responded, and for a direct batch.
+        is_rolling_back: It is direct and has failed. ``batch`` has the nodes that must get their old lines back.
     """
 
     batch: Batch
@@ -31,6 +32,12 @@ class OpenBatch:
     is_noop: bool
     previous_id: int
     id: int | None = None
+    is_rolling_back: bool = False
+
+    def select(self, node_ids: Collection[str]) -> OpenBatch:
+        """Return it with only those of its nodes and their peers that are in ``node_ids``."""
+        services = {node_id: items for node_id, items in self.services.items() if node_id in node_ids}
+        return replace(self, batch=self.batch.select(node_ids), services=services)
 
 
 @dataclass(frozen=True)
@@ -48,6 +55,13 @@ class JournalEntry:
     stopped_services: Mapping[str, frozenset[str]] = field(default_factory=dict)
     suspects: Mapping[str, frozenset[tuple[KeyPath, str]]] = field(default_factory=dict)
 
+    @property
+    def open_transaction(self) -> OpenBatch | None:
+        """The open batch, if it is one that Fuel runs."""
+        if self.open_batch is None or self.open_batch.batch.is_direct:
+            return None
+        return self.open_batch
+
     def replace_stopped(self, stopped_services: Mapping[str, frozenset[str]]) -> JournalEntry:
         """Return the entry with other ``stopped_services``. A node that is well again has no suspects."""
         suspects = {node_id: keys for node_id, keys in self.suspects.items() if node_id in stopped_services}
@@ -63,6 +77,15 @@ class JournalEntry:
             if node_id not in batch.keys:
                 suspects[node_id] = batch_keys.union(suspects.get(node_id, ()))
         return JournalEntry(suspects=suspects).replace_stopped(stopped)
+
+    def close_rollback(self, request: OpenBatch, down: Mapping[str, frozenset[str]]) -> JournalEntry:
+        """Like ``close_batch``. A peer that the batch had harmed may have recovered too."""
+        unchecked = {
+            node_id: rest
+            for node_id, items in self.stopped_services.items()
+            if (rest := items.difference(request.services.get(node_id, ())))
+        }
+        return self.replace_stopped(unchecked).close_batch(request.batch, down)
 
 
 @dataclass(frozen=True)

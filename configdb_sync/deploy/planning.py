@@ -7,7 +7,8 @@ import math
 import re
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+from enum import IntEnum, auto
 from functools import cache, partial
 from typing import NamedTuple
 
@@ -20,6 +21,7 @@ from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.nailgun.model import MASTER_UID
 from configdb_sync.overrides.derived_values import GLOBALS_TASK
+from configdb_sync.overrides.option_values import WantedOption
 from configdb_sync.overrides.service_options import ServiceOption, is_file_option
 from configdb_sync.readers.model import ReaderMap
 from configdb_sync.sync.render.wording import format_node_ids, group_by_line
@@ -55,6 +57,12 @@ class PlanOptions:
     extra_tasks: tuple[str, ...] = ()
     is_noop: bool = False
     together: frozenset[ClusterKind] = frozenset()
+    is_redeployment: bool = False
+
+    @property
+    def allows_direct(self) -> bool:
+        """Whether a node may run no task at all. It is false if the operator has asked for tasks."""
+        return not (self.is_redeployment or self.is_noop or self.extra_tasks)
 
 
 @dataclass(frozen=True)
@@ -124,6 +132,9 @@ class NodeChanges:
         is_pending: A sync may change an overridden key, even if ``keys`` is empty.
         warnings: Why some of its overrides have no effect.
         changed_names: The single keys and options that change, with secrets masked. A rule on a mapping has several.
+        wanted_options: What the services' files should have for the options under ``keys``.
+        direct_obstacle: Why writing those options would not replace Fuel's tasks. See ``direct``.
+        data_obstacle: Why those tasks may not write them either.
     """
 
     node: Node
@@ -133,6 +144,9 @@ class NodeChanges:
     is_pending: bool = False
     warnings: tuple[str, ...] = ()
     changed_names: tuple[str, ...] = ()
+    wanted_options: Mapping[ServiceOption, WantedOption] = field(default_factory=dict, repr=False)
+    direct_obstacle: str | None = None
+    data_obstacle: str | None = None
 
     @property
     def paths(self) -> tuple[KeyPath, ...]:
@@ -149,17 +163,28 @@ class NodeChanges:
 
 @dataclass(frozen=True)
 class Batch:
-    """The nodes of one transaction.
+    """The nodes that are deployed at once.
 
     Attributes:
         keys: The changed keys by node ID.
         tasks: The tasks of a quick batch by node ID, or ``master``, apart from the plugin's own. None means all.
         is_control_plane: The nodes are controllers, or have one of their tags.
+        is_direct: It runs no task. Its options are written to the services' files directly (U38).
     """
 
     keys: Mapping[str, tuple[ChangedKey, ...]]
     tasks: Mapping[str, frozenset[str]] | None = None
     is_control_plane: bool = False
+    is_direct: bool = False
+
+    def select(self, node_ids: Collection[str]) -> Batch:
+        """Return the batch with only those of its nodes that are in ``node_ids``."""
+        return replace(self, keys={node_id: self.keys[node_id] for node_id in self.node_ids if node_id in node_ids})
+
+    @property
+    def options(self) -> dict[str, set[ServiceOption]]:
+        """The service options under the keys, by node ID."""
+        return {node_id: {option for key in keys for option in key.options} for node_id, keys in self.keys.items()}
 
     @property
     def node_ids(self) -> list[str]:
@@ -177,7 +202,7 @@ class RolloutPlan:
     """What ``deploy`` would do.
 
     Attributes:
-        batches: The transactions, in order. A sync of its nodes precedes and follows each.
+        batches: In order. A sync of its nodes precedes each.
         complete_reasons: By node ID, why a node runs all tasks although a quick rollout was requested.
         left_out: The selected nodes that need a deployment or a sync but cannot get it, each with the reason.
         postponed_ids: The nodes that need a deployment, but were not selected.
@@ -186,6 +211,8 @@ class RolloutPlan:
         members: The clustered roles of all nodes that have one, by node ID. See ``clusters``.
         together_reasons: By node ID, why a member of a cluster shares its batch with others.
         errors: Why the plan must not be carried out.
+        task_reasons: By node ID, why a node on which an option is set runs Fuel's tasks.
+        listed_options: The options that get several values, each with one of its nodes.
     """
 
     environment: int
@@ -200,10 +227,17 @@ class RolloutPlan:
     members: Mapping[str, frozenset[str]] = field(default_factory=dict)
     together_reasons: Mapping[str, str] = field(default_factory=dict)
     errors: tuple[str, ...] = ()
+    task_reasons: Mapping[str, str] = field(default_factory=dict)
+    listed_options: Mapping[ServiceOption, str] = field(default_factory=dict)
+
+    @property
+    def runs_tasks(self) -> bool:
+        """Whether any batch is a transaction in Fuel."""
+        return not all(batch.is_direct for batch in self.batches)
 
     @property
     def keys(self) -> dict[str, tuple[ChangedKey, ...]]:
-        """The changed keys of the nodes that run tasks, by node ID in natural order."""
+        """The changed keys of the nodes in the batches, by node ID in natural order."""
         keys = {node_id: node_keys for batch in self.batches for node_id, node_keys in batch.keys.items()}
         return {node_id: keys[node_id] for node_id in sorted(keys, key=natural_sort_key)}
 
@@ -213,9 +247,18 @@ class RolloutPlan:
 
     def _list_effects(self) -> set[tuple[str, object]]:
         effects: set[tuple[str, object]] = {(node_id, None) for node_id in self.complete_reasons}
+        effects.update((node_id, batch.is_direct) for batch in self.batches for node_id in batch.keys)
         effects.update((node_id, key.effect) for node_id, keys in self.keys.items() for key in keys)
         task_lists = (item for batch in self.batches for item in (batch.tasks or {}).items())
         return effects.union((node_id, task) for node_id, tasks in task_lists for task in tasks)
+
+
+class _Method(IntEnum):
+    """How a node is deployed. Outside the clusters, the batches have this order."""
+
+    COMPLETE = auto()
+    QUICK = auto()
+    DIRECT = auto()
 
 
 class _Group(NamedTuple):
@@ -255,15 +298,19 @@ def build_plan(
     postponed_ids = due_ids - {changes.node.id for changes in selected}
 
     groups, others = _group_members(planned, options)
-    quick_map = reader_map if options.is_quick else None
+    direct_ids, task_reasons = _choose_direct_nodes(planned, groups, options)
+    methods = {changes.node.id: _Method.COMPLETE for changes in planned}
     complete_reasons = {}
-    if quick_map:
+    if options.is_quick and reader_map:
         planned_roles = {role for changes in planned for role in changes.node.roles}
-        quick.check_tasks(quick_map, options.extra_tasks, planned_roles if planned else None)
-        complete_reasons = _find_complete_reasons(planned, groups, quick_map)
+        quick.check_tasks(reader_map, options.extra_tasks, planned_roles if planned else None)
+        with_tasks = [changes for changes in planned if changes.node.id not in direct_ids]
+        complete_reasons = _find_complete_reasons(with_tasks, groups, reader_map)
+        methods |= dict.fromkeys(methods.keys() - complete_reasons.keys(), _Method.QUICK)
+    methods |= dict.fromkeys(direct_ids, _Method.DIRECT)
     node_lists = [group.nodes for group in groups]
-    node_lists += _split_into_batches(others, options.batch_size, complete_reasons)
-    batches = tuple(_build_batch(node_list, quick_map, complete_reasons, options) for node_list in node_lists)
+    node_lists += _split_into_batches(others, options.batch_size, methods)
+    batches = tuple(_build_batch(group, methods[group[0].node.id], reader_map, options) for group in node_lists)
 
     members = {changes.node.id: roles for changes in nodes if (roles := list_clustered_roles(changes.node))}
     warnings = group_by_line((changes.node.id, warning) for changes in selected for warning in changes.warnings)
@@ -286,7 +333,33 @@ def build_plan(
         members=members,
         together_reasons={changes.node.id: group.reason for group in groups if group.reason for changes in group.nodes},
         errors=tuple(group.error for group in groups if group.error),
+        task_reasons=task_reasons,
+        listed_options={
+            option: changes.node.id
+            for changes in planned
+            for option, wanted in changes.wanted_options.items()
+            if len(wanted.texts) > 1
+        },
     )
+
+
+def _choose_direct_nodes(
+    nodes: Sequence[NodeChanges], groups: Sequence[_Group], options: PlanOptions
+) -> tuple[set[str], dict[str, str]]:
+    """Return the nodes that need no task, and why each of the other nodes with an option to set does."""
+    candidates = [changes for changes in nodes if changes.wanted_options and options.allows_direct]
+    reasons = {}
+    for changes in candidates:
+        if changes.condition.has_failed:
+            reasons[changes.node.id] = "the last deployment failed"
+        elif changes.direct_obstacle:
+            reasons[changes.node.id] = changes.direct_obstacle
+    direct_ids = {changes.node.id for changes in candidates} - reasons.keys()
+    for group in groups:
+        node_ids = {changes.node.id for changes in group.nodes}
+        if not node_ids <= direct_ids:
+            reasons |= dict.fromkeys(sorted(node_ids & direct_ids), "another node of its batch runs tasks")
+    return direct_ids - reasons.keys(), reasons
 
 
 def _group_members(nodes: Sequence[NodeChanges], options: PlanOptions) -> tuple[list[_Group], list[NodeChanges]]:
@@ -356,33 +429,34 @@ def _find_complete_reasons(
 
 
 def _split_into_batches(
-    nodes: Sequence[NodeChanges], size: BatchSize, complete_ids: Collection[str]
+    nodes: Sequence[NodeChanges], size: BatchSize, methods: Mapping[str, _Method]
 ) -> Iterator[list[NodeChanges]]:
-    """Yield one node, and then the rest. No batch mixes quick and complete deployments."""
+    """Yield one node, and then the rest. The nodes of a batch have the same method."""
     # A node that has failed goes first, so that a second attempt puts no other node at risk.
     ordered = sorted(
         nodes,
         key=lambda changes: (
             not changes.condition.has_failed,
-            changes.node.id not in complete_ids,
+            methods[changes.node.id],
             natural_sort_key(changes.node.id),
         ),
     )
     if ordered:
         yield ordered[:1]
     count = size.resolve(len(ordered))
-    for _, same_kind in itertools.groupby(ordered[1:], key=lambda changes: changes.node.id in complete_ids):
+    for _, same_kind in itertools.groupby(ordered[1:], key=lambda changes: methods[changes.node.id]):
         group = list(same_kind)
         yield from (group[start : start + count] for start in range(0, len(group), count))
 
 
 def _build_batch(
-    nodes: Sequence[NodeChanges], quick_map: ReaderMap | None, complete_ids: Collection[str], options: PlanOptions
+    nodes: Sequence[NodeChanges], method: _Method, reader_map: ReaderMap | None, options: PlanOptions
 ) -> Batch:
     tasks = None
-    if quick_map and nodes[0].node.id not in complete_ids:
-        tasks = _choose_quick_tasks(nodes, quick_map, options)
-    return Batch({changes.node.id: changes.keys for changes in nodes}, tasks, CONTROL_PLANE.includes(nodes[0].node))
+    if reader_map and method is _Method.QUICK:
+        tasks = _choose_quick_tasks(nodes, reader_map, options)
+    keys = {changes.node.id: changes.keys for changes in nodes}
+    return Batch(keys, tasks, CONTROL_PLANE.includes(nodes[0].node), is_direct=method is _Method.DIRECT)
 
 
 def _choose_quick_tasks(

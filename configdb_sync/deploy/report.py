@@ -212,6 +212,7 @@ class RolloutReport:
         checked: The checks that the nodes have passed.
         not_checked: What is beyond those checks.
         way_back: How to revert it, if it has stopped halfway.
+        rolled_back_ids: The nodes of a failed direct batch that have their old lines, and are healthy again (U38).
     """
 
     plan: RolloutPlan
@@ -226,6 +227,7 @@ class RolloutReport:
     checked: tuple[str, ...] = ()
     not_checked: tuple[str, ...] = ()
     way_back: str | None = None
+    rolled_back_ids: tuple[str, ...] = ()
 
     @property
     def problems(self) -> tuple[ConfigDBSyncError, ...]:
@@ -234,8 +236,8 @@ class RolloutReport:
 
     @property
     def unstarted_ids(self) -> list[str]:
-        """The planned nodes on which no task has run."""
-        started_ids = {*self.deployed_ids, *self.undeployed}
+        """The planned nodes whose batch has not begun."""
+        started_ids = {*self.deployed_ids, *self.undeployed, *self.rolled_back_ids}
         return [] if self.plan.is_noop else [node_id for node_id in self.plan.keys if node_id not in started_ids]
 
     @property

@@ -1,4 +1,6 @@
-"""The flow of a rollout: resume, plan, confirm, and then sync, run and check each batch (U34, U37).
+"""The flow of a rollout: resume, plan, confirm, and then sync, run and check each batch (U34, U37, U38).
+
+A batch is either a transaction in Fuel, or *direct*: it then only writes service options, and undoes that if it fails.
 
 Only the open batch is recorded. What remains to be done after an interruption follows from a new plan.
 """
@@ -8,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
-from typing import Protocol
+from typing import NamedTuple, Protocol
 
 from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import format_names, natural_sort_key
@@ -23,6 +25,7 @@ from configdb_sync.deploy.report import (
     RolloutFailedError,
     RolloutReport,
     TransactionResult,
+    build_node_error,
 )
 from configdb_sync.deploy.services import ServiceSupervisor
 from configdb_sync.deploy.tracker import DeploymentTracker
@@ -46,6 +49,9 @@ class RolloutListener:
     def on_batch_start(self, batch: Batch, number: int, count: int) -> None:
         """Handle the start of a batch. ``number`` counts from 1 to ``count``."""
 
+    def on_rollback(self, batch: Batch) -> None:
+        """Handle the start of a rollback. ``batch`` has the nodes that get their old lines back."""
+
     def on_progress(self, transaction: TransactionResult) -> None:
         """Handle the current state of a transaction. Called every few seconds, and when it has ended."""
 
@@ -64,6 +70,20 @@ class RolloutTarget(Protocol):
 
     def refresh(self) -> None:
         """Bring the keys' status and the findings up to date."""
+
+
+class _Verdict(NamedTuple):
+    """How a batch has ended.
+
+    Attributes:
+        healthy_ids: The nodes on which every step has succeeded.
+        down: The health items that are no longer healthy, by ID of the batch's nodes and their peers.
+        unread: The resource types whose options a program may still lack, by node ID.
+    """
+
+    healthy_ids: set[str]
+    down: Mapping[str, frozenset[str]]
+    unread: Mapping[str, Collection[str]]
 
 
 @dataclass
@@ -123,7 +143,8 @@ class RolloutRunner:
         with suppress(ConfigDBSyncError):
             down = self.transactions.journal.load().stopped_services
             causes = self.target.find_causes(suspect_keys)
-        return describe_way_back(causes, list(self._iter_way_back_arguments(down)))
+        is_rolled_back = not down and bool(self._report.rolled_back_ids) and not self._report.undeployed
+        return describe_way_back(causes, list(self._iter_way_back_arguments(down)), is_rolled_back=is_rolled_back)
 
     def _iter_way_back_arguments(self, down: Mapping[str, frozenset[str]]) -> Iterator[str]:
         """Yield the arguments with which ``deploy`` is not refused, and cannot reach a node that is still untouched."""
@@ -169,8 +190,9 @@ class RolloutRunner:
         if self._report.errors or not (plan.batches or plan.pending_ids):
             return
         self.transactions.list_plugin_tasks()  # It raises if the plugin is not enabled.
-        self.transactions.check_idle()
+        self.transactions.check_idle(runs_tasks=plan.runs_tasks)
         self._check_safe(plan, plan.batches)
+        self.services.check_lists(plan.listed_options)
         if not self._ask(plan):
             return
         # The later batches are synced in their turn, so that a failure leaves their files as they are.
@@ -205,6 +227,9 @@ class RolloutRunner:
         probed_ids = [node_id for batch in batches for node_id in batch.node_ids if PROBE_ITEM in down.get(node_id, ())]
         if probed_ids and not plan.is_noop and self._is_probe_missing:
             raise UnsafeError(_describe_missing_probe(probed_ids), hint=_MISSING_PROBE_HINT)
+        for batch in batches:
+            if batch.is_direct:
+                self.services.check_restartable(batch)
         has_member = any(node_id in plan.members for batch in batches for node_id in batch.keys)
         if has_member and not plan.is_noop and not self.allow_degraded:
             self._check_not_suspect(batches[0])
@@ -229,12 +254,18 @@ class RolloutRunner:
 
     def _start(self, batch: Batch, *, noop: bool) -> OpenBatch:
         self.check_lock()
-        self.transactions.check_idle()
+        self.transactions.check_idle(runs_tasks=not batch.is_direct)
         self.target.refresh()  # If the sync could not reach Nailgun, the transaction would not count as later than it.
         self._check_unchanged(batch)
         if noop:
             return self.transactions.start(batch, {}, self.masker, noop=True)
         expected = self._take_baseline(batch)
+        if batch.is_direct:
+            # A resumed batch must not take its own lines for the old ones, so they are kept before it is opened.
+            self.services.save_options(batch)
+            request = OpenBatch(batch, expected, is_noop=False, previous_id=0)
+            self.transactions.save(request)
+            return request
         if any(key.dropped_options for keys in batch.keys.values() for key in keys):
             self._set_outcome(batch, batch.keys)
             self.services.remove_options(batch)
@@ -270,22 +301,30 @@ class RolloutRunner:
                 reason = changes.condition.obstacle if changes else "the node has left the environment"
                 raise RolloutFailedError(str(reason), node=node_id, hint=RETRY_HINT)
             is_confirmed = {key.effect for key in changes.keys} <= {key.effect for key in batch.keys[node_id]}
-            if not is_confirmed or (batch.is_quick and changes.condition.has_failed):
+            needs_all_tasks = changes.condition.has_failed and (batch.is_quick or batch.is_direct)
+            if not is_confirmed or needs_all_tasks or (batch.is_direct and changes.direct_obstacle):
                 raise PlanChangedError(
                     f"the overrides or the status of node {node_id} have changed since the plan was confirmed",
                     hint=RETRY_HINT,
                 )
 
     def _finish(self, request: OpenBatch, *, is_resumed: bool) -> None:
-        """Follow a transaction and look at its result. If a step raises, the next call repeats them all."""
+        """Bring an open batch to its end. Each step can be repeated, so the next call starts over if one raises."""
+        self._begun_keys |= request.batch.keys
+        if not request.is_noop:
+            self._set_outcome(request.batch, request.batch.keys)
+        if request.batch.is_direct:
+            self._finish_direct(request, is_resumed=is_resumed)
+        else:
+            self._finish_transaction(request, is_resumed=is_resumed)
+
+    def _finish_transaction(self, request: OpenBatch, *, is_resumed: bool) -> None:
+        """Follow a transaction, and look at its result."""
 
         def report_progress(result: TransactionResult) -> None:
             self._has_started = True
             self.listener.on_progress(replace(result, is_resumed=is_resumed))
 
-        self._begun_keys |= request.batch.keys
-        if not request.is_noop:
-            self._set_outcome(request.batch, request.batch.keys)
         result = self.transactions.follow(request, self.masker, report_progress)
         if result is not None:
             transactions = (*self._report.transactions, replace(result, is_resumed=is_resumed))
@@ -306,85 +345,151 @@ class RolloutRunner:
             self._add_errors(RolloutFailedError(f"transaction {request.id} was deleted", hint=RETRY_HINT))
         if request.is_noop and (result is None or result.is_noop):
             self.transactions.save(None)
-        else:
-            has_succeeded = bool(result and request.id and not self._report.errors)
-            self._inspect(request, result, set(conditions), has_succeeded=has_succeeded)
+            return
 
-    def _inspect(
-        self, request: OpenBatch, result: TransactionResult | None, existing_ids: set[str], *, has_succeeded: bool
-    ) -> None:
-        """Finish a batch whose tasks may have run, and close it. ``existing_ids`` are the environment's nodes.
+        has_succeeded = bool(result and request.id and not self._report.errors)
+        remaining = request.select(conditions)
+        self.services.restore_quorum_policy(remaining.services)
+        unsynced_ids = self._sync_after_tasks(remaining.batch)
+        unread = self._activate_options(remaining) if has_succeeded else None
+        verdict = self._inspect(remaining, unread, unsynced_ids)
+        if result is not None:
+            history_id = self.transactions.find_history_id(result.id)
+            self.tracker.record_batch(remaining.batch, history_id, verdict.healthy_ids, verdict.unread)
+        self._close(request.batch, verdict.down)
+        self._report_outcome(request.batch, verdict.healthy_ids, verdict.unread)
 
-        A node's keys count as deployed only if every step succeeds there. The health check also follows failed tasks,
-        because those are the likeliest to leave a service down. Each step can be repeated, and the batch is closed
-        last, so that a killed rollout resumes here.
-        """
-        node_ids = existing_ids.intersection(request.batch.keys)
-        keys = {node_id: request.batch.keys[node_id] for node_id in sorted(node_ids, key=natural_sort_key)}
-        batch = replace(request.batch, keys=keys)
-        baseline = {
-            node_id: items - {PROBE_ITEM}
-            for node_id, items in request.services.items()
-            if node_id in existing_ids and items - {PROBE_ITEM}
-        }
+    def _finish_direct(self, request: OpenBatch, *, is_resumed: bool) -> None:
+        """Write a batch's options, restart their readers, check the nodes, and roll back those that have failed."""
+        if is_resumed:
+            self.transactions.check_idle(runs_tasks=False)
+        self._has_started = True
+        request = request.select(self.transactions.find_conditions())
+        if request.is_rolling_back:
+            self._add_errors(RolloutFailedError("an interrupted rollout had failed, and had begun to roll back"))
+            self._roll_back(request)
+            return
+
+        batch = request.batch
+        verdict = self._inspect(request, self._activate_options(request))
+        passed_ids = verdict.healthy_ids
+        # Controllers share a batch only if they must agree, so they also go back together.
+        if batch.is_control_plane and passed_ids != batch.keys.keys():
+            passed_ids = set()
+        rollback = None
+        if failed_ids := batch.keys.keys() - passed_ids:
+            rollback = replace(request.select(failed_ids | request.services.keys() - passed_ids), is_rolling_back=True)
+
+        self.tracker.record_options(batch.select(passed_ids), verdict.unread)
+        self._close(batch, verdict.down, rollback)
+        if rollback:
+            self._roll_back(rollback)
+        self._report_outcome(batch.select(passed_ids), passed_ids, verdict.unread)
+        self.services.discard_saved_options(passed_ids)
+
+    def _roll_back(self, request: OpenBatch) -> None:
+        """Put the old lines back, restart their readers, and check again. One node's failure stops no other."""
+        self.listener.on_rollback(request.batch)
+        failures = self.services.restore_options(request.batch)
+        self._add_errors(
+            *(build_node_error(node_id, "put the old lines back", failures[node_id]) for node_id in failures)
+        )
         down_before = self.transactions.journal.load().stopped_services
-        unrepaired = {
-            node_id: down_before[node_id] & baseline[node_id]
-            for node_id in node_ids.intersection(down_before, baseline)
-        }
+        restored_ids = set()
+        for node_id in request.batch.select(request.batch.keys.keys() - failures.keys()).node_ids:
+            batch = request.batch.select([node_id])
+            try:
+                self.services.revive(batch, {node_id: down_before.get(node_id, ())})
+                self.services.reload_options(batch)
+                restored_ids.add(node_id)
+            except RolloutFailedError as error:
+                self._add_errors(error)
 
-        self.services.restore_quorum_policy(baseline)
-        unsynced_ids = self._sync_after_tasks(batch)
-        unread: Mapping[str, Collection[str]] = {}
-        if has_succeeded and self._has_withdrawn_option(batch):
-            has_succeeded = False
+        down = self._check_health(request, is_rollback=True)
+        recovered_ids = restored_ids - down.keys()
+        if recovered_ids and not self._run_probe(request, recovered_ids):
+            down |= dict.fromkeys(recovered_ids, frozenset({PROBE_ITEM}))
+            recovered_ids = set()
+        journal = self.transactions.journal
+        journal.save(journal.load().close_rollback(request, down))
+        rolled_back_ids = sorted({*self._report.rolled_back_ids, *recovered_ids}, key=natural_sort_key)
+        self._set_outcome(request.batch.select(recovered_ids), {})
+        self._report = replace(self._report, rolled_back_ids=tuple(rolled_back_ids))
+        self.services.discard_saved_options(restored_ids)
+        self.target.refresh()
+
+    def _activate_options(self, request: OpenBatch) -> Mapping[str, Collection[str]] | None:
+        """Have the services read a batch's options. Return ``_Verdict.unread``, or None after a failure."""
+        batch = request.batch
+        changes = self.target.find_changes(batch.node_ids) if any(batch.options.values()) else {}
+        if _has_withdrawn_option(batch, changes):
             # The later batches rely on this one's check. A resumed batch has none, because a new plan follows it.
             if self._report.plan.batches:
                 self._add_errors(PlanChangedError("an option's override changed during its batch", hint=RETRY_HINT))
-        if has_succeeded:
-            try:
-                self.services.revive(batch, unrepaired)
-                unread = self.services.reload_options(batch)
-            except RolloutFailedError as error:
-                has_succeeded = False
-                self._add_errors(error)
+            return None
+        unrepaired = {
+            node_id: items.intersection(request.services.get(node_id, ()))
+            for node_id, items in self.transactions.journal.load().stopped_services.items()
+            if node_id in batch.keys
+        }
+        try:
+            if batch.is_direct:
+                self.services.write_options(batch)
+            self.services.revive(batch, unrepaired)
+            self.services.check_written(batch, changes)
+            return self.services.reload_options(batch)
+        except RolloutFailedError as error:
+            self._add_errors(error)
+            return None
 
-        down = self._check_health(baseline, node_ids)
+    def _inspect(
+        self, request: OpenBatch, unread: Mapping[str, Collection[str]] | None, unsynced_ids: Collection[str] = ()
+    ) -> _Verdict:
+        """Check the nodes after a batch. ``unread`` is the result of ``_activate_options``, or None after any failure.
+
+        The health check also follows a failure, because that is the likeliest time for a service to be down. For a
+        batch of the nodes 4 and 5:
+
+        ====================================  ===========
+        what happened                         healthy
+        ====================================  ===========
+        nothing bad                           4 and 5
+        5 has an item down, or is not synced  4
+        a task or a restart failed            neither
+        a peer has an item down               neither
+        the operator's command failed         neither
+        ====================================  ===========
+        """
+        node_ids = set(request.batch.keys)
+        down = self._check_health(request)
         has_harmed_peer = not down.keys() <= node_ids
-        healthy_ids = node_ids - {*down, *unsynced_ids} if has_succeeded and not has_harmed_peer else set()
+        healthy_ids = set()
+        if unread is not None and not has_harmed_peer:
+            healthy_ids = node_ids - {*down, *unsynced_ids}
         if healthy_ids and not self._run_probe(request, healthy_ids):
             down |= dict.fromkeys(healthy_ids, frozenset({PROBE_ITEM}))
             healthy_ids = set()
         # A retry that fails before the operator's command has run must not erase that command's earlier verdict.
+        down_before = self.transactions.journal.load().stopped_services
         for node_id in node_ids - healthy_ids:
             if PROBE_ITEM in down_before.get(node_id, ()):
                 down[node_id] = down.get(node_id, frozenset()) | {PROBE_ITEM}
+        return _Verdict(healthy_ids, down, unread or {})
 
-        if result is not None:
-            self.tracker.record_batch(batch, self.transactions.find_history_id(result.id), healthy_ids, unread)
+    def _close(self, batch: Batch, down: Mapping[str, frozenset[str]], rollback: OpenBatch | None = None) -> None:
+        """Record a batch's end. Its ``rollback`` is opened in the same write, so that no kill can lose it."""
         journal = self.transactions.journal
-        journal.save(journal.load().close_batch(request.batch, down))
-        self._report_outcome(request.batch, healthy_ids, unread)
+        journal.save(replace(journal.load().close_batch(batch, down), open_batch=rollback))
 
-    def _has_withdrawn_option(self, batch: Batch) -> bool:
-        """Return whether an option's rule has changed since the batch began. A restart would activate the old value."""
-        digests = {
-            (node_id, key.path): key.digest for node_id, keys in batch.keys.items() for key in keys if key.options
-        }
-        nodes = self.target.find_changes(batch.node_ids) if digests else {}
-        return any(
-            digests.get((node_id, key.path), key.digest) != key.digest
-            for node_id, changes in nodes.items()
-            for key in changes.keys
-        )
-
-    def _check_health(
-        self, baseline: Mapping[str, frozenset[str]], batch_ids: Collection[str]
-    ) -> dict[str, frozenset[str]]:
+    def _check_health(self, request: OpenBatch, *, is_rollback: bool = False) -> dict[str, frozenset[str]]:
         """Report the items that are no longer healthy, and return them by node ID. On a silent node, that is all."""
-        stopped = self.health.find_stopped(baseline, batch_ids)
+        baseline = {
+            node_id: items for node_id in request.services if (items := request.services[node_id] - {PROBE_ITEM})
+        }
+        stopped = self.health.find_stopped(baseline, request.batch.keys)
         # What is down is more urgent than why the tasks ended, so it comes first.
-        self._report = replace(self._report, errors=(*describe_stopped(stopped), *self._report.errors))
+        errors = (*describe_stopped(stopped, is_rollback=is_rollback), *self._report.errors)
+        self._report = replace(self._report, errors=errors)
         return {
             node_id: baseline[node_id] if isinstance(items, NodeError) else items for node_id, items in stopped.items()
         }
@@ -458,7 +563,10 @@ class RolloutRunner:
         for node_id in sorted(remaining, key=natural_sort_key):
             undeployed[node_id] = tuple(key.key for key in remaining[node_id])
         all_deployed_ids = sorted({*report.deployed_ids, *deployed_ids} - undeployed.keys(), key=natural_sort_key)
-        self._report = replace(report, deployed_ids=tuple(all_deployed_ids), undeployed=undeployed)
+        rolled_back_ids = tuple(node_id for node_id in report.rolled_back_ids if node_id not in batch.keys)
+        self._report = replace(
+            report, deployed_ids=tuple(all_deployed_ids), undeployed=undeployed, rolled_back_ids=rolled_back_ids
+        )
 
     def _sync(self, node_ids: Collection[str]) -> list[str]:
         """Sync some nodes, and return those whose files were not all brought up to date."""
@@ -471,6 +579,16 @@ class RolloutRunner:
 
     def _add_errors(self, *errors: ConfigDBSyncError) -> None:
         self._report = replace(self._report, errors=(*self._report.errors, *errors))
+
+
+def _has_withdrawn_option(batch: Batch, nodes: Mapping[str, NodeChanges]) -> bool:
+    """Return whether an option's rule has changed since the batch began. A restart would activate the old value."""
+    digests = {(node_id, key.path): key.digest for node_id, keys in batch.keys.items() for key in keys if key.options}
+    return any(
+        digests.get((node_id, key.path), key.digest) != key.digest
+        for node_id, changes in nodes.items()
+        for key in changes.keys
+    )
 
 
 def _describe_missing_probe(node_ids: Collection[str]) -> str:

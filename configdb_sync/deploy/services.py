@@ -1,4 +1,4 @@
-"""Do on the nodes what Fuel's tasks leave undone in a batch (U34, U37).
+"""Do on the nodes what Fuel's tasks leave undone in a batch, or all that a direct batch needs (U34, U37, U38).
 
 Fuel never removes a service option, and writes a new one after it has started the service. So each program must be seen
 to have started after its options were written. ``health`` then checks that it works.
@@ -10,13 +10,16 @@ from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field
 
+from configdb_sync.common.names import format_names
 from configdb_sync.deploy.hazards import ROUTING_AGENTS
-from configdb_sync.deploy.planning import Batch
-from configdb_sync.deploy.report import RETRY_HINT, unwrap_results
+from configdb_sync.deploy.planning import Batch, NodeChanges
+from configdb_sync.deploy.report import RETRY_HINT, RolloutFailedError, unwrap_results
+from configdb_sync.errors import NodeError, SettingsError, UnsafeError
 from configdb_sync.hiera.option_files import OPTION_FILES
 from configdb_sync.nodes.health import QUORUM_ITEM, get_program
 from configdb_sync.nodes.services import NodeServices
-from configdb_sync.overrides.service_options import FUEL_9_0_NAMES, is_file_option
+from configdb_sync.overrides.option_values import is_same_option
+from configdb_sync.overrides.service_options import ServiceOption, is_file_option
 
 
 @dataclass
@@ -33,6 +36,79 @@ class ServiceSupervisor:
     may_restart_agents: bool = False
     notes: list[tuple[str, str]] = field(default_factory=list)
     unchecked: list[tuple[str, str]] = field(default_factory=list)
+
+    def check_lists(self, listed_options: Mapping[ServiceOption, str]) -> None:
+        """Raise ``SettingsError`` if Puppet would drop all but one of an option's values. See ``RolloutPlan``."""
+        if self.nodes is None:
+            return
+        for option, node_id in listed_options.items():
+            # If the node cannot tell, `check_written` still finds the missing lines.
+            if self.nodes.check_list_support([node_id], option.resource_type)[node_id] is False:
+                raise SettingsError(
+                    f"{option} has several values, but Puppet's type {option.resource_type} on node {node_id} writes"
+                    " only one line per option",
+                    hint="set a single value. If the option is a comma-separated list, give that list as one string",
+                )
+
+    def check_restartable(self, batch: Batch) -> None:
+        """Raise ``UnsafeError`` if a direct batch could not be finished without stopping the ``ROUTING_AGENTS``."""
+        for resource_type, node_ids in self._group_by_option_type(batch).items():
+            path, programs = OPTION_FILES[resource_type]
+            agents = sorted(self._protected_programs.intersection(programs))
+            if self.nodes is None or not agents:
+                continue
+            for node_id, running in self.nodes.check_programs(node_ids, path, agents).items():
+                if running and not isinstance(running, NodeError):
+                    raise UnsafeError(
+                        f"{format_names(sorted(running))} on node {node_id} would have to restart to read {path}, and"
+                        " instances lose traffic meanwhile",
+                        hint="to accept that, give `allow_agent_restart`",
+                    )
+
+    def save_options(self, batch: Batch) -> None:
+        """Have the nodes keep the present lines of a direct batch's options. Raises ``RolloutFailedError``."""
+        if self.nodes:
+            unwrap_results(self.nodes.save_options(batch.options), "keep the old lines of the options")
+
+    def write_options(self, batch: Batch) -> None:
+        """Write a direct batch's options, which must be synced. Raises ``RolloutFailedError``."""
+        if self.nodes:
+            unwrap_results(self.nodes.write_options(batch.options), "write the options")
+
+    def restore_options(self, batch: Batch) -> dict[str, NodeError]:
+        """Put back the lines that ``save_options`` has kept. Return the errors by node ID."""
+        if self.nodes is None:
+            return dict.fromkeys(batch.keys, NodeError("that needs MCollective"))
+        return {node_id: error for node_id, error in self.nodes.restore_options(batch.options).items() if error}
+
+    def discard_saved_options(self, node_ids: Collection[str]) -> None:
+        """Delete the kept lines. Where that fails, the node's next direct batch does it."""
+        if self.nodes:
+            self.nodes.save_options(dict.fromkeys(node_ids, ()))
+
+    def check_written(self, batch: Batch, changes: Mapping[str, NodeChanges]) -> None:
+        """Raise ``RolloutFailedError`` unless the files have a batch's options as the overrides want them.
+
+        Puppet's success proves nothing: if it rejects any entry under ``configuration``, it skips the others too.
+        """
+        if self.nodes is None:
+            return
+        options = {
+            node_id: names.intersection(changes[node_id].wanted_options)
+            for node_id, names in batch.options.items()
+            if node_id in changes
+        }
+        for node_id, texts in unwrap_results(self.nodes.read_options(options), "read the options").items():
+            for option, wanted in changes[node_id].wanted_options.items():
+                if option not in texts or is_same_option(texts[option], wanted.texts):
+                    continue
+                path, programs = OPTION_FILES[option.resource_type]
+                # Before 9.2, Fuel writes an option only on the nodes that run its service.
+                if batch.is_direct or self.nodes.check_programs([node_id], path, programs)[node_id]:
+                    raise RolloutFailedError(
+                        f"Puppet did not write {option.title} to {path} on node {node_id} as the override has it",
+                        hint=_explain_unwritten(batch, changes[node_id]),
+                    )
 
     def restore_quorum_policy(self, baseline: Mapping[str, frozenset[str]]) -> None:
         """Have Pacemaker require a quorum again, if it did before the batch. The health check reports a failure.
@@ -79,7 +155,7 @@ class ServiceSupervisor:
             self._restart(self.nodes, {node_id: wanted[node_id] - running[node_id].keys() for node_id in running}, path)
 
     def reload_options(self, batch: Batch) -> dict[str, set[str]]:
-        """Check the changed options, and restart the services that have not read them. Raises ``RolloutFailedError``.
+        """Restart the services that have not read the files of the changed options. Raises ``RolloutFailedError``.
 
         Returns, by node ID, the resource types whose options a program may still lack.
         """
@@ -89,7 +165,6 @@ class ServiceSupervisor:
             if self.nodes is None:
                 unread_ids = node_ids
             else:
-                _check_written(self.nodes, batch, resource_type, node_ids)
                 # Controllers are restarted one by one, so that the others keep serving.
                 groups = [[node_id] for node_id in node_ids] if batch.is_control_plane else [node_ids]
                 unread_ids = [node_id for group in groups for node_id in self._reload(self.nodes, resource_type, group)]
@@ -141,16 +216,11 @@ def _list_outdated(programs: Collection[str], is_current: Mapping[str, bool]) ->
     return {name for name in programs if is_current.get(name) is False}
 
 
-def _check_written(nodes: NodeServices, batch: Batch, resource_type: str, node_ids: list[str]) -> None:
-    """Raise ``RolloutFailedError`` if a file that a running program reads lacks one of the batch's options.
-
-    If Puppet rejects any entry under ``configuration``, it skips the others too, and the task still succeeds.
-    """
-    path, programs = OPTION_FILES[resource_type]
-    titles = {
-        node_id: {title for key in batch.keys[node_id] for name, title in key.options if name == resource_type}
-        for node_id, states in unwrap_results(nodes.check_programs(node_ids, path, programs), f"check {path}").items()
-        if states
-    }
-    former_type = FUEL_9_0_NAMES.get(resource_type, resource_type)
-    unwrap_results(nodes.check_options(resource_type, former_type, titles), f"confirm the options in {path}")
+def _explain_unwritten(batch: Batch, changes: NodeChanges) -> str:
+    if batch.is_direct:
+        return (
+            "if the file has another line for this option, remove it. Otherwise the provider has changed the value;"
+            " give it as one string"
+        )
+    advice = "look for Override_resources in /var/log/puppet.log there"
+    return f"{changes.data_obstacle}; {advice}" if changes.data_obstacle else advice

@@ -50,6 +50,7 @@ def _iter_plan_lines(plan: RolloutPlan) -> Iterator[str]:
     else:
         yield f"Nothing to deploy in environment {plan.environment}."
     yield from (f"Together: {line}" for line in group_by_line(plan.together_reasons.items()))
+    yield from (f"Needs tasks: {line}" for line in group_by_line(plan.task_reasons.items()))
     yield from (f"Not quick: {line}" for line in group_by_line(plan.complete_reasons.items()))
     yield from _render_omissions(plan)
     yield from (f"Warning: {warning}" for warning in plan.warnings)
@@ -62,7 +63,10 @@ def _iter_plan_lines(plan: RolloutPlan) -> Iterator[str]:
             yield Note(f"If one does, run `fuel2 env redeploy {plan.environment}`.")
         if any(key.option_types for keys in plan.keys.values() for key in keys):
             yield Note("A service that has not read its changed options afterward is restarted.")
-        yield Note("The tasks may restart services. The first failure stops the rollout.")
+        if any(batch.is_direct for batch in plan.batches):
+            yield Note("If writing options fails a node's check, that node gets its old lines back.")
+        if plan.runs_tasks:
+            yield Note("The tasks may restart services. The first failure stops the rollout.")
 
 
 def _describe_changes(plan: RolloutPlan) -> Iterator[str]:
@@ -82,7 +86,7 @@ def _describe_changes(plan: RolloutPlan) -> Iterator[str]:
 
 def _describe_key(key: ChangedKey, plan: RolloutPlan) -> Iterator[str]:
     text = f"{format_key(key.key)}, reverted" if key.is_removed else format_key(key.key)
-    if key.readers is None:
+    if key.readers is None or not plan.runs_tasks:
         yield text
     else:
         yield f"{text}: may be read by {format_names(key.readers)}" if key.readers else f"{text}: no reader found"
@@ -106,7 +110,11 @@ def _describe_batches(batches: tuple[Batch, ...]) -> Iterator[str]:
 
 def format_batch(batch: Batch) -> str:
     """Return a line such as ``redeploy node 1 (control plane)``."""
-    action = "run some tasks on" if batch.is_quick else "redeploy"
+    action = "redeploy"
+    if batch.is_direct:
+        action = "write the options on"
+    elif batch.is_quick:
+        action = "run some tasks on"
     return f"{action} {format_node_ids(batch.node_ids)}{' (control plane)' if batch.is_control_plane else ''}"
 
 
@@ -123,7 +131,10 @@ def format_progress(transaction: TransactionResult) -> str:
 
 def render_rollout_report(report: RolloutReport) -> Iterator[str]:
     """Yield the lines of a report, ending with the outcome."""
-    if not (report.transactions or report.syncs or report.is_declined or report.errors):
+    has_begun = (
+        report.syncs or report.transactions or report.deployed_ids or report.undeployed or report.rolled_back_ids
+    )
+    if not (has_begun or report.is_declined or report.errors):
         yield from render_rollout_plan(report.plan)
         return
     for transaction in report.transactions:
@@ -132,6 +143,8 @@ def render_rollout_report(report: RolloutReport) -> Iterator[str]:
     yield from (f"Not checked: {line}" for line in report.not_checked)
     yield from (Note(f"Note: {note}") for note in dict.fromkeys(report.notes))
     yield from (f"Problem: {problem}" for problem in format_problems(report.problems))
+    if report.rolled_back_ids:
+        yield f"Rolled back to the old lines, and healthy again: {format_node_ids(report.rolled_back_ids)}"
     if report.way_back:
         yield report.way_back
     if not report.is_declined:

@@ -166,6 +166,13 @@ class DeploymentTracker:
             ),
         )
 
+    def record_options(self, batch: Batch, unread: Mapping[str, Collection[str]]) -> None:
+        """Store that a batch's options were seen in the files of healthy nodes. See ``record_batch``."""
+        self._update(
+            batch.node_ids,
+            lambda node_id, keys: tracking.apply_options(keys, batch.keys[node_id], unread.get(node_id, ())),
+        )
+
     def mark_unknown(self) -> None:
         """Note that a refresh was impossible, so that Fuel may have deployed any key that was waiting."""
         self._update(
@@ -233,7 +240,7 @@ class DeploymentTracker:
     ) -> dict[str, NodeHistory]:
         next_id, deployments = get_next_id(transactions), [tx for tx in transactions if tx.is_real_deployment]
         # What an open batch has deployed is decided by `deploy`, once it has looked at the services.
-        open_batch = RolloutJournal(self.database, self.environment_id).load().open_batch
+        open_batch = RolloutJournal(self.database, self.environment_id).load().open_transaction
         own = open_batch and next((tx for tx in deployments if tx.id > open_batch.previous_id), None)
         unsettled_id = min((tx.id for tx in deployments if tx.is_running or tx is own), default=next_id)
         histories = dict.fromkeys(nodes, NodeHistory(next_id, unsettled_id))

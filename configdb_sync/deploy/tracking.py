@@ -130,6 +130,17 @@ def apply_batch(
     return _drop_finished_removals(new_keys)
 
 
+def apply_options(keys: NodeKeys, changes: Collection[ChangedKey], unread: Collection[str]) -> NodeKeys:
+    """Return a node's keys once its services have read the options of ``changes``, apart from the ``unread`` types."""
+    deployed = {(change.path, change.digest) for change in changes if change.option_types.isdisjoint(unread)}
+    return tuple(
+        replace(entry, state=DeploymentState.DEPLOYED, dropped_options=frozenset())
+        if (entry.key, entry.digest) in deployed
+        else entry
+        for entry in keys
+    )
+
+
 def discard_after_restore(keys: NodeKeys, deployment_ids: Sequence[int], next_id: int) -> NodeKeys:
     """Return keys from a backup. If Fuel has run tasks since, it is unknown which overrides the files had then."""
     last_id = max(deployment_ids, default=0)

@@ -56,15 +56,15 @@ class FuelTransactions:
     journal: RolloutJournal
     clock: Clock
 
-    def check_idle(self) -> None:
-        """Raise ``BusyError`` or ``UndeployedChangesError`` unless tasks may be forced now."""
+    def check_idle(self, *, runs_tasks: bool) -> None:
+        """Raise ``BusyError`` during a transaction, and ``UndeployedChangesError`` if tasks must not be forced now."""
         environment = f"environment {self.environment_id}"
         if running := self.nailgun.list_running_transactions(self.environment_id):
             raise BusyError(
                 f"transaction {running[0].id} ({running[0].name}) is running in {environment}",
                 hint="wait until it has ended; `fuel task` shows its progress",
             )
-        if changes := self.nailgun.list_undeployed_changes(self.environment_id):
+        if runs_tasks and (changes := self.nailgun.list_undeployed_changes(self.environment_id)):
             names = [
                 change.name if change.node is None else f"{change.name} of node {change.node}" for change in changes
             ]
@@ -86,13 +86,13 @@ class FuelTransactions:
             )
         return task_ids
 
-    def list_warnings(self) -> list[str]:
+    def list_warnings(self, *, runs_tasks: bool) -> list[str]:
         """Return what would delay or prevent a rollout now."""
         if self.journal.load().open_batch is not None:
-            return ["an earlier rollout was interrupted; its transaction will be followed first"]
+            return ["an earlier rollout was interrupted; its batch will be finished first"]
         try:
             self.list_plugin_tasks()
-            self.check_idle()
+            self.check_idle(runs_tasks=runs_tasks)
         except (BusyError, SettingsError, UnsafeError) as error:
             return [f"nothing can be deployed now: {error}"]
         return []
@@ -100,7 +100,7 @@ class FuelTransactions:
     def find_conditions(self) -> dict[str, NodeCondition]:
         """Return the condition of each node of the environment, by ID."""
         entry = self.journal.load()
-        open_ids = entry.open_batch.batch.keys if entry.open_batch else {}
+        open_ids = entry.open_transaction.batch.keys if entry.open_transaction else {}
         return {
             node.uid: NodeCondition(
                 _get_obstacle(node, is_ours=node.uid in open_ids),

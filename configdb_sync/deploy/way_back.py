@@ -43,12 +43,20 @@ def _concerns(change: Change, node: Node, key: KeyPath) -> bool:
     )
 
 
-def describe_way_back(causes: Sequence[Change], deploy_arguments: Sequence[str]) -> str:
-    """Return the advice, given the result of ``find_causes`` and the arguments that ``deploy`` will need."""
+def describe_way_back(causes: Sequence[Change], deploy_arguments: Sequence[str], *, is_rolled_back: bool) -> str:
+    """Return the advice, given the result of ``find_causes`` and the arguments that ``deploy`` will need.
+
+    ``is_rolled_back`` means that the nodes that failed are well again, so that only the override is urgent.
+    """
     deploy = f"`{shlex.join(['configdb-sync', 'deploy', *deploy_arguments])}`"
     settings = [change for change in causes if change.added or change.blocks]
     removals = [change for change in causes if change not in settings]
-    if settings:
+    if settings and is_rolled_back:
+        sentences = [
+            f"The override is still set. Correct it, or remove it now with {_format_undos(settings)}.",
+            f"Later, {deploy} completes the removal.",
+        ]
+    elif settings:
         sentences = [f"To go back, run {_format_undos(settings)}, and then {deploy}."]
     else:
         sentences = [f"To go back, restore the overrides with which the nodes were well, and run {deploy}."]

@@ -30,6 +30,11 @@ def build_file_arguments(options: Iterable[OptionName]) -> list[str]:
     return [word for name, titles in group_titles(options).items() for word in (OPTION_FILES[name].path, titles)]
 
 
+def build_type_arguments(options: Iterable[OptionName]) -> list[str]:
+    """Return the arguments ``(FILE TYPE TITLES)...``."""
+    return [word for name, titles in group_titles(options).items() for word in (OPTION_FILES[name].path, name, titles)]
+
+
 def parse_option_lines(options: Collection[OptionName], output: Iterable[str]) -> FileOptions:
     """Parse the lines that ``options-read.sh`` has printed for ``options``. Raises ``ValueError``."""
     files: dict[str, dict[str, list[str]]] = {}
@@ -48,7 +53,7 @@ def parse_option_lines(options: Collection[OptionName], output: Iterable[str]) -
         elif line:
             raise ValueError("unexpected line")
     return {
-        (resource_type, title): tuple(files[path].get(title, ()))
+        (resource_type, title): tuple(files[resource_type].get(title, ()))
         for resource_type, title in options
-        if (path := OPTION_FILES[resource_type].path) in files
+        if resource_type in files
     }

@@ -11,7 +11,13 @@ from typing import TypeVar
 from configdb_sync.errors import NodeError
 from configdb_sync.mcollective.outcomes import Rpc
 from configdb_sync.nodes.health import CHECK_SECONDS, CHECKS, HealthSample, parse_health
-from configdb_sync.nodes.option_lines import FileOptions, OptionName, build_file_arguments, parse_option_lines
+from configdb_sync.nodes.option_lines import (
+    FileOptions,
+    OptionName,
+    build_file_arguments,
+    build_type_arguments,
+    parse_option_lines,
+)
 from configdb_sync.nodes.remote.agents import Agents
 from configdb_sync.nodes.remote.command_output import (
     describe_command_failure,
@@ -62,17 +68,30 @@ class NodeServices:
 
     def read_options(self, options: Mapping[str, Collection[OptionName]]) -> dict[str, FileOptions | NodeError]:
         """Return what the services' files have for some options, given by node ID, with one request per node (U38)."""
-        arguments = {node_id: build_file_arguments(names) for node_id, names in options.items() if names}
+        arguments = {node_id: build_type_arguments(names) for node_id, names in options.items() if names}
         return self._run(
             "options-read", arguments, lambda node_id, lines: parse_option_lines(options[node_id], lines), self.timeout
         )
 
-    def check_options(
-        self, resource_type: str, former_type: str, titles: Mapping[str, Collection[str]]
-    ) -> dict[str, NodeError | None]:
-        """Check that a service's file has options as Hiera has them, under either type. ``titles`` is by node ID."""
-        arguments = {node_id: [resource_type, former_type, *names] for node_id, names in titles.items() if names}
-        return self._run("options", arguments, lambda *_: None, max(self.timeout, _MIN_TIMEOUT_SECONDS))
+    def save_options(self, options: Mapping[str, Collection[OptionName]]) -> dict[str, NodeError | None]:
+        """Keep the options' lines on each node for ``restore_options``. No options merely discard the earlier ones."""
+        arguments = {node_id: build_file_arguments(names) for node_id, names in options.items()}
+        return self._run("options-save", arguments, lambda *_: None, self.timeout)
+
+    def write_options(self, options: Mapping[str, Collection[OptionName]]) -> dict[str, NodeError | None]:
+        """Have Puppet write options with the values in each node's Hiera data, so that no command has a value."""
+        arguments = {node_id: build_type_arguments(names) for node_id, names in options.items() if names}
+        return self._run("options-write", arguments, lambda *_: None, max(self.timeout, _MIN_TIMEOUT_SECONDS))
+
+    def restore_options(self, options: Mapping[str, Collection[OptionName]]) -> dict[str, NodeError | None]:
+        """Put back the lines that ``save_options`` has kept. An option that had none is removed."""
+        arguments = {node_id: build_file_arguments(names) for node_id, names in options.items()}
+        return self._run("options-restore", arguments, lambda *_: None, self.timeout)
+
+    def check_list_support(self, node_ids: Collection[str], resource_type: str) -> dict[str, bool | NodeError]:
+        """Return whether each node's Puppet can write several lines for one option of a resource type."""
+        arguments = dict.fromkeys(node_ids, (resource_type,))
+        return self._run("options-lists", arguments, lambda _, lines: lines == ["all"], self.timeout)
 
     def restart(self, programs: Mapping[str, Collection[str]]) -> dict[str, frozenset[str] | NodeError]:
         """Restart programs, given by node ID, or start those that are down. Return those for which that was done.

@@ -101,6 +101,7 @@ class FuelCloud:
         neutron = {"database": {"passwd": OLD_PASSWORD}}
         self.cloud.add_node(node_id, role, debug=False, external_ntp="a", use_cow_images=True, quantum_settings=neutron)
         self.run_task("globals", str(node_id))
+        self.get_node(node_id).read_hiera = lambda: self.cloud.read(node_id, "override/node")["configuration"]
         self.get_node(node_id).start("ssh")
         for task in ("top-role-compute", "enable_nova_compute_service") if role == "compute" else ():
             self.run_task(task, str(node_id))
@@ -114,6 +115,10 @@ class FuelCloud:
         )
         write_files(self.modules, {f"{task_id}/tasks.yaml": yaml.safe_dump([task]), f"site/{task_id}.pp": manifest})
         self.engine.load_tasks(self.modules / task_id)
+
+    def remove_task(self, task_id: str) -> None:
+        """Take a task out of Nailgun's graph."""
+        self.engine.tasks[:] = [task for task in self.engine.tasks if task["id"] != task_id]
 
     def deploy(self, **options: Any) -> RolloutReport:
         """Run a rollout, which must succeed."""
@@ -158,7 +163,7 @@ class FuelCloud:
         data = astute | self.cloud.read(int(node_id), "globals") | self.cloud.read(int(node_id), "override/node")
         self.seen[node_id, task] = {key: data.get(key) for key in TASKS[task][2]}
         resources = data.get("configuration", {}).get("nova_config", {})
-        options = node.hiera_options = {title: parameters.get("value") for title, parameters in resources.items()}
+        options = {title: parameters.get("value") for title, parameters in resources.items()}
         if task == "top-role-compute":
             managed = {"DEFAULT/debug": data["debug"], MANAGED_OPTION: data["workers"]}
             node.write_options({title: options.get(title, value) for title, value in managed.items()})

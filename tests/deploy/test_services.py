@@ -104,7 +104,7 @@ def test_check_that_cannot_run_is_reported(fuel: FuelCloud, monkeypatch: pytest.
 @both_ways
 def test_new_option_is_read_by_the_service_and_leaves_the_file_when_it_expires(fuel: FuelCloud, *, quick: bool) -> None:
     fuel.env.overrides.set(format_option_key(NEW_OPTION), 600, node=2, duration="1h")
-    assert fuel.deploy(quick=quick).notes == ("restarted nova-compute to read /etc/nova/nova.conf (node 2)",)
+    assert fuel.deploy(redeploy=not quick).notes == ("restarted nova-compute to read /etc/nova/nova.conf (node 2)",)
     assert fuel.read_nova(2)[NEW_OPTION] == 600
     fuel.cloud.clock.advance(7200)
     assert fuel.deploy(quick=quick).notes == ()
@@ -114,7 +114,7 @@ def test_new_option_is_read_by_the_service_and_leaves_the_file_when_it_expires(f
 @both_ways
 def test_option_that_fuel_manages_returns_to_fuels_value(fuel: FuelCloud, *, quick: bool) -> None:
     fuel.env.overrides.set(format_option_key(MANAGED_OPTION), 9, node=2)
-    assert (fuel.deploy(quick=quick).notes, fuel.read_nova(2)[MANAGED_OPTION]) == ((), 9)
+    assert (fuel.deploy(redeploy=True).notes, fuel.read_nova(2)[MANAGED_OPTION]) == ((), 9)
     fuel.env.overrides.unset(format_option_key(MANAGED_OPTION), node=2)
     fuel.deploy(quick=quick)
     assert fuel.read_nova(2)[MANAGED_OPTION] == 2

@@ -5,44 +5,26 @@ The processes and Puppet are real. The init systems are stubs that print what th
 
 from __future__ import annotations
 
-import json
 import os
 import secrets
 import shlex
-import shutil
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Iterator, Mapping
-from contextlib import nullcontext
-from dataclasses import dataclass
+from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Any
 
 import pytest
 
-from configdb_sync.errors import NodeError
 from configdb_sync.mcollective.client import BusRpc
-from configdb_sync.mcollective.outcomes import NoReply, Outcome, Reply
+from configdb_sync.mcollective.outcomes import NoReply
 from configdb_sync.nodes.health import CHECKS, HealthSample
 from configdb_sync.nodes.services import NodeServices
-from tests.hiera_backend.backend import require_programs
 from tests.lab.laboratory import Laboratory
-from tests.nodes.shell import PATH, ShellRpc
+from tests.nodes.rooted_shell import NODE, RootedShell, create_shell, get_message, install_program, set_up_puppet
 from tests.support.manifests import write_files
 
-NODE = "46"
 HOUR_SECONDS = 3600
-FIXED_PATHS = (
-    "/run/systemd/system",
-    "/etc/puppet/modules",
-    "/var/log/puppet.log",
-    "/etc/init/",
-    "/etc/apache2",
-    "/var/lib/",
-    "/var/run/",
-)
-
 UPSTART_JOBS = """\
 mountall-net stop/waiting
 nova-compute start/running, process 2101
@@ -76,78 +58,10 @@ SYSTEMCTL = f"""case $* in
 *) exit 1 ;;
 esac"""
 
-INI_TYPE = """
-Puppet::Type.newtype(:example_config) do
-  newparam(:name, :namevar => true)
-  ensurable do
-    defaultto :present
-    newvalue(:present) { raise 'not implemented' }
-    newvalue(:absent) { File.write(ENV['INI_FILE'], resource.partition_lines[1].join) }
-    def retrieve
-      resource.partition_lines[0].empty? ? :absent : :present
-    end
-  end
-
-  newproperty(:value) do
-    munge { |value| value.to_s }
-    def retrieve
-      resource.partition_lines[0].join.split(' = ').last.to_s.strip
-    end
-  end
-
-  # Returns the option's lines, and the others.
-  def partition_lines
-    section = nil
-    File.readlines(ENV['INI_FILE'], :encoding => 'UTF-8').partition do |line|
-      section = line[/^\\[(.*)\\]$/, 1] || section
-      "#{section}/#{line.split(' = ').first}" == self[:name]
-    end
-  end
-end
-"""
-
-
-@dataclass
-class RootedShell(ShellRpc):
-    """Runs the scripts with their fixed paths moved below ``root``, so that they do not depend on this machine."""
-
-    root: Path = Path()
-
-    def call_node(self, identity: str, agent: str, action: str, data: Mapping[str, Any]) -> Outcome:
-        command = data["cmd"]
-        for path in FIXED_PATHS:
-            command = command.replace(path, f"{self.root}{path}")
-        return super().call_node(identity, agent, action, {**data, "cmd": command})
-
-    @property
-    def services(self) -> NodeServices:
-        return NodeServices(lambda: nullcontext(self), 120)
-
-    def install(self, program: str, script: str) -> None:
-        install_program(self.root / "bin", program, script)
-
-    def reply_with(self, stdout: bytes) -> None:
-        self.intercept = lambda node_id, *_: Reply(node_id, {"stdout": stdout, "stderr": b"", "exit_code": 0})
-
-
-def install_program(directory: Path, program: str, script: str) -> None:
-    write_files(directory, {program: f"#!/bin/sh\n{script}\n"})
-    (directory / program).chmod(0o755)
-
-
-def get_message(result: object) -> str:
-    assert isinstance(result, NodeError)
-    assert result.node == NODE
-    return result.message
-
 
 @pytest.fixture
 def shell(tmp_path: Path) -> RootedShell:
-    shell = RootedShell(path=f"{tmp_path}/bin:{PATH}", root=tmp_path)
-    # Ubuntu's awk is mawk. Installing Pacemaker for other tests makes gawk this machine's default.
-    if mawk := shutil.which("mawk"):
-        shell.install("awk", f'exec {mawk} "$@"')
-    return shell
+    return create_shell(tmp_path)
 
 
 def list_running(shell: RootedShell, node_ids: list[str]) -> dict[str, object]:
@@ -430,44 +344,6 @@ def test_only_puppets_exit_code_is_reported(shell: RootedShell, exit_code: int, 
     result = shell.services.remove_resources({NODE: [("nova_config", "DEFAULT/a")]})[NODE]
     assert (result is None) == is_success
     assert "CANARY" not in str(result)
-
-
-def set_up_puppet(shell: RootedShell) -> tuple[Path, Path]:
-    """Give the real Puppet the type ``example_config``. Return the paths of that type's file and of the log."""
-    require_programs("ruby", "puppet")
-    ini_file, log = shell.root / "example.conf", shell.root / "var/log/puppet.log"
-    log.parent.mkdir(parents=True)
-    write_files(shell.root / "etc/puppet/modules", {"example/lib/puppet/type/example_config.rb": INI_TYPE})
-    directories = " ".join(f"--{name} {shell.root}/{name}" for name in ("confdir", "vardir", "logdir", "rundir"))
-    shell.install("puppet", f'exec {shutil.which("puppet")} "$@" {directories}')
-    shell.environ = {**os.environ, "PATH": f"{shell.root}/bin:{os.environ['PATH']}", "INI_FILE": str(ini_file)}
-    return ini_file, log
-
-
-@pytest.mark.needs("puppet")
-def test_puppet_compares_options_with_hiera_without_changing_or_revealing_them(shell: RootedShell) -> None:
-    ini_file, _ = set_up_puppet(shell)
-    ini_file.write_text(text := "[a]\nsame = 4\nit's$* = 4\nformer = 4\nother = CANARY-old\nunwanted = 1\n")
-    options = {
-        **{title: {"value": 4} for title in ("a/same", "a/it's$*")},
-        **{title: {"value": "CANARY-new"} for title in ("a/other", "a/missing")},
-        **{title: {"ensure": "absent"} for title in ("a/absent", "a/unwanted")},
-        "a/invalid": {"ensure": "CANARY"},
-    }
-    data = {"uid": NODE, "configuration": {"example_config": options, "example": {"a/former": {"value": 4}}}}
-    write_files(shell.root / "confdir", {"hiera.yaml": "version: 5", "data/common.yaml": json.dumps(data)})
-
-    def check(*titles: str) -> NodeError | None:
-        return shell.services.check_options("example_config", "example", {NODE: ["a/same", *titles]})[NODE]
-
-    assert check("a/it's$*", "a/absent", "a/former", "a/unset") is None
-    for title in ("a/other", "a/missing", "a/unwanted", "a/invalid"):
-        message = get_message(check(title))
-        assert ("rejects" if title == "a/invalid" else f"did not write {title}") in message
-        assert "CANARY" not in message
-    assert ini_file.read_text() == text
-    (shell.root / "confdir/data/common.yaml").unlink()
-    assert "cannot read Hiera" in get_message(check())
 
 
 @pytest.mark.needs("puppet")

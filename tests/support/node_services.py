@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import base64
 import itertools
 import re
 import shlex
@@ -41,7 +42,9 @@ class ServiceNode:
 
     Attributes:
         options: The lines of that file.
-        hiera_options: The options that Hiera had when the last task ran.
+        read_hiera: Returns the node's merged ``configuration``.
+        saved_options: The old lines that a direct batch has kept.
+        writes_lists: Puppet's types write every item of a list, and not only the first.
         unmanaged: The daemons that no supervisor knows.
         crashing: The services that the init system keeps starting again.
         items: The health items apart from the init system's. Each is healthy while its program runs.
@@ -51,7 +54,9 @@ class ServiceNode:
 
     processes: dict[str, Process] = field(default_factory=dict)
     options: dict[str, Any] = field(default_factory=dict)
-    hiera_options: dict[str, Any] = field(default_factory=dict)
+    read_hiera: Callable[[], dict[str, Any]] = dict
+    saved_options: dict[str, Any] = field(default_factory=dict)
+    writes_lists: bool = False
     unmanaged: set[str] = field(default_factory=set)
     crashing: set[str] = field(default_factory=set)
     items: set[str] = field(default_factory=set)
@@ -114,11 +119,9 @@ class ServiceNode:
                 for name in arguments[1:]
                 if name in self.processes
             ]
-        if script == "options":
-            for title in arguments[2:]:
-                if title in self.hiera_options and self.options.get(title) != self.hiera_options[title]:
-                    raise ScriptError(f"the tasks did not write {title}")
-        elif script == "quorum":
+        if script.startswith("options-"):
+            return self._run_options_script(script.removeprefix("options-"), arguments)
+        if script == "quorum":
             self.quorum_policy = "stop"
         else:
             assert script == "puppet"
@@ -126,6 +129,35 @@ class ServiceNode:
             assert {resource_type for resource_type, _ in resources} <= OPTION_FILES.keys()
             self.write_options({title: None for _, title in resources})
         return []
+
+    def _run_options_script(self, action: str, arguments: list[str]) -> list[str]:
+        if action == "lists":
+            return ["all" if self.writes_lists else "first"]
+        if action == "read":
+            return [base64.b64encode("\n".join(self._iter_option_lines(arguments)).encode()).decode()]
+        if action == "write":
+            for resource_type, names in zip(arguments[1::3], arguments[2::3], strict=True):
+                entries = self.read_hiera()[resource_type]
+                self.write_options({title: entries[title]["value"] for title in names.split("\n")})
+            return []
+        titles = [title for names in arguments[1::2] for title in names.split("\n")]
+        if action == "save":
+            self.saved_options = {title: self.options.get(title) for title in titles}
+        elif not self.saved_options:
+            raise ScriptError("the old lines were not kept")
+        else:
+            assert action == "restore"
+            self.write_options({title: self.saved_options.get(title) for title in titles})
+        return []
+
+    def _iter_option_lines(self, arguments: list[str]) -> Iterator[str]:
+        for resource_type, names in zip(arguments[1::3], arguments[2::3], strict=True):
+            yield f"file {resource_type}"
+            for title in names.split("\n"):
+                value = self.options.get(title, [])
+                items = value if isinstance(value, list) else [value]
+                for item in items if self.writes_lists else items[:1]:
+                    yield from (f"option {title}", f"line {title.partition('/')[2]}={item}")
 
 
 @dataclass

@@ -27,3 +27,7 @@ scan_ini() (
     }
     '"$rules" "$@"
 )
+
+# The old lines may hold secrets. They must outlast a reboot, because a rollout may resume after one.
+SAVED_DIRECTORY=/var/lib/configdb-sync-rollback
+locate_saved_lines() { printf '%s/%s\n' "$SAVED_DIRECTORY" "$(printf %s "$1" | tr / _)"; }
