@@ -35,13 +35,13 @@
     retries: 2
     timeout: 1800
 
-# At the end, for the files that the deployment wrote.
+# At the end, for the files that the deployment wrote, and for the options that `create_resources` wrote on new nodes.
+# A relation to that task itself would fail this one with any node whose failure Fuel tolerates.
 - id: upload_data_to_configdb_post
   type: shell
   version: 2.1.0
   role: [master]
-  requires: [post_deployment_start]
-  required_for: [post_deployment_end]
+  requires: [post_deployment_end]
   parameters:
     cmd: ./deployment_scripts/upload_data_to_configdb --stage post --env {CLUSTER_ID}
     cwd: /var/www/nailgun/plugins/configdb-sync-0.1

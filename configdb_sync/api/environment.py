@@ -150,6 +150,7 @@ class Environment:
         are reported instead of raised: check ``Report.exit_code``.
         """
         from configdb_sync.api import rollout, runs
+        from configdb_sync.sync.run_options import Stage
 
         session = replace(self.session, run_id=run_id or generate_run_id())
         options = runs.build_run_options(session.settings, self.id, accept=accept, node_changes=node_changes)
@@ -163,6 +164,8 @@ class Environment:
                 selection = parse_selection(rollout.find_running_batch(session, self.id), None)
             with runs.open_run(session, source, options, listener, on_note, selection=selection) as run:
                 report = replace(job.execute(run), default_source=self._format_default_source(source))
+        if stage is Stage.POST:
+            rollout.finish_new_nodes(session, self.id, source, job.node_statuses or {}, job.deadline)
         report = replace(report, deployment=job.summarize_deployment(report))
         job.update_dashboard_link()
         return runs.PrintableReport(**vars(report))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 import socket
 from collections.abc import Callable, Collection, Iterator, Mapping
-from contextlib import closing, contextmanager, nullcontext
+from contextlib import AbstractContextManager, closing, contextmanager, nullcontext
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
@@ -19,8 +19,9 @@ from configdb_sync.api.sources import get_provider
 from configdb_sync.common.clock import generate_run_id
 from configdb_sync.deploy.changes import ChangeFinder
 from configdb_sync.deploy.clusters import parse_clusters
-from configdb_sync.deploy.health import HealthMonitor
+from configdb_sync.deploy.health import SETTLE_SECONDS, HealthMonitor
 from configdb_sync.deploy.journal import RolloutJournal
+from configdb_sync.deploy.new_nodes import NewNodeFinisher
 from configdb_sync.deploy.planning import BatchSize, NodeChanges, NodeCondition, PlanOptions, RolloutPlan, build_plan
 from configdb_sync.deploy.probe import CommandProbe
 from configdb_sync.deploy.quick import PLUGIN_TASKS
@@ -35,12 +36,16 @@ from configdb_sync.findings.lifecycle import record_deployments, record_outages
 from configdb_sync.findings.store import FindingStore
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.inventory.nodes import select_nodes
+from configdb_sync.mcollective.outcomes import Rpc
 from configdb_sync.nailgun.client import NailgunClient
+from configdb_sync.nailgun.roster import FAILED_STATUSES
+from configdb_sync.nodes.services import NodeServices
 from configdb_sync.overrides.rules import Change
 from configdb_sync.plugin.fuel_settings import build_no_nailgun_error
 from configdb_sync.readers.model import ReaderMap
 from configdb_sync.readers.tasks import build_task_list
 from configdb_sync.store.lease import lock_rollout
+from configdb_sync.sync.limits import Deadline
 from configdb_sync.sync.report import Report
 
 SyncNodes = Callable[[Collection[str]], Report]
@@ -166,6 +171,57 @@ def find_running_batch(session: Session, environment_id: int) -> list[str] | Non
     except ConfigDBSyncError as error:
         _LOG.info("cannot tell whether this is a batch of `deploy`: %s", error)
     return None
+
+
+def finish_new_nodes(
+    session: Session, environment_id: int, source: str | Path, statuses: Mapping[str, str], deadline: Deadline
+) -> None:
+    """Have the nodes that this deployment has installed read their options. See ``deploy.new_nodes``.
+
+    ``statuses`` are Nailgun's by node ID, as far as they are known. Failures are only logged, because this is a part
+    of the stage ``post``. The options then wait for ``deploy``.
+    """
+    try:
+        with closing(session.open_database()) as database:
+            tracker, journal = DeploymentTracker(database, environment_id), RolloutJournal(database, environment_id)
+            # A node whose tasks have failed is still new when Fuel deploys it again.
+            node_ids = [
+                node_id
+                for node_id, keys in tracker.list_keys().items()
+                if any(entry.is_initial for entry in keys) and statuses.get(node_id) not in FAILED_STATUSES
+            ]
+            if not node_ids:
+                return
+            # There is only one attempt. By the next deployment, the nodes are in use.
+            tracker.mark_installed(node_ids)
+            services = get_provider(source).get_services(session)
+            if services is None or find_running_batch(session, environment_id):
+                return
+            with open_manager(session, environment_id) as manager:
+                nodes = ChangeFinder(tracker, None, None).find(manager, dict.fromkeys(node_ids, NodeCondition()))
+            services = _limit_time(services, deadline)
+            health = HealthMonitor(services, session.clock)
+            try:
+                finisher = NewNodeFinisher(tracker, journal, ServiceSupervisor(services), health)
+                finisher.finish({changes.node.id: changes for changes in nodes})
+            finally:
+                record_outages(FindingStore(database, session.clock), journal)
+    except ConfigDBSyncError as error:
+        _LOG.warning("the service options of a new node are not deployed: %s", error.message)
+    except Exception as error:
+        # A stage's log is world-readable, and the message of an unexpected error may contain a secret.
+        _LOG.warning("the service options of a new node are not deployed: %s", type(error).__name__)
+
+
+def _limit_time(services: NodeServices, deadline: Deadline) -> NodeServices:
+    """Return a client that raises ``OutOfTimeError`` rather than start a command that might outlast the deadline."""
+
+    def connect() -> AbstractContextManager[Rpc]:
+        if deadline.remaining_seconds < services.long_timeout + SETTLE_SECONDS:
+            raise deadline.build_error()
+        return services.connect()
+
+    return replace(services, connect=connect)
 
 
 @dataclass(frozen=True)

@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cache, cached_property
 
-from configdb_sync.common.jsonvalues import ABSENT, find_changed_paths
+from configdb_sync.common.jsonvalues import ABSENT, Json, find_changed_paths
 from configdb_sync.common.masking import Masker, contains_mask
 from configdb_sync.common.names import CONFIGURATION_KEY
 from configdb_sync.deploy import direct
@@ -14,6 +14,7 @@ from configdb_sync.deploy.planning import ChangedKey, NodeChanges, NodeCondition
 from configdb_sync.deploy.tracker import DeploymentTracker
 from configdb_sync.deploy.tracking import NodeKeys, add_sync
 from configdb_sync.hiera.keys import KeyPath, format_key
+from configdb_sync.hiera.option_files import OPTION_FILES
 from configdb_sync.inventory.keys import get_value
 from configdb_sync.inventory.nodes import Inventory, Node
 from configdb_sync.nailgun.client import NailgunClient
@@ -21,11 +22,11 @@ from configdb_sync.overrides.derived_values import GLOBALS
 from configdb_sync.overrides.ledger import compute_digest
 from configdb_sync.overrides.manager import OverrideManager
 from configdb_sync.overrides.node_data import Documents
-from configdb_sync.overrides.option_values import list_wanted_options
+from configdb_sync.overrides.option_values import OptionTexts, format_option_texts, list_wanted_options
 from configdb_sync.overrides.rendering import Rendering, render
 from configdb_sync.overrides.rule_readers import list_reading_tasks
 from configdb_sync.overrides.rules import RuleSet, select_active_rules
-from configdb_sync.overrides.service_options import list_options
+from configdb_sync.overrides.service_options import ServiceOption, is_file_option, list_options
 from configdb_sync.overrides.states import list_pending_keys
 from configdb_sync.overrides.warnings import find_state_warnings
 from configdb_sync.readers.model import ReaderMap
@@ -101,7 +102,14 @@ class ChangeFinder:
         wanted = {option: entry for option, entry in list_wanted_options(rendering).items() if option in options}
         data_obstacle = self._release_obstacle or direct.find_data_obstacle(rendering.effective, masker)
         direct_obstacle = data_obstacle or direct.find_key_obstacle(changes.keys, wanted)
-        return replace(changes, wanted_options=wanted, direct_obstacle=direct_obstacle, data_obstacle=data_obstacle)
+        reverted = dict(_iter_own_texts(rendering, options - wanted.keys()))
+        return replace(
+            changes,
+            wanted_options=wanted,
+            reverted_options=reverted,
+            direct_obstacle=direct_obstacle,
+            data_obstacle=data_obstacle,
+        )
 
     @cached_property
     def _release_obstacle(self) -> str | None:
@@ -142,6 +150,23 @@ class ChangeFinder:
             for key in keys
             if self._list_readers(key, data.node.roles) != ()
         }
+
+
+def _iter_own_texts(
+    rendering: Rendering, options: Collection[ServiceOption]
+) -> Iterator[tuple[ServiceOption, OptionTexts]]:
+    """Yield the lines that Fuel's own data gives some options. Lists are omitted, because Hiera joins them."""
+    for option in options:
+        if option.resource_type not in OPTION_FILES or not is_file_option(option):
+            continue
+        parameters: dict[str, Json] = {}
+        for source in reversed(rendering.data.hierarchy):
+            if isinstance(entry := get_value(rendering.effective, (source, CONFIGURATION_KEY, *option)), dict):
+                parameters |= entry
+        if parameters.get("ensure") == "absent":
+            yield option, ()
+        elif isinstance(parameters.get("value"), str | int | float):
+            yield option, format_option_texts(parameters["value"])
 
 
 def _name_changes(rendering: Rendering, key: ChangedKey, masker: Masker) -> list[str]:

@@ -9,15 +9,19 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 
-from configdb_sync.common.jsonvalues import ABSENT
 from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import CONFIGURATION_KEY, format_names
 from configdb_sync.deploy.planning import ChangedKey
-from configdb_sync.hiera.keys import OPTION_PARAMETERS, format_key
+from configdb_sync.hiera.keys import OPTION_PARAMETERS, KeyPath, format_key
 from configdb_sync.hiera.option_files import OPTION_FILES
 from configdb_sync.overrides.node_data import Documents
-from configdb_sync.overrides.option_values import WantedOption, find_blocking_entries
-from configdb_sync.overrides.service_options import ServiceOption, iter_option_leaves, parse_option
+from configdb_sync.overrides.option_values import WantedOption
+from configdb_sync.overrides.service_options import (
+    ServiceOption,
+    find_missing_mapping,
+    iter_option_leaves,
+    parse_option,
+)
 
 _OPTIONS_TASK = "create_resources"
 _FILTER_KEY = "configuration_options"
@@ -43,12 +47,18 @@ def find_key_obstacle(keys: Collection[ChangedKey], wanted: Mapping[ServiceOptio
 
 
 def find_data_obstacle(documents: Documents, masker: Masker) -> str | None:
-    """Judge a node's effective data, which includes Fuel's own ``openstack-config`` files."""
-    entries = set(find_blocking_entries(documents))
+    """Judge a node's effective data, which includes Fuel's own ``openstack-config`` files.
+
+    ``configuration.mysql`` and ``notify`` are no obstacles. They only stop the last task, which changes no line then.
+    """
+    entries: set[KeyPath] = set()
     for document in documents.values():
         if document.get(_FILTER_KEY):
             entries.add((_FILTER_KEY,))
-        for path, _ in iter_option_leaves((CONFIGURATION_KEY,), document.get(CONFIGURATION_KEY, ABSENT)):
+        block = document.get(CONFIGURATION_KEY) or {}
+        if malformed := find_missing_mapping((CONFIGURATION_KEY,), block):
+            entries.add(malformed)
+        for path, _ in iter_option_leaves((CONFIGURATION_KEY,), block):
             option = parse_option(path)
             if option is None or option.resource_type not in OPTION_FILES:
                 continue

@@ -21,7 +21,7 @@ from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.nailgun.model import MASTER_UID
 from configdb_sync.overrides.derived_values import GLOBALS_TASK
-from configdb_sync.overrides.option_values import WantedOption
+from configdb_sync.overrides.option_values import OptionTexts, WantedOption
 from configdb_sync.overrides.service_options import ServiceOption, is_file_option
 from configdb_sync.readers.model import ReaderMap
 from configdb_sync.sync.render.wording import format_node_ids, group_by_line
@@ -132,7 +132,8 @@ class NodeChanges:
         is_pending: A sync may change an overridden key, even if ``keys`` is empty.
         warnings: Why some of its overrides have no effect.
         changed_names: The single keys and options that change, with secrets masked. A rule on a mapping has several.
-        wanted_options: What the services' files should have for the options under ``keys``.
+        wanted_options: What the overrides want in the services' files, for the options under ``keys``.
+        reverted_options: What Fuel's own ``configuration`` has for those that are no longer overridden.
         direct_obstacle: Why writing those options would not replace Fuel's tasks. See ``direct``.
         data_obstacle: Why those tasks may not write them either.
     """
@@ -145,8 +146,14 @@ class NodeChanges:
     warnings: tuple[str, ...] = ()
     changed_names: tuple[str, ...] = ()
     wanted_options: Mapping[ServiceOption, WantedOption] = field(default_factory=dict, repr=False)
+    reverted_options: Mapping[ServiceOption, OptionTexts] = field(default_factory=dict, repr=False)
     direct_obstacle: str | None = None
     data_obstacle: str | None = None
+
+    @property
+    def file_options(self) -> dict[ServiceOption, OptionTexts]:
+        """The lines that the services' files must have once the node is deployed."""
+        return {**self.reverted_options, **{option: wanted.texts for option, wanted in self.wanted_options.items()}}
 
     @property
     def paths(self) -> tuple[KeyPath, ...]:

@@ -432,11 +432,11 @@ class RolloutRunner:
             for node_id, items in self.transactions.journal.load().stopped_services.items()
             if node_id in batch.keys
         }
+        if errors := self.services.ensure_options(batch, changes):
+            self._add_errors(*errors.values())
+            return None
         try:
-            if batch.is_direct:
-                self.services.write_options(batch)
             self.services.revive(batch, unrepaired)
-            self.services.check_written(batch, changes)
             return self.services.reload_options(batch)
         except RolloutFailedError as error:
             self._add_errors(error)

@@ -13,12 +13,13 @@ from dataclasses import dataclass, field
 from configdb_sync.common.names import format_names
 from configdb_sync.deploy.hazards import ROUTING_AGENTS
 from configdb_sync.deploy.planning import Batch, NodeChanges
-from configdb_sync.deploy.report import RETRY_HINT, RolloutFailedError, unwrap_results
+from configdb_sync.deploy.report import RETRY_HINT, RolloutFailedError, build_node_error, unwrap_results
 from configdb_sync.errors import NodeError, SettingsError, UnsafeError
 from configdb_sync.hiera.option_files import OPTION_FILES
 from configdb_sync.nodes.health import QUORUM_ITEM, get_program
+from configdb_sync.nodes.option_lines import FileOptions
 from configdb_sync.nodes.services import NodeServices
-from configdb_sync.overrides.option_values import is_same_option
+from configdb_sync.overrides.option_values import OptionTexts, is_same_option
 from configdb_sync.overrides.service_options import ServiceOption, is_file_option
 
 
@@ -42,7 +43,7 @@ class ServiceSupervisor:
         if self.nodes is None:
             return
         for option, node_id in listed_options.items():
-            # If the node cannot tell, `check_written` still finds the missing lines.
+            # If the node cannot tell, `ensure_options` still finds the missing lines.
             if self.nodes.check_list_support([node_id], option.resource_type)[node_id] is False:
                 raise SettingsError(
                     f"{option} has several values, but Puppet's type {option.resource_type} on node {node_id} writes"
@@ -70,11 +71,6 @@ class ServiceSupervisor:
         if self.nodes:
             unwrap_results(self.nodes.save_options(batch.options), "keep the old lines of the options")
 
-    def write_options(self, batch: Batch) -> None:
-        """Write a direct batch's options, which must be synced. Raises ``RolloutFailedError``."""
-        if self.nodes:
-            unwrap_results(self.nodes.write_options(batch.options), "write the options")
-
     def restore_options(self, batch: Batch) -> dict[str, NodeError]:
         """Put back the lines that ``save_options`` has kept. Return the errors by node ID."""
         if self.nodes is None:
@@ -86,29 +82,46 @@ class ServiceSupervisor:
         if self.nodes:
             self.nodes.save_options(dict.fromkeys(node_ids, ()))
 
-    def check_written(self, batch: Batch, changes: Mapping[str, NodeChanges]) -> None:
-        """Raise ``RolloutFailedError`` unless the files have a batch's options as the overrides want them.
+    def ensure_options(self, batch: Batch, changes: Mapping[str, NodeChanges]) -> dict[str, RolloutFailedError]:
+        """Write those of a synced batch's options that the files lack. Return the errors by node ID.
 
-        Puppet's success proves nothing: if it rejects any entry under ``configuration``, it skips the others too.
+        This also follows Fuel's tasks. A single entry with ``notify`` makes them skip all options that no manifest
+        declares, and they still succeed. For the same reason, only the file itself can prove a success.
         """
-        if self.nodes is None:
-            return
-        options = {
-            node_id: names.intersection(changes[node_id].wanted_options)
-            for node_id, names in batch.options.items()
-            if node_id in changes
-        }
-        for node_id, texts in unwrap_results(self.nodes.read_options(options), "read the options").items():
-            for option, wanted in changes[node_id].wanted_options.items():
-                if option not in texts or is_same_option(texts[option], wanted.texts):
-                    continue
+        nodes = self.nodes
+        if nodes is None:
+            return {}
+        errors: dict[str, RolloutFailedError] = {}
+
+        def note_errors(results: Mapping[str, object], action: str) -> None:
+            for node_id, result in results.items():
+                if isinstance(result, NodeError):
+                    errors.setdefault(node_id, build_node_error(node_id, action, result))
+
+        def find_differences(options: Mapping[str, Collection[ServiceOption]]) -> dict[str, list[ServiceOption]]:
+            files = nodes.read_options(options)
+            note_errors(files, "read the options")
+            return {
+                node_id: _list_differences(texts, changes[node_id].file_options)
+                for node_id, texts in files.items()
+                if not isinstance(texts, NodeError)
+            }
+
+        batch_options = batch.select(changes).options.items()
+        differences = find_differences(
+            {node_id: names & changes[node_id].file_options.keys() for node_id, names in batch_options}
+        )
+        writes, removals = _plan_corrections(differences, changes)
+        note_errors(nodes.write_options(writes), "write the options")
+        note_errors(nodes.remove_resources(removals), "remove the service options")
+
+        for node_id, options in find_differences(differences).items():
+            for option in options:
                 path, programs = OPTION_FILES[option.resource_type]
-                # Before 9.2, Fuel writes an option only on the nodes that run its service.
-                if batch.is_direct or self.nodes.check_programs([node_id], path, programs)[node_id]:
-                    raise RolloutFailedError(
-                        f"Puppet did not write {option.title} to {path} on node {node_id} as the override has it",
-                        hint=_explain_unwritten(batch, changes[node_id]),
-                    )
+                # Before 9.2, Fuel's tasks write an option only on the nodes that run its service.
+                if not changes[node_id].data_obstacle or nodes.check_programs([node_id], path, programs)[node_id]:
+                    errors.setdefault(node_id, _build_unwritten_error(option, changes[node_id]))
+        return errors
 
     def restore_quorum_policy(self, baseline: Mapping[str, frozenset[str]]) -> None:
         """Have Pacemaker require a quorum again, if it did before the batch. The health check reports a failure.
@@ -216,11 +229,31 @@ def _list_outdated(programs: Collection[str], is_current: Mapping[str, bool]) ->
     return {name for name in programs if is_current.get(name) is False}
 
 
-def _explain_unwritten(batch: Batch, changes: NodeChanges) -> str:
-    if batch.is_direct:
-        return (
-            "if the file has another line for this option, remove it. Otherwise the provider has changed the value;"
-            " give it as one string"
-        )
-    advice = "look for Override_resources in /var/log/puppet.log there"
-    return f"{changes.data_obstacle}; {advice}" if changes.data_obstacle else advice
+def _list_differences(actual: FileOptions, expected: Mapping[ServiceOption, OptionTexts]) -> list[ServiceOption]:
+    return [option for option in expected if option in actual and not is_same_option(actual[option], expected[option])]
+
+
+def _plan_corrections(
+    differences: Mapping[str, Collection[ServiceOption]], changes: Mapping[str, NodeChanges]
+) -> tuple[dict[str, list[ServiceOption]], dict[str, list[ServiceOption]]]:
+    """Return the options to write, and those to remove, by node ID."""
+    writes, removals = defaultdict(list), defaultdict(list)
+    for node_id, options in differences.items():
+        if changes[node_id].data_obstacle:
+            continue  # The line might last only until Fuel's next deployment.
+        for option in options:
+            if changes[node_id].file_options[option]:
+                writes[node_id].append(option)
+            else:
+                removals[node_id].append(option)
+    return writes, removals
+
+
+def _build_unwritten_error(option: ServiceOption, changes: NodeChanges) -> RolloutFailedError:
+    hint = "if the file has several lines for this option, remove the others; else give the value as one string"
+    if changes.data_obstacle:
+        hint = f"{changes.data_obstacle}; look for Override_resources in /var/log/puppet.log there"
+    path = OPTION_FILES[option.resource_type].path
+    return RolloutFailedError(
+        f"Puppet did not write {option.title} to {path} on node {changes.node.id} as expected", hint=hint
+    )

@@ -173,6 +173,10 @@ class DeploymentTracker:
             lambda node_id, keys: tracking.apply_options(keys, batch.keys[node_id], unread.get(node_id, ())),
         )
 
+    def mark_installed(self, node_ids: Collection[str]) -> None:
+        """Note that the first deployment of these nodes has ended."""
+        self._update(node_ids, lambda _, keys: tuple(replace(entry, is_initial=False) for entry in keys))
+
     def mark_unknown(self) -> None:
         """Note that a refresh was impossible, so that Fuel may have deployed any key that was waiting."""
         self._update(

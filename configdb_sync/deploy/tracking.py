@@ -51,6 +51,9 @@ def add_sync(keys: NodeKeys, observation: NodeObservation, stage: Stage | None, 
         if old is None or old.digest != observed.digest or observation.is_new or _was_lost(observed, stage):
             former_options = observed.former_options.union(*((old.options, old.dropped_options) if old else ()))
             entry = KeyDeployment(observed.key, observed.digest, observed.is_removed, options=observed.options)
+            # Fuel rewrites files throughout a first deployment, so the same override may be written several times.
+            was_initial = old is not None and old.is_initial and old.digest in {observed.digest, NOT_WRITTEN}
+            entry = replace(entry, is_initial=bool(observed.options) and (observation.is_new or was_initial))
             new_keys.append(reset_key(replace(entry, dropped_options=former_options - observed.options), since))
         elif stage is Stage.PRE and since is not None and old.state.is_outstanding:
             new_keys.append(reset_key(old, min(since, old.since or since)))

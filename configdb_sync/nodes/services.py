@@ -52,6 +52,11 @@ class NodeServices:
     connect: Callable[[], AbstractContextManager[Rpc]]
     timeout: float
 
+    @property
+    def long_timeout(self) -> float:
+        """The limit, in seconds, for Puppet and for a restart. No command takes longer."""
+        return max(self.timeout, _MIN_TIMEOUT_SECONDS)
+
     def check_health(self, node_ids: Collection[str]) -> dict[str, HealthSample | NodeError]:
         """Run all the checks of ``health.CHECKS``, with one request per node."""
         arguments = {
@@ -81,7 +86,7 @@ class NodeServices:
     def write_options(self, options: Mapping[str, Collection[OptionName]]) -> dict[str, NodeError | None]:
         """Have Puppet write options with the values in each node's Hiera data, so that no command has a value."""
         arguments = {node_id: build_type_arguments(names) for node_id, names in options.items() if names}
-        return self._run("options-write", arguments, lambda *_: None, max(self.timeout, _MIN_TIMEOUT_SECONDS))
+        return self._run("options-write", arguments, lambda *_: None, self.long_timeout)
 
     def restore_options(self, options: Mapping[str, Collection[OptionName]]) -> dict[str, NodeError | None]:
         """Put back the lines that ``save_options`` has kept. An option that had none is removed."""
@@ -111,7 +116,7 @@ class NodeServices:
         plans = self._run("health", checks, plan, max(self.timeout, _MIN_CHECK_TIMEOUT_SECONDS))
         errors = {node_id: result for node_id, result in plans.items() if isinstance(result, NodeError)}
         arguments = {node_id: result for node_id, result in plans.items() if not isinstance(result, NodeError)}
-        return {**errors, **self._run("restart", arguments, parse_restarted, max(self.timeout, _MIN_TIMEOUT_SECONDS))}
+        return {**errors, **self._run("restart", arguments, parse_restarted, self.long_timeout)}
 
     def require_quorum(self, node_ids: Collection[str]) -> dict[str, NodeError | None]:
         """Change Pacemaker's ``no-quorum-policy`` from ``ignore`` to ``stop`` in the clusters of these nodes."""
@@ -120,7 +125,7 @@ class NodeServices:
     def remove_resources(self, resources: Mapping[str, Collection[tuple[str, str]]]) -> dict[str, NodeError | None]:
         """Have Puppet ensure that resources are absent. They are given by node ID, as pairs of type and title."""
         manifests = {node_id: [_build_removal_manifest(pairs)] for node_id, pairs in resources.items()}
-        return self._run("puppet", manifests, lambda *_: None, max(self.timeout, _MIN_TIMEOUT_SECONDS))
+        return self._run("puppet", manifests, lambda *_: None, self.long_timeout)
 
     def _run(
         self,

@@ -72,6 +72,7 @@ class KeyDeployment(msgspec.Struct, frozen=True, omit_defaults=True):
             Nailgun has been asked.
         options: The service options under the key.
         dropped_options: The service options that it no longer has, but that may still be in a service's file.
+        is_initial: It has options, and was synced for the node's first deployment, which has not ended (U38).
     """
 
     key: KeyPath
@@ -81,6 +82,7 @@ class KeyDeployment(msgspec.Struct, frozen=True, omit_defaults=True):
     since: int | None = None
     options: frozenset[ServiceOption] = frozenset()
     dropped_options: frozenset[ServiceOption] = frozenset()
+    is_initial: bool = False
 
     @property
     def is_listed(self) -> bool:

@@ -96,12 +96,19 @@ class FuelCloud:
         """Return the options with which Nova runs. It must run."""
         return self.get_node(node_id).processes[NOVA].options
 
+    def read_configuration(self, node_id: int) -> Any:
+        """Return what ``hiera_hash('configuration')`` gives on a node."""
+        lower, higher = (
+            self.cloud.read(node_id, name).get("configuration", {}) for name in ("astute", "override/node")
+        )
+        return {name: lower.get(name, {}) | higher.get(name, {}) for name in lower | higher}
+
     def add_node(self, node_id: int, role: str = "compute") -> None:
         """Create the files and services of a deployed node."""
         neutron = {"database": {"passwd": OLD_PASSWORD}}
         self.cloud.add_node(node_id, role, debug=False, external_ntp="a", use_cow_images=True, quantum_settings=neutron)
         self.run_task("globals", str(node_id))
-        self.get_node(node_id).read_hiera = lambda: self.cloud.read(node_id, "override/node")["configuration"]
+        self.get_node(node_id).read_hiera = partial(self.read_configuration, node_id)
         self.get_node(node_id).start("ssh")
         for task in ("top-role-compute", "enable_nova_compute_service") if role == "compute" else ():
             self.run_task(task, str(node_id))

@@ -134,7 +134,8 @@ def test_several_values_need_a_provider_that_writes_them_all(fuel: FuelCloud, re
     ("settings", "reason"),
     [
         ({"configuration": {"nova_config": {NEW_OPTION: {"value": 1, "notify": "Service[nova-compute]"}}}}, None),
-        ({"configuration": {"mysql": {"mysqld": {"max_connections": 1}}}}, "configuration.mysql"),
+        ({"configuration": {"mysql": {"mysqld": {"max_connections": 1}}}}, None),
+        ({"configuration": {"rabbitmq": {"port": 5673}}}, "configuration.rabbitmq"),
         ({"configuration": {"cinder": {"a/b": {"value": 1}}}}, "configuration.cinder"),
         ({"configuration": {"nova_config": {"a/b": {"valeu": 1}}}}, "valeu"),
         ({"configuration_options": {"types_filter": ["package"]}}, "configuration_options"),
@@ -151,6 +152,21 @@ def test_plan_says_why_fuel_might_change_the_lines(
     assert reason is None or reason in plan.task_reasons["4"]
 
 
+@pytest.mark.parametrize("own_entry", [{"value": "ext4"}, {"ensure": "absent"}])
+def test_options_that_fuels_task_skips_are_written_and_reverted(fuel: FuelCloud, own_entry: dict[str, str]) -> None:
+    """One entry with ``notify`` makes the task ``create_resources`` write nothing."""
+    entries = {NEW_OPTION: own_entry, "a/b": {"value": 1, "notify": "Service[nova-compute]"}}
+    fuel.cloud.rewrite(4, configuration={"nova_config": entries})
+    fuel.cloud.sync()
+    fuel.engine.actions["create_resources"] = lambda _: None
+    fuel.env.overrides.set(NEW_KEY, "xfs", node=4)
+    fuel.deploy(redeploy=True)
+    assert fuel.read_nova(4)[NEW_OPTION] == "xfs"
+    fuel.env.overrides.unset(NEW_KEY, node=4)
+    fuel.deploy()
+    assert fuel.read_nova(4).get(NEW_OPTION) == own_entry.get("value")
+
+
 def test_other_keys_removals_and_older_releases_run_tasks(fuel: FuelCloud) -> None:
     fuel.env.overrides.set(MANAGED_KEY, 9, node=2)
     fuel.cloud.sync()
@@ -165,7 +181,7 @@ def test_other_keys_removals_and_older_releases_run_tasks(fuel: FuelCloud) -> No
     assert "Needs tasks: before Fuel 9.2" in fuel.cloud.cli("deploy", "--dry-run").out
 
 
-def test_refusals_come_before_any_write(fuel: FuelCloud) -> None:
+def test_unsafe_rollout_is_refused_before_any_write(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("neutron.conf:DEFAULT/agent_down_time", 90, role="controller")
     result = fuel.cloud.cli("deploy", "--yes")
     assert (result.code, "--allow-agent-restart" in result.err) == (ExitCode.UNSAFE, True)
@@ -179,7 +195,7 @@ def test_refusals_come_before_any_write(fuel: FuelCloud) -> None:
 
 
 class TestInterruption:
-    @pytest.mark.parametrize("step", ["save_options", "write_options", "reload_options"])
+    @pytest.mark.parametrize("step", ["save_options", "ensure_options", "reload_options"])
     def test_good_value_is_finished(self, fuel: FuelCloud, step: str) -> None:
         fuel.env.overrides.set(NEW_KEY, 600, node=4)
         interrupt_after(fuel, step)
@@ -187,17 +203,47 @@ class TestInterruption:
         assert fuel.cloud.cli("deploy", "--yes").out.endswith("Deployed node 4.\n")
         assert (fuel.read_nova(4)[NEW_OPTION], fuel.list_batches()) == (600, [])
 
-    @pytest.mark.parametrize("step", ["write_options", "reload_options", "restore_options"])
+    @pytest.mark.parametrize("step", ["ensure_options", "reload_options", "restore_options"])
     def test_bad_value_is_still_rolled_back(self, fuel: FuelCloud, step: str) -> None:
         fuel.env.overrides.set(BAD_KEY, BAD_VALUE, role="controller")
         interrupt_after(fuel, step)
         report = fuel.env.deploy()
         assert (report.exit_code, report.rolled_back_ids, list_serving(fuel)) == (ExitCode.PARTIAL, ("1",), [1, 2, 3])
-        assert list_writes(fuel) == ["1"] * (1 if step == "restore_options" else 2)
+        assert list_writes(fuel) == ["1"]
 
     def test_value_that_was_replaced_meanwhile_is_never_read(self, fuel: FuelCloud) -> None:
         fuel.env.overrides.set(BAD_KEY, BAD_VALUE, node=1)
-        interrupt_after(fuel, "write_options")
+        interrupt_after(fuel, "ensure_options")
         fuel.env.overrides.set(BAD_KEY, "good", node=1)
         report = fuel.deploy()
         assert (report.deployed_ids, report.rolled_back_ids) == (("1",), ())
+
+
+@pytest.mark.parametrize("node_count", [6])
+class TestNewNodes:
+    def install(self, fuel: FuelCloud, *node_ids: int, time_limit: int = 1740) -> None:
+        """Deploy all nodes. Fuel has not yet run ``globals`` on those that are named, as on a new node."""
+        fuel.cloud.settings["time_limit"] = time_limit
+        fuel.env.overrides.set(NEW_KEY, "long", all_nodes=True)
+        for node_id in node_ids:
+            fuel.cloud.path(node_id, "globals").unlink()
+        fuel.engine.deploy_changes(force=True)
+        assert not fuel.stage_reports[-1].failures
+
+    def test_new_computes_have_read_their_options_and_no_other_node_is_restarted(self, fuel: FuelCloud) -> None:
+        self.install(fuel, 3, 5, 6)
+        assert [fuel.read_nova(node_id).get(NEW_OPTION) for node_id in (4, 5, 6)] == [None, "long", "long"]
+        assert fuel.list_remaining() == ["1", "2", "3", "4"]
+
+    def test_bad_value_costs_one_new_node_and_is_a_finding(self, fuel: FuelCloud) -> None:
+        fuel.get_node(5).bad_values = fuel.get_node(6).bad_values = {"long": NOVA}
+        self.install(fuel, 5, 6)
+        assert (list_outages(fuel, "--last"), NEW_OPTION in fuel.read_nova(6)) == (
+            [f"down since a rollout: {NOVA}"],
+            False,
+        )
+
+    def test_stage_without_time_leaves_the_node_to_deploy_for_good(self, fuel: FuelCloud) -> None:
+        self.install(fuel, 6, time_limit=280)
+        self.install(fuel)
+        assert (fuel.bus.calls, "6" in fuel.list_remaining()) == ([], True)

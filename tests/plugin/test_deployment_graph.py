@@ -92,7 +92,7 @@ def test_pre_stage_runs_before_deploy_start_and_post_stage_after_deploy_end(rele
     assert "hiera" not in get_task_names(before_pre)
     before_post = graph.find_ancestors((POST, MASTER))
     assert {("deploy_end", None), (MAIN, MASTER)} | graph.find("netconfig") <= before_post
-    assert (POST, MASTER) in graph.find_ancestors(("post_deployment_end", None))
+    assert {("post_deployment_end", None)} | graph.find("create_resources") <= before_post
 
 
 @pytest.mark.parametrize("release", RELEASES)
@@ -100,8 +100,7 @@ def test_only_expected_tasks_run_concurrently_with_the_pre_and_post_stages(relea
     graph = build_graph(release)
     assert get_task_names(graph.find_concurrent((PRE, MASTER))) == {"reserved_ports"}
     concurrent_with_post = get_task_names(graph.find_concurrent((POST, MASTER)))
-    assert {"update_hosts", "upload_cirros", "enable_quorum"} <= concurrent_with_post
-    assert 20 <= len(concurrent_with_post) <= 30
+    assert concurrent_with_post.isdisjoint({"update_hosts", "upload_cirros", "enable_quorum"})
     for name in concurrent_with_post:
         assert all((MAIN, MASTER) in graph.find_ancestors(instance) for instance in graph.find(name)), name
 
