@@ -6,17 +6,17 @@ say ``ensure: absent`` for the very option that a rule sets.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from typing import NamedTuple, TypeAlias
 
-from configdb_sync.common.jsonvalues import ABSENT, Json, JsonOrAbsent
+from configdb_sync.common.jsonvalues import ABSENT, Json, JsonOrAbsent, is_json_equal
 from configdb_sync.common.names import CONFIGURATION_KEY
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.hiera.option_files import OPTION_FILES
 from configdb_sync.inventory.keys import get_value
 from configdb_sync.overrides.node_data import Documents
 from configdb_sync.overrides.rendering import Rendering
-from configdb_sync.overrides.service_options import ServiceOption, is_file_option, iter_option_leaves, parse_option
+from configdb_sync.overrides.service_options import ServiceOption, format_scalar, iter_option_parameters, parse_option
 
 OptionTexts: TypeAlias = tuple[str, ...]
 """The text after the ``=`` in each of an option's lines. It is empty if the file has no such line."""
@@ -40,7 +40,7 @@ def format_option_texts(value: Json) -> OptionTexts:
     if value is None or value == _SERVICE_DEFAULT:
         return ()
     items = value if isinstance(value, list) else [value]
-    return tuple(_normalize(str(item)) for item in items)
+    return tuple(_normalize(format_scalar(item)) for item in items)
 
 
 def is_same_option(texts: Sequence[str], wanted: OptionTexts) -> bool:
@@ -54,27 +54,37 @@ def _normalize(text: str) -> str:
 
 
 def list_wanted_options(rendering: Rendering) -> dict[ServiceOption, WantedOption]:
-    """Return the options of known files for which a node's overrides give a value, or say ``ensure: absent``."""
-    values: dict[ServiceOption, WantedOption] = {}
-    removals: dict[ServiceOption, WantedOption] = {}
+    """Return the options of known files for which a node's overrides give a value, or say ``ensure: absent``.
+
+    An override that another file hides is omitted, because Fuel's next deployment would undo it. So is a value with
+    ``%{``, whose text only Hiera knows.
+    """
+    wanted = {}
     # Of two keys that overlap, the longer one sorts last, and so is named.
     for key in sorted(key for key in rendering.targets if key[0] == CONFIGURATION_KEY):
-        for path, leaf in _iter_overridden_leaves(rendering, key):
-            option = parse_option(path)
-            if option is None or option.resource_type not in OPTION_FILES or not is_file_option(option):
-                continue
-            if path[3:] == ("value",) and leaf is not None:
-                values[option] = WantedOption(key, format_option_texts(leaf))
-            elif path[3:] == ("ensure",) and leaf == "absent":
-                removals[option] = WantedOption(key, ())
-    return values | removals
+        for source in rendering.targets[key]:
+            for path, leaf in iter_option_parameters(key, get_value(rendering.effective, (source, *key))):
+                option = parse_option(path)
+                if option is None or option.resource_type not in OPTION_FILES:
+                    continue
+                if (texts := _find_wanted_texts(rendering, path, leaf)) is not None:
+                    wanted[option] = WantedOption(key, texts)
+    return wanted
 
 
-def _iter_overridden_leaves(rendering: Rendering, key: KeyPath) -> Iterator[tuple[KeyPath, Json]]:
-    """Yield the leaves below an overridden key. Those of the file that Hiera prefers come last."""
-    for source in reversed(rendering.data.hierarchy):
-        if source in rendering.targets[key]:
-            yield from iter_option_leaves(key, get_value(rendering.effective, (source, *key)))
+def _find_wanted_texts(rendering: Rendering, path: KeyPath, leaf: Json) -> OptionTexts | None:
+    """Return the lines that an overridden parameter asks for, or None if it does not decide them."""
+    if not is_json_equal(_look_up(rendering, path), leaf):
+        return None
+    if _look_up(rendering, (*path[:-1], "ensure")) == "absent":
+        return () if path[-1] == "ensure" else None
+    is_known_text = leaf not in (None, {}) and "%{" not in str(leaf)
+    return format_option_texts(leaf) if path[-1] == "value" and is_known_text else None
+
+
+def _look_up(rendering: Rendering, key: KeyPath) -> JsonOrAbsent:
+    source = rendering.find_first_source(key)
+    return ABSENT if source is None else get_value(rendering.effective[source], key)
 
 
 def find_blocking_entries(documents: Documents) -> list[KeyPath]:

@@ -26,6 +26,7 @@ from configdb_sync.overrides.derived_values import DERIVED_KEYS, OPTIONAL_INPUTS
 from configdb_sync.overrides.ledger import Ledger, compute_digest
 from configdb_sync.overrides.node_data import Documents, NodeData
 from configdb_sync.overrides.rules import Rule, select_active_rules
+from configdb_sync.overrides.service_options import PRESENT, strip_ensure_present
 
 NEW_KEY_SOURCE = "override/node"
 """The data source for service options, and for a top-level key that the node does not have."""
@@ -42,12 +43,15 @@ class Rendering:
         rules: The rules in force on the node, in the order of application.
         overrides: The blocks to store at the node's level. A block that would change nothing is omitted.
         blocked: The rules that could not be applied, each with the reason.
+        implied: The data source and key of each ``ensure: present`` that was added to an option, with the rule that
+            gives the option its value.
     """
 
     data: NodeData
     rules: tuple[Rule, ...]
     overrides: Documents = field(repr=False)
     blocked: Mapping[Rule, str]
+    implied: Mapping[tuple[str, KeyPath], Rule] = field(default_factory=dict)
 
     @cached_property
     def effective(self) -> Documents:
@@ -87,7 +91,7 @@ class Rendering:
                 parts[override.key].add((source, f"{source}:{compute_digest(override.value)}"))
         for rule in self.rules:
             for source in find_target_sources(self.data, rule):
-                value = get_value(self.effective, (source, *rule.key))
+                value = self._get_declared_value(source, rule.key)
                 # Of the blocked rules, only one that a conflict has left in place is in the files.
                 is_rendered = rule.key[0] in self.overrides.get(source, {})
                 if rule not in self.blocked or (
@@ -96,9 +100,23 @@ class Rendering:
                     parts[rule.key].add((source, f"{rule.data_source or ''}:{compute_digest(value)}"))
         return parts
 
+    def find_first_source(self, key: KeyPath) -> str | None:
+        """Return the data source whose effective value of a key wins a merging lookup, if any has the key."""
+        sources = (source for source in self.data.hierarchy if source in self.effective)
+        return next((source for source in sources if get_value(self.effective[source], key) is not ABSENT), None)
+
+    def _get_declared_value(self, source: str, key: KeyPath) -> JsonOrAbsent:
+        """Return a key's effective value without what is implied inside it, which depends on the files that exist."""
+        value = get_value(self.effective, (source, *key))
+        for implied_source, path in self.implied if isinstance(value, dict) else ():
+            if implied_source == source and is_prefix(key, path):
+                value = replace_value(value, path[len(key) :], ABSENT)
+        return value
+
     def list_overridden_keys(self, source: str) -> list[KeyPath]:
         """Return the keys of a data source on which an override is in force, even if it changes nothing."""
-        return [key for key, sources in self.targets.items() if source in sources]
+        implied_keys = [key for implied_source, key in self.implied if implied_source == source]
+        return [key for key, sources in self.targets.items() if source in sources] + implied_keys
 
     def assume_stored(self, ledger: Ledger) -> Rendering:
         """Return the rendering as it is once its blocks and this ledger have been stored."""
@@ -138,6 +156,7 @@ def render(data: NodeData, rules: Iterable[Rule], now: datetime) -> Rendering:
     raw_addresses = {raw.address.key: raw.address for raw in data.raw if raw.address.levels == data.node.levels}
     new_blocks = {(source, key): block for source, blocks in data.inherited.items() for key, block in blocks.items()}
     block_reasons: dict[Rule, str] = {}
+    implied: dict[tuple[str, KeyPath], Rule] = {}
     for key, block_rules in _group_by_top_level_key(active_rules).items():
         if address := raw_addresses.get(key):
             block_reasons |= dict.fromkeys(block_rules, f"the raw override of {format_key([key])} {address.location}")
@@ -149,7 +168,12 @@ def render(data: NodeData, rules: Iterable[Rule], now: datetime) -> Rendering:
                 # A conflict must leave the key unchanged, so the rule that the node already follows stays applied.
                 if not _is_already_rendered(data, rule, second.key):
                     suspended_rules.add(rule)
-        blocks, failures = apply_rules(data, key, [rule for rule in block_rules if rule not in suspended_rules])
+        usable_rules = [rule for rule in block_rules if rule not in suspended_rules]
+        blocks, failures = apply_rules(data, key, usable_rules)
+        if key == CONFIGURATION_KEY:
+            implied = _find_implied_keys(data, blocks, [rule for rule in usable_rules if rule not in failures])
+            for source, path in implied:
+                blocks[source] = replace_value(blocks[source], path[1:], PRESENT)
         block_reasons |= failures
         new_blocks |= {(source, key): block for source, block in blocks.items()}
     unrendered = data.compute_effective({})
@@ -157,7 +181,42 @@ def render(data: NodeData, rules: Iterable[Rule], now: datetime) -> Rendering:
     for (source, key), block in new_blocks.items():
         if not is_json_equal(block, get_value(unrendered, (source, key))):
             overrides[source][key] = block
-    return Rendering(data, tuple(active_rules), dict(overrides), block_reasons)
+    return Rendering(data, tuple(active_rules), dict(overrides), block_reasons, implied)
+
+
+def _find_implied_keys(data: NodeData, blocks: Blocks, rules: Sequence[Rule]) -> dict[tuple[str, KeyPath], Rule]:
+    """Return where the options that get a value from ``rules`` need ``ensure: present`` (U38).
+
+    Without it, an ``ensure: absent`` in another file or in a manifest would keep the value out of the service's file.
+    A rule's own ``ensure`` stays, unless the value's rule outranks it. ``blocks`` have the rules applied.
+    """
+    implied = {}
+    rules_by_parameter = _find_parameter_rules(blocks, rules)
+    for path, rule in rules_by_parameter.items():
+        if path[-1] != "value" or rule.option_parameters[path] is None:
+            continue
+        ensure_key = (*path[:-1], "ensure")
+        ensure_rule = rules_by_parameter.get(ensure_key)
+        if ensure_rule is not None and not rule.outranks(ensure_rule):
+            continue
+        candidates = blocks if rule.data_source is None else [rule.data_source]
+        sources = [source for source in candidates if get_block_value(blocks[source], path) is not ABSENT]
+        # Files that lose the merge are left out. In Fuel's files, ours could not be told from one that Fuel adds.
+        first_matches = [source for source in data.hierarchy if source in sources][:1]
+        for source in {*first_matches, *filter(data.is_read_conditionally, sources), NEW_KEY_SOURCE} & {*sources}:
+            if get_block_value(blocks[source], ensure_key) != PRESENT:
+                implied[source, ensure_key] = rule
+    return implied
+
+
+def _find_parameter_rules(blocks: Blocks, rules: Iterable[Rule]) -> dict[KeyPath, Rule]:
+    """Return the last rule that sets each parameter of a service option, unless it is gone from ``blocks``."""
+    return {
+        path: rule
+        for rule in rules
+        for path in rule.option_parameters
+        if any(get_block_value(block, path) is not ABSENT for block in blocks.values())
+    }
 
 
 def get_blocks(documents: Documents, key: str) -> Blocks:
@@ -270,10 +329,11 @@ def _compute_value_from_rules(rules: Iterable[Rule], key: KeyPath) -> JsonOrAbse
 
 def _is_already_rendered(data: NodeData, rule: Rule, key: KeyPath) -> bool:
     """Return whether the node's stored blocks already give ``key`` the value that the rule asks for."""
-    value = get_value(rule.target, key[len(rule.key) :])
+    value = strip_ensure_present(key, get_value(rule.target, key[len(rule.key) :]))
     blocks = get_blocks(data.base, key[0]) | get_blocks(data.rendered, key[0])
     sources = _choose_sources(data, blocks, rule)
-    return all(is_json_equal(get_block_value(blocks.get(source, ABSENT), key), value) for source in sources)
+    stored_values = (get_block_value(blocks.get(source, ABSENT), key) for source in sources)
+    return all(is_json_equal(strip_ensure_present(key, stored_value), value) for stored_value in stored_values)
 
 
 def _group_by_top_level_key(rules: Iterable[Rule]) -> dict[str, list[Rule]]:

@@ -20,6 +20,7 @@ from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory.keys import iter_leaves
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.overrides.expiry import format_time
+from configdb_sync.overrides.service_options import iter_option_parameters
 
 ScopeKind: TypeAlias = Literal["all", "role", "node"]
 """The kinds of scope, from the lowest precedence to the highest."""
@@ -141,6 +142,11 @@ class Rule:
         return {key: leaf for key, leaf in iter_leaves(self.value, self.key) if isinstance(leaf, list)}
 
     @cached_property
+    def option_parameters(self) -> Mapping[KeyPath, Json]:
+        """The parameters of service options that the rule sets, such as ``value`` and ``ensure``, by key."""
+        return dict(iter_option_parameters(self.key, self.target))
+
+    @cached_property
     def review_digest(self) -> str:
         """The digest of the value and the reason. Changing either acknowledges Fuel's changes to the ``lists``."""
         return hash_value([self.value, self.reason])
@@ -173,6 +179,11 @@ class Rule:
     def mask(self, masker: Masker) -> Rule:
         """Return a copy for display, with the secrets in its value masked."""
         return replace(self, value=masker.mask(self.key, self.value))
+
+    def outranks(self, other: Rule) -> bool:
+        """Return whether the rule has a narrower scope than ``other`` or, failing that, is the only temporary one."""
+        own_rank, other_rank = ((rule.precedence[0], rule.expires_at is not None) for rule in (self, other))
+        return own_rank > other_rank
 
     def replaces(self, other: Rule) -> bool:
         """Return whether setting this rule removes ``other``. A temporary rule never removes a permanent one."""

@@ -7,7 +7,8 @@ Every task merges the key from all files.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
+from decimal import Decimal
 from difflib import get_close_matches
 from typing import NamedTuple
 
@@ -15,7 +16,7 @@ from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent
 from configdb_sync.common.names import CONFIGURATION_KEY
 from configdb_sync.hiera.keys import OPTION_PARAMETERS, KeyPath, format_option_key
 from configdb_sync.hiera.option_files import OPTION_FILES
-from configdb_sync.inventory.keys import get_value, iter_leaves
+from configdb_sync.inventory.keys import get_value, iter_leaves, replace_value
 from configdb_sync.overrides.node_data import Documents
 
 SYNTAX_HINT = (
@@ -39,7 +40,11 @@ _TYPES_BY_9_0_NAME = {old_name: resource_type for resource_type, old_name in FUE
 _KNOWN_TYPES = frozenset({*OPTION_FILES, *FUEL_9_0_NAMES, *FUEL_9_0_NAMES.values()})
 """Common types, to recognize misspellings of them. Their titles are ``SECTION/OPTION``."""
 
+PRESENT = "present"
+"""The ``ensure`` that comes with the value of a rule."""
+
 _PARAMETER_DEPTH = 4
+_MIN_EXPONENT_FORM = 1e15
 _MIN_TYPO_SIMILARITY = 0.9
 
 
@@ -94,7 +99,40 @@ def find_changed_keys(before: Document, after: Document) -> Iterator[KeyPath]:
     """Like ``find_changed_paths``, but yield each option of a mapping that is added or removed as a whole."""
     for key in find_changed_paths(before, after):
         leaves = (leaf for document in (before, after) for leaf in iter_option_leaves(key, get_value(document, key)))
-        yield from dict(leaves) or [key]
+        for path in dict(leaves) or [key]:
+            if not is_implied_difference(path, [get_value(document, path[:-1]) for document in (before, after)]):
+                yield path
+
+
+def is_implied_difference(path: KeyPath, parents: Collection[JsonOrAbsent]) -> bool:
+    """Return whether a key is an ``ensure: present`` that comes and goes with a value, so that a diff can omit it.
+
+    ``parents`` are the compared versions of the mapping that holds the key.
+    """
+    return is_ensure_key(path) and all(
+        get_value(parent, ("ensure",)) == (ABSENT if get_value(parent, ("value",)) is ABSENT else PRESENT)
+        for parent in parents
+    )
+
+
+def is_ensure_key(path: KeyPath) -> bool:
+    """Return whether a path leads to the parameter ``ensure`` of a resource."""
+    return path[_PARAMETER_DEPTH - 1 :] == ("ensure",) and path[0] == CONFIGURATION_KEY
+
+
+def strip_ensure_present(key: KeyPath, value: JsonOrAbsent) -> JsonOrAbsent:
+    """Return the value of a key without any ``ensure: present`` inside it, for comparing it with a rule's."""
+    for path, leaf in iter_option_leaves(key, value):
+        if path != key and is_ensure_key(path) and leaf == PRESENT:
+            value = replace_value(value, path[len(key) :], ABSENT)
+    return value
+
+
+def iter_option_parameters(key: KeyPath, value: JsonOrAbsent) -> Iterator[tuple[KeyPath, Json]]:
+    """Like ``iter_option_leaves``, but only for the parameters of resources that are lines in a file."""
+    for path, leaf in iter_option_leaves(key, value):
+        if len(path) == _PARAMETER_DEPTH and (option := parse_option(path)) and is_file_option(option):
+            yield path, leaf
 
 
 def find_missing_mapping(key: KeyPath, value: JsonOrAbsent) -> KeyPath | None:
@@ -119,3 +157,13 @@ def find_likely_mistake(key: KeyPath, value: JsonOrAbsent) -> str | None:
             if similar_types := get_close_matches(spelling, _KNOWN_TYPES, 1, _MIN_TYPO_SIMILARITY):
                 return f"check the resource type, which resembles {similar_types[0]}"
     return None
+
+
+def format_scalar(value: Json) -> str:
+    """Return a number or string as Ruby prints it. Unlike Python, Ruby gives every float a fraction: ``1.0e-05``."""
+    text = str(value)
+    if not isinstance(value, float):
+        return text
+    if value.is_integer() and abs(value) >= _MIN_EXPONENT_FORM:
+        text = f"{Decimal(text).normalize():e}"
+    return text if "." in text else text.replace("e", ".0e")

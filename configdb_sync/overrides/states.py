@@ -146,6 +146,7 @@ def compute_state(
         return NodeState(State.MISSING)
     if isinstance(override, Rule):
         blocked_or_shadowed = _get_blocked_or_shadowed_state(rendering, override)
+        blocked_or_shadowed = blocked_or_shadowed or _get_overruled_option_state(rendering, override)
     else:
         blocked_or_shadowed = _get_raw_shadowed_state(rendering, override)
     if blocked_or_shadowed:
@@ -256,7 +257,8 @@ def _get_blocked_or_shadowed_state(rendering: Rendering, rule: Rule) -> NodeStat
     later_rules = [other for other in rules[rules.index(rule) + 1 :] if is_overlapping(other.key, rule.key)]
     if later_rules:
         blocks_without_rule, _ = apply_rules(data, top_key, [other for other in rules if other != rule])
-        lookup_results = _look_up_first_and_merged(data, blocks, rule.key)
+        declared_blocks = apply_rules(data, top_key, rules)[0] if top_key == CONFIGURATION_KEY else blocks
+        lookup_results = _look_up_first_and_merged(data, declared_blocks, rule.key)
         first_match_value, _ = lookup_results
         covering_rules = [other for other in later_rules if is_prefix(other.key, rule.key)]
         is_overruled = covering_rules or not is_json_equal(first_match_value, rule.target)
@@ -279,6 +281,28 @@ def _get_blocked_or_shadowed_state(rendering: Rendering, rule: Rule) -> NodeStat
             State.SHADOWED, first_match_winner if merge_winner else f"{first_match_winner} in first-match lookups"
         )
     return NodeState(State.SHADOWED, f"{merge_winner} in merging lookups") if merge_winner else None
+
+
+def _get_overruled_option_state(rendering: Rendering, rule: Rule) -> NodeState | None:
+    """Return the shadowed state of a rule whose values all lose to ``ensure: absent``, or the reverse (U38)."""
+    state = None
+    for path, leaf in rule.option_parameters.items():
+        ensure_key = (*path[:-1], "ensure")
+        source = rendering.find_first_source(ensure_key)
+        if source is None:
+            return None
+        if path == ensure_key and leaf == "absent" and (winner := rendering.implied.get((source, path))):
+            state = NodeState(State.SHADOWED, str(winner), winner)
+        elif path[-1] == "value" and get_value(rendering.effective[source], ensure_key) == "absent":
+            rules = reversed(rendering.applied[CONFIGURATION_KEY])
+            winner = next((other for other in rules if other.option_parameters.get(ensure_key) == "absent"), None)
+            # Rules of equal rank contradict each other, which is a problem and not an intended exception.
+            is_intended = winner is not None and winner.outranks(rule)
+            cause = str(winner or f"ensure: absent in {source}")
+            state = NodeState(State.SHADOWED, cause, winner if is_intended else None)
+        else:
+            return None
+    return state
 
 
 def _get_raw_shadowed_state(rendering: Rendering, override: RawOverride) -> NodeState | None:

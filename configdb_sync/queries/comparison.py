@@ -10,6 +10,7 @@ from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent
 from configdb_sync.common.names import CONFIGURATION_KEY
 from configdb_sync.configdb import edits
 from configdb_sync.hiera.keys import KeyPath
+from configdb_sync.overrides.service_options import is_implied_difference
 
 NodeDocuments = Mapping[str, Document]
 """A node's effective data by data source."""
@@ -130,7 +131,8 @@ def _find_differences(
         return
     for key in dict.fromkeys(key for value in values_by_node_id.values() for key in value):
         children = {node_id: value.get(key, ABSENT) for node_id, value in values_by_node_id.items()}
-        yield from _find_differences(source, (*path, key), children)
+        if not is_implied_difference((*path, key), values_by_node_id.values()):
+            yield from _find_differences(source, (*path, key), children)
 
 
 def _collect_leaves(nodes: Mapping[str, NodeDocuments]) -> dict[tuple[str, KeyPath], dict[str, Json]]:
@@ -146,7 +148,8 @@ def _collect_leaves(nodes: Mapping[str, NodeDocuments]) -> dict[tuple[str, KeyPa
 def _iter_leaves(path: KeyPath, value: Json) -> Iterator[tuple[KeyPath, Json]]:
     if isinstance(value, Mapping) and value:
         for key, child in value.items():
-            yield from _iter_leaves((*path, key), child)
+            if not is_implied_difference((*path, key), [value]):
+                yield from _iter_leaves((*path, key), child)
     elif path:
         yield path, value
 

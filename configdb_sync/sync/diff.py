@@ -14,6 +14,7 @@ from configdb_sync.common.value_format import MAX_VALUE_LENGTH, format_differenc
 from configdb_sync.inventory.keys import is_prefix
 from configdb_sync.overrides.rendering import Rendering
 from configdb_sync.overrides.rules import Provenance
+from configdb_sync.overrides.service_options import is_implied_difference
 
 _MAX_DISPLAYED_ITEMS = MAX_VALUE_LENGTH // len("1, ") + 1
 """No more items of a list fit into its text. Searching the others would be slow for a list of all nodes."""
@@ -75,7 +76,8 @@ def add_provenance(
         matching_rules = (
             rule for rule in rules if rule.data_source in {None, data_source} and is_prefix(rule.key, change.path)
         )
-        changes.append(_copy_with_provenance(change, next((rule.provenance for rule in matching_rules), None)))
+        cause = rendering.implied.get((data_source, change.path)) or next(matching_rules, None)
+        changes.append(_copy_with_provenance(change, cause.provenance if cause else None))
     return tuple(changes)
 
 
@@ -110,7 +112,8 @@ def _diff_values(path: Path, before: JsonOrAbsent, after: JsonOrAbsent, masker: 
     if before is not ABSENT and not isinstance(before, dict):
         yield LeafChange(path, format_masked_value(path, before, masker), None)
     for key in dict.fromkeys([*new_mapping, *old_mapping]):
-        yield from _diff_values((*path, key), old_mapping.get(key, ABSENT), new_mapping.get(key, ABSENT), masker)
+        if not is_implied_difference((*path, key), (before, after)):
+            yield from _diff_values((*path, key), old_mapping.get(key, ABSENT), new_mapping.get(key, ABSENT), masker)
     if after is not ABSENT and not isinstance(after, dict):
         yield LeafChange(path, None, format_masked_value(path, after, masker))
 

@@ -12,7 +12,7 @@ from configdb_sync.inventory.keys import get_value
 from configdb_sync.overrides.node_data import Documents
 from configdb_sync.overrides.progress import KeyCheck
 from configdb_sync.overrides.rendering import Rendering
-from configdb_sync.overrides.service_options import ServiceOption, list_options
+from configdb_sync.overrides.service_options import ServiceOption, list_options, strip_ensure_present
 from configdb_sync.overrides.states import NO_OVERRIDE, NOT_WRITTEN
 
 
@@ -99,10 +99,16 @@ def observe_keys(
 
 
 def _find_differing_sources(documents: Documents, other_documents: Documents, key: KeyPath) -> frozenset[str]:
-    """Return the data sources of ``documents`` in which a key has another value than in ``other_documents``."""
+    """Return the data sources of ``documents`` in which a key has another value than in ``other_documents``.
+
+    Version 0.1.0 wrote options without ``ensure: present``. Adding it is no reason to deploy them again.
+    """
     return frozenset(
         source
         for source, document in documents.items()
         if document is not other_documents.get(source)
-        and not is_json_equal(get_value(document, key), get_value(other_documents, (source, *key)))
+        and not is_json_equal(
+            strip_ensure_present(key, get_value(document, key)),
+            strip_ensure_present(key, get_value(other_documents, (source, *key))),
+        )
     )

@@ -16,11 +16,13 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
 from configdb_sync.common.jsonvalues import ABSENT, Document, JsonOrAbsent, is_json_equal
+from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.hiera.layers import is_caller_specific
 from configdb_sync.inventory.keys import get_value, is_prefix
 from configdb_sync.overrides.ledger import PluginCopy, compute_digest
 from configdb_sync.overrides.node_data import Documents
 from configdb_sync.overrides.rendering import Rendering
+from configdb_sync.overrides.service_options import PRESENT, is_ensure_key
 from configdb_sync.store.records import OverriddenKey
 from configdb_sync.sync.decision import Accept, compute_values_digest
 from configdb_sync.sync.node_work import LoadedDocument
@@ -97,10 +99,18 @@ def _find_new_copies(documents: Mapping[str, LoadedDocument], stored_values: Doc
             is_whole_block = _is_copy_of_block(after[key], state)
             for leaf in iter_written_leaves(key, state):
                 value = get_value(after, leaf.path)
+                if value == PRESENT and is_ensure_key(leaf.path) and not _has_written_option(after, leaf.path, state):
+                    continue  # Anyone who gives the option a value of their own may write that too.
                 is_new = key not in before or not is_json_equal(get_value(before, leaf.path), value)
                 # Plugins often write a part of a block, so a missing key means something only in a whole one.
                 if is_new and is_json_equal(value, leaf.file_value) and (is_whole_block or value is not ABSENT):
                     yield PluginCopy(name, leaf.path, input_source, compute_digest(value), is_whole_block)
+
+
+def _has_written_option(document: Document, ensure_key: KeyPath, state: OverriddenKey) -> bool:
+    """Return whether the service option of an ``ensure`` has a value that we wrote."""
+    key = (*ensure_key[:-1], "value")
+    return any(is_json_equal(get_value(document, key), get_value(block, key[1:])) for block in state.written_values)
 
 
 def _is_certain(copy: PluginCopy) -> bool:

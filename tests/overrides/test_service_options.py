@@ -24,7 +24,10 @@ def test_option_is_accepted_on_nodes_with_and_without_the_key(cloud: Cloud) -> N
     cloud.sync()
     options = ("configuration.nova_config.DEFAULT/debug.value=true", 'configuration.sysctl."vm.swappiness".value=10')
     assert cloud.cli("override", "set", *options, "--all", "--sync").code == 0
-    expected = {"nova_config": {"DEFAULT/debug": {"value": True}}, "sysctl": {"vm.swappiness": {"value": 10}}}
+    expected = {
+        "nova_config": {"DEFAULT/debug": {"value": True, "ensure": "present"}},
+        "sysctl": {"vm.swappiness": {"value": 10}},
+    }
     assert [cloud.read(node_id, "override/node") for node_id in (1, 2)] == [{"configuration": expected}] * 2
     assert cloud.path(1).read_bytes() == cloud.read_original(1)
 
@@ -76,6 +79,7 @@ def test_hiera_merges_options_with_a_file_that_fuel_rewrote_after_the_last_sync(
     config.write_text((directory / "hiera.yaml").read_text().replace("/etc/hiera", str(directory / "hiera")))
     scope = dict.fromkeys(("fqdn", "::fqdn"), "node-2.cloud.example.com")
     (results,) = run_hiera3([{"config": str(config), "scope": scope, "keys": ["configuration"]}])
+    ours = {title: {**parameters, "ensure": "present"} for title, parameters in ours.items()}
     assert [value for _, kind, value in results if kind == "hash"] == [{"nova_config": fuels | ours}]
 
 
@@ -149,7 +153,7 @@ def test_every_command_takes_and_prints_the_short_form(cloud: Cloud, tmp_path: P
         assert [match.value for match in cloud.env.find(pattern).matches] == [4], pattern
     cloud.sync()
     options = cloud.read(2, "override/node")["configuration"]
-    assert options == {"nova_config": {"DEFAULT/cpu_allocation_ratio": {"value": 4}}}
+    assert options == {"nova_config": {"DEFAULT/cpu_allocation_ratio": {"value": 4, "ensure": "present"}}}
     assert OPTION in cloud.cli("lookup", "cpu_allocation_ratio", "--node", 2).err
     assert "'nova.conf:*'" in cloud.cli("find", "nova.conf").err
     assert OPTION in cloud.cli("find", "nova.conf:*").out
