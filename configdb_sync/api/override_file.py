@@ -12,6 +12,7 @@ from configdb_sync.common.clock import generate_run_id
 from configdb_sync.common.jsonvalues import ABSENT, Json
 from configdb_sync.common.masking import is_secret_path
 from configdb_sync.common.private_files import read_text_file
+from configdb_sync.common.yaml_input import load_yaml_as_strings
 from configdb_sync.configdb import typed
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import KeyPath
@@ -37,6 +38,7 @@ from configdb_sync.overrides.node_data import RawOverride
 from configdb_sync.overrides.rendering import render
 from configdb_sync.overrides.results import ApplyResult, ExportResult
 from configdb_sync.overrides.rules import NO_RULES, Rule, RuleSet, Scope
+from configdb_sync.overrides.service_options import restore_spelling
 from configdb_sync.overrides.validation import InvalidRuleError, Proposal, check_reason, check_target, check_value
 
 
@@ -69,6 +71,7 @@ def check_overrides_file(file: OverridesFile) -> None:
             if entry.remove:
                 check_target(key, ABSENT)
             elif not isinstance(value := decode_value(entry.value), Reference):
+                value = restore_spelling(key, value, file.spellings.get(index))
                 check_value(key, value, sensitive=entry.sensitive)
                 check_target(key, value)
             first_index = indexes_by_id.setdefault((entry.role, str(entry.node), key, expires_at), index)
@@ -148,7 +151,9 @@ def _build_file_edit(
                     is_temporary = True
                     expiry_by_rule_id[_resolve_scope(manager, entry), key, is_temporary] = expires_at
                 continue
-            value, sensitive = _resolve_value(entry, key, file.path.parent if file.path else Path())
+            value, sensitive = _resolve_value(
+                entry, key, file.spellings.get(index), file.path.parent if file.path else Path()
+            )
             rule = Rule(
                 scope=_resolve_scope(manager, entry),
                 key=key,
@@ -178,19 +183,20 @@ def _resolve_scope(manager: OverrideManager, entry: Entry) -> Scope:
     return scope
 
 
-def _resolve_value(entry: Entry, key: KeyPath, directory: Path) -> tuple[Json, bool]:
+def _resolve_value(entry: Entry, key: KeyPath, spelling: Json, directory: Path) -> tuple[Json, bool]:
     """Return an entry's checked value, and whether it is sensitive."""
     value = None if entry.remove else decode_value(entry.value)
     sensitive = entry.sensitive
     if isinstance(value, Reference):
-        value = _read_reference(value, directory, private=sensitive or is_secret_path(key))
+        value, spelling = _read_reference(value, directory, private=sensitive or is_secret_path(key))
         sensitive = True
+    value = restore_spelling(key, value, spelling)
     check_value(key, value, sensitive=sensitive)
     return value, sensitive
 
 
-def _read_reference(reference: Reference, directory: Path, *, private: bool) -> Json:
-    """Return the value in the file or environment variable that an entry refers to. Raises ``SettingsError``."""
+def _read_reference(reference: Reference, directory: Path, *, private: bool) -> tuple[Json, Json]:
+    """Return the value that an entry refers to and, if it is YAML, its spelling. Raises ``SettingsError``."""
     typed.check_storable_strings([reference.file, reference.env])
     if reference.file:
         hint = "a relative path starts at the overrides file"
@@ -203,6 +209,7 @@ def _read_reference(reference: Reference, directory: Path, *, private: bool) -> 
     if not text.strip():
         raise InvalidRuleError(f"{reference} is empty", hint="store the override's value there")
     try:
-        return typed.parse_value(text, reference.type, str(reference))
+        value = typed.parse_value(text, reference.type, str(reference))
     except SettingsError as error:
         raise InvalidRuleError(error.message, hint="correct the value, or the `type` of the reference") from None
+    return value, load_yaml_as_strings(text) if reference.type == "yaml" else None

@@ -51,6 +51,7 @@ from configdb_sync.overrides.validation import InvalidRuleError, Proposal
 from configdb_sync.overrides.warnings import (
     OverrideWarning,
     WarningKind,
+    find_blocking_entry_warnings,
     find_gap_warnings,
     find_globals_input_warnings,
     find_interpolation_warnings,
@@ -413,6 +414,7 @@ class OverrideManager:
             gap_warnings = find_gap_warnings(rendering, [rule for rule in rendering.rules if rule in reported_rules])
             for warning in (
                 *blocked_warnings,
+                *find_blocking_entry_warnings(rendering),
                 *dict.fromkeys(gap_warnings),
                 *find_globals_input_warnings(before, after, data.ledger.copied),
             ):

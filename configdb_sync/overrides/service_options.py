@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, find_changed_paths
 from configdb_sync.common.names import CONFIGURATION_KEY
-from configdb_sync.hiera.keys import OPTION_PARAMETERS, KeyPath, format_option_key
+from configdb_sync.hiera.keys import OPTION_PARAMETERS, KeyPath, format_option_key, get_option_title
 from configdb_sync.hiera.option_files import OPTION_FILES
 from configdb_sync.inventory.keys import get_value, iter_leaves, replace_value
 from configdb_sync.overrides.node_data import Documents
@@ -167,3 +167,24 @@ def format_scalar(value: Json) -> str:
     if value.is_integer() and abs(value) >= _MIN_EXPONENT_FORM:
         text = f"{Decimal(text).normalize():e}"
     return text if "." in text else text.replace("e", ".0e")
+
+
+def restore_spelling(key: KeyPath, value: Json, spelling: Json) -> Json:
+    """Return a parsed value in which each option gives the text that the user wrote (U38).
+
+    ``spelling`` is the value with its scalars as written. YAML reads ``0770`` as 504, ``1.10`` as 1.1 and ``on`` as
+    true, so these become strings again. A number or boolean that Puppet prints as it was written keeps its type.
+    """
+    if key[0] != CONFIGURATION_KEY:
+        return value
+    if isinstance(value, dict):
+        return {
+            name: restore_spelling((*key, name), child, get_value(spelling, (name,))) for name, child in value.items()
+        }
+    if isinstance(value, list) and isinstance(spelling, list):
+        return [restore_spelling(key, item, text) for item, text in zip(value, spelling, strict=True)]
+    if value is None or not get_option_title(key) or not isinstance(spelling, str):
+        return value
+    if isinstance(value, bool):
+        return value if spelling.lower() in {"true", "false"} else spelling
+    return value if isinstance(value, int | float) and format_scalar(value) == spelling else spelling

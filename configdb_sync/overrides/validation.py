@@ -93,6 +93,7 @@ def unwrap_value(key: KeyPath, wrapped_value: Secret | Untyped | JsonOrAbsent) -
             value, spelling = value.parse(), value.spelling
         except InvalidRuleError as error:
             raise replace(error, message=f"{format_key(key)}: {error.message}") from None
+        value = service_options.restore_spelling(key, value, spelling)
     if value is not ABSENT:
         check_value(key, value, sensitive=isinstance(wrapped_value, Secret))
     return value, spelling
@@ -247,17 +248,15 @@ def validate_and_convert_value(
             if gap := next((gap for data in nodes for gap in data.find_unread_gaps({}, top_key)), None):
                 raise replace(error, message=f"{error.message}; however, {gap.description}") from None
             raise
-    is_respelled = isinstance(rule.value, float) and _format_scalar(rule.value, proposal.spelling) != dumps(rule.value)
-    if is_respelled and get_option_title(rule.key):
-        return replace(rule, value=proposal.spelling)  # In a service's file, the version 4.10 is not 4.1.
     if proposal.change_type:
         return rule
     for path, leaf in service_options.iter_option_leaves(rule.key, rule.target):
-        # Most resource types silently write only the first item of a list.
+        # Most options take a list on one line, and only some resource types can write several lines.
         if get_option_title(path) and (leaf is None or isinstance(leaf, list) or "\n" in str(leaf).strip()):
             raise TypeMismatchError(
                 f"the value of {format_key(path)} must be one line of text",
-                hint="write a list as a,b; if the Puppet type repeats the option for each item, use `change_type`",
+                hint="write a list as a,b; for one line per item, use `change_type`"
+                " (the deploy command refuses that if the node's Puppet cannot write several lines)",
             )
     if reader_map is not None and (not replaced_values or rule.value is None):
         _check_mergeable(rule, roles, reader_map)
@@ -331,7 +330,9 @@ def convert_value(key: KeyPath, value: Json, replaced_values: Sequence[Json], sp
         for old_value in replaced_values
         if old_value is not None and old_value is not ABSENT
     }
-    if value is None or not type_names:
+    # An option is text, so 0770 may replace a number, and `on` a boolean.
+    is_option_text = isinstance(value, str) and get_option_title(key) and type_names <= {"number", "boolean"}
+    if value is None or not type_names or is_option_text:
         return value
     if _TYPE_NAMES[type(value)] in type_names:
         if isinstance(value, list):
@@ -350,7 +351,7 @@ def convert_value(key: KeyPath, value: Json, replaced_values: Sequence[Json], sp
     if type_names == {"string"} and isinstance(value, (bool, int, float)):
         return _format_scalar(value, spelling)
     if isinstance(value, str) and type_names == {_TYPE_NAMES[type(scalar := _parse_scalar(value))]}:
-        return value if get_option_title(key) else scalar
+        return scalar
     expected_type = " or ".join(sorted(type_names))
     raise TypeMismatchError(
         f"{format_key(key)} is a {expected_type}, but the new value is a {_TYPE_NAMES[type(value)]}",

@@ -10,7 +10,7 @@ from itertools import product
 
 from configdb_sync.common.jsonvalues import ABSENT, Document, dumps_canonical, find_changed_paths, is_json_equal
 from configdb_sync.common.masking import Masker
-from configdb_sync.common.names import LevelPath
+from configdb_sync.common.names import LevelPath, format_names
 from configdb_sync.hiera.keys import KeyPath, format_key, get_option_title
 from configdb_sync.hiera.layers import BASE_SOURCES
 from configdb_sync.inventory.keys import get_value
@@ -18,6 +18,7 @@ from configdb_sync.overrides.derived_values import DERIVED_KEYS, GLOBALS, find_s
 from configdb_sync.overrides.expiry import format_time
 from configdb_sync.overrides.ledger import ChangedList, CopiedValue, HeldBackValue, compute_digest
 from configdb_sync.overrides.node_data import Documents, NodeData, RawOverride
+from configdb_sync.overrides.option_values import find_blocking_entries, list_wanted_options
 from configdb_sync.overrides.rendering import Rendering, get_block_value
 from configdb_sync.overrides.rules import Rule, RuleSet, Scope
 from configdb_sync.overrides.states import State, compute_state, find_hidden_list_sources
@@ -72,6 +73,7 @@ def find_state_warnings(
     """
     if overrides is None:
         overrides = [*rendering.rules, *rendering.data.raw]
+        yield from find_blocking_entry_warnings(rendering)
     for override in overrides:
         node_state = compute_state(rendering, override)
         if not node_state.is_problem:
@@ -84,6 +86,18 @@ def find_state_warnings(
             source, levels, key = override.address
             subject = f"the raw override of {format_key([key])} {override.address.location}"
             yield OverrideWarning(kind, (key,), f"{subject} is {node_state}", levels, source)
+
+
+def find_blocking_entry_warnings(rendering: Rendering) -> Iterator[OverrideWarning]:
+    """Yield a warning for each entry of ``configuration`` that keeps Fuel from writing overridden options (U38)."""
+    entries = find_blocking_entries(rendering.effective)
+    for key in entries if entries and list_wanted_options(rendering) else ():
+        sources = [source for source, document in rendering.effective.items() if get_value(document, key) is not ABSENT]
+        message = (
+            f"from Fuel 9.2 on, deployments write no new service option while {format_key(key)} is set"
+            f" (in {format_names(sources)}), because it holds no Puppet resources; remove that entry"
+        )
+        yield OverrideWarning(WarningKind.MAYBE_SHADOWED, key, message)
 
 
 def find_gap_warnings(rendering: Rendering, overrides: Iterable[Rule | RawOverride]) -> Iterator[OverrideWarning]:

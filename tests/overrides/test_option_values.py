@@ -9,11 +9,13 @@ from typing import Any
 
 import pytest
 
+from configdb_sync.inventory.keys import parse_key
 from configdb_sync.overrides import rendering as rendering_module
 from configdb_sync.overrides.node_data import RawAddress, RawOverride
 from configdb_sync.overrides.option_values import format_option_texts, list_wanted_options
 from configdb_sync.overrides.rendering import Rendering, render
 from configdb_sync.overrides.states import State, compute_state
+from configdb_sync.overrides.validation import Untyped, unwrap_value
 from configdb_sync.sync.observations import observe_keys
 from tests.hiera_backend.backend import require_programs
 from tests.overrides.builders import CINDER, CONTROLLER, LATER, NODE, NODE_1, NOW, build_data, build_rule
@@ -150,3 +152,43 @@ def test_upgrade_needs_no_deployment(key: str, value: Any, monkeypatch: pytest.M
     monkeypatch.setattr(rendering_module, "_find_implied_keys", lambda *_: {})  # As in version 0.1.0.
     old = render(data, rules, NOW)
     assert observe_keys(new, old.effective, new.effective, ()) == observe_keys(old, old.effective, old.effective, ())
+
+
+SPELLINGS = ["0770", "1e3", "1.0e+3", "1:30", "1.10", "0x1f", "1_000", "+1", "-0", "0.00001", "on", "No", "2016-01-02"]
+
+
+@pytest.mark.parametrize("text", [*SPELLINGS, ".inf", "4", "1.5", "True"])
+def test_command_line_keeps_the_text_of_an_option(text: str) -> None:
+    def parse(key: str, argument: str) -> Any:
+        return unwrap_value(parse_key(key), Untyped(argument))[0]
+
+    values = parse(OPTION, text), parse(OPTION, f"[{text}]"), parse(RESOURCE, f"{{value: {text}}}")["value"]
+    assert set(map(format_option_texts, values)) == {(text,)}
+
+
+@pytest.mark.slow
+@embedded_server
+def test_file_keeps_the_text_of_an_option(cloud: Cloud, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("MODE", "0660")
+    cloud.env.overrides.set("nova.conf:a/0", 504, node=2)  # What version 0.1.0 made of the first entry.
+    lines = ["version: 1", "name: a", "overrides:"]
+    for index, text in enumerate([*SPELLINGS, "{env: MODE, type: yaml}"]):
+        lines.append(f"- {{key: 'nova.conf:a/{index}', node: 2, value: {text}}}")
+    for flags in (["--dry-run", "--quick"], ["--force"], ["--exit-code"]):
+        assert cloud.cli("override", "apply", "-", *flags, stdin="\n".join(lines)).code == 0
+    export = cloud.env.overrides.export(show_secrets=True)
+    assert {rule.value for rule in export.rules} == {*SPELLINGS, "0660"}
+    assert cloud.cli("override", "apply", "-", "--exit-code", stdin=export.text).code == 0
+
+
+@pytest.mark.slow
+@embedded_server
+def test_entry_that_blocks_new_options_is_named(cloud: Cloud) -> None:
+    cloud.rewrite(2, configuration={"mysql": {"mysqld": {"max_connections": 9}}, "service": {"a": {"enable": True}}})
+    warning = "while configuration.mysql is set"
+    assert warning not in cloud.cli("sync").out
+    assert warning not in cloud.cli("override", "set", f"{OPTION}=4", "--node", 1).out
+    for command in (f"override set {OPTION}=4 --node 2", "override apply -", "deploy --dry-run"):
+        result = cloud.cli(*command.split(), stdin=cloud.env.overrides.export().text)
+        text = " ".join((result.out + result.err).split())
+        assert (result.code, warning in text, "configuration.service" in text) == (0, True, False), text
