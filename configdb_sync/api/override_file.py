@@ -7,7 +7,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from configdb_sync.api.arguments import resolve_scopes
+from configdb_sync.api.arguments import Names, resolve_scopes
 from configdb_sync.common.clock import generate_run_id
 from configdb_sync.common.jsonvalues import ABSENT, Json
 from configdb_sync.common.masking import is_secret_path
@@ -46,6 +46,9 @@ from configdb_sync.overrides.validation import InvalidRuleError, Proposal, check
 class ApplyOptions:
     """The keyword arguments of ``Overrides.apply``."""
 
+    node: Names | None
+    role: Names | None
+    all_nodes: bool
     prune: bool
     force: bool
     reason: str | None
@@ -122,6 +125,8 @@ def apply_overrides_file(manager: OverrideManager, file: OverridesFile, options:
     result = manager.change(request, dry_run=options.dry_run)
     undeclared_rules = () if options.prune else file_edit.find_undeclared(old_rule_set)
     unmanaged_rules = file_edit.find_unmanaged(old_rule_set)
+    if file.is_openstack_config:
+        undeclared_rules, unmanaged_rules = (), (*undeclared_rules, *unmanaged_rules)  # It cannot prune them.
     has_other_rules = any(not rule.is_expired(manager.now) for rule in (*undeclared_rules, *unmanaged_rules))
     is_changed = result.replaced_damaged or (result.change is not None and file_edit.is_difference(result.change))
     return ApplyResult(
@@ -131,6 +136,7 @@ def apply_overrides_file(manager: OverrideManager, file: OverridesFile, options:
         expired_keys=expired_keys,
         unmanaged=unmanaged_rules,
         raw=tuple(raw_addresses),
+        left_out=tuple(map(result.masker.mask_path, file.left_out)),
         has_differences=is_changed or (file.content.complete and has_other_rules),
     )
 
@@ -139,6 +145,7 @@ def _build_file_edit(
     manager: OverrideManager, file: OverridesFile, options: ApplyOptions
 ) -> tuple[FileEdit, tuple[KeyPath, ...]]:
     """Resolve node names and references. Return the edit, and the keys of the entries that have expired."""
+    scopes = _resolve_file_scopes(manager, file, options)
     proposals, expiry_by_rule_id, expired_keys = [], {}, []
     for index, entry in enumerate(file.content.overrides):
         with add_location_to_errors(file.path, index):
@@ -175,7 +182,31 @@ def _build_file_edit(
                 change_type=entry.change_type or options.change_type,
             )
         )
+    if scopes:
+        proposals = [replace(item, rule=replace(item.rule, scope=scope)) for scope in scopes for item in proposals]
     return FileEdit(file.content.name, proposals, expiry_by_rule_id, manager.now), tuple(expired_keys)
+
+
+def _resolve_file_scopes(manager: OverrideManager, file: OverridesFile, options: ApplyOptions) -> list[Scope]:
+    """Return the scopes for an openstack-config file, and none for an overrides file. Raises ``SettingsError``."""
+    has_scope = options.all_nodes or options.node is not None or options.role is not None
+    if not file.is_openstack_config:
+        if has_scope:
+            raise SettingsError(
+                "the entries of an overrides file have their own scopes",
+                hint="leave out `node`, `role` and `all_nodes`",
+            )
+        return []
+    if not has_scope:
+        raise SettingsError(
+            "an openstack-config file does not say which nodes it is for", hint="give `node`, `role` or `all_nodes`"
+        )
+    if options.prune:
+        raise SettingsError(
+            "an openstack-config file has no unique name, so `prune` could remove the rules of another file",
+            hint="leave out `prune`, and unset the rules that you no longer want",
+        )
+    return resolve_scopes(manager.inventory, options.node, options.role, all_nodes=options.all_nodes)
 
 
 def _resolve_scope(manager: OverrideManager, entry: Entry) -> Scope:

@@ -162,6 +162,9 @@ class Overrides:
         self,
         file: str | Path | OverridesFile,
         *,
+        node: Names | None = None,
+        role: Names | None = None,
+        all_nodes: bool = False,
         prune: bool = False,
         force: bool = False,
         reason: str | None = None,
@@ -174,6 +177,7 @@ class Overrides:
 
         Args:
             file: A path, or the result of ``overrides.file.parse_file``.
+            node, role, all_nodes: The scope for a file in the format of Fuel's ``openstack-config`` (U38).
             prune: Remove the rules that the file manages but no longer declares.
             force: Take over rules that have a different value instead of raising ``TakeoverError``, and replace a
                 damaged rules document instead of raising ``DamagedRulesError``.
@@ -183,6 +187,9 @@ class Overrides:
         overrides_file = file if isinstance(file, OverridesFile) else read_overrides_file(Path(file))
         overrides_file.check_environment(self.environment_id)
         options = ApplyOptions(
+            node=node,
+            role=role,
+            all_nodes=all_nodes,
             prune=prune,
             force=force,
             reason=reason,

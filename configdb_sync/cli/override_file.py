@@ -13,7 +13,15 @@ import msgspec
 from configdb_sync.api.environment import Environment
 from configdb_sync.api.override_file import check_overrides_file
 from configdb_sync.cli.help import DocumentedCommand
-from configdb_sync.cli.options import file_option, read_text, reason_option, show_secrets_option, with_environment
+from configdb_sync.cli.options import (
+    file_option,
+    read_text,
+    reason_option,
+    selection_options,
+    show_secrets_option,
+    target_option,
+    with_environment,
+)
 from configdb_sync.cli.output import (
     output_option,
     show_json_with_hints,
@@ -56,6 +64,7 @@ class ApplyOutput(msgspec.Struct):
     has_differences: bool
     overrides: list[OverrideOutput]
     expired_keys: tuple[KeyPath, ...]
+    left_out: tuple[KeyPath, ...]
     replaced_damaged: bool
     warnings: list[str]
     errors: list[str]
@@ -111,6 +120,8 @@ def _with_overrides_file(command: Callable[..., ExitCode]) -> Callable[..., Exit
 @click.command("apply", cls=DocumentedCommand, example="configdb-sync override apply cloud.yaml --prune --dry-run")
 @_with_overrides_file
 @with_environment(*RULE_SETTINGS)
+@selection_options
+@target_option("--all", "all_nodes", is_flag=True, help="All nodes, including those that are added later.")
 @click.option("--prune", is_flag=True, help="Remove the rules that the file manages but no longer declares.")
 @click.option(
     "--force", is_flag=True, help="Take over rules that have a different value, and replace a damaged rules document."
@@ -131,6 +142,8 @@ def apply_overrides(
     All entries are applied in one change, or none. The file takes over the rules that it declares, also from another
     file or the command line. Other rules are named and left alone; if the file says that it is complete, they count
     for --exit-code. If the file names an environment, that is the default for --env. FILE may be - for standard input.
+
+    A file for Fuel's openstack-config needs --all, --role or --node, and gives one rule per option.
     """
     result = env.overrides.apply(file, dry_run=dry_run, **options)
     if output_format != "text":
@@ -163,6 +176,7 @@ def _build_apply_output(name: str, environment_id: int, result: ApplyResult, *, 
         has_differences=result.has_differences,
         overrides=[status.to_output() for status in result.statuses],
         expired_keys=result.expired_keys,
+        left_out=result.left_out,
         replaced_damaged=result.replaced_damaged,
         warnings=[f"{warning.message} ({format_names(node_ids)})" for warning, node_ids in result.warnings.items()],
         errors=[str(error) for error in result.errors],
@@ -174,6 +188,9 @@ def _format_notes(result: ApplyResult) -> Iterator[str]:
         yield "The rules document was damaged or missing. --force replaces it with only this file's rules."
     if result.expired_keys:
         yield f"The entry for {format_names(map(format_key, dict.fromkeys(result.expired_keys)))} has expired."
+    if result.left_out:
+        yield "These entries are not service options, so they get no rule and stay in Fuel:"
+        yield from (f"  {format_key(key)}" for key in result.left_out)
     if rules := result.undeclared:
         pronoun = "them" if rules[1:] else "it"
         yield f"The file no longer declares {', '.join(map(str, rules))}; --prune removes {pronoun}."

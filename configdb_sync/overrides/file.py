@@ -18,6 +18,8 @@ from configdb_sync.common.redaction import describe_validation_error
 from configdb_sync.common.yaml_input import InvalidYamlError, load_yaml, load_yaml_as_strings
 from configdb_sync.configdb import typed
 from configdb_sync.errors import SettingsError
+from configdb_sync.hiera.keys import KeyPath
+from configdb_sync.overrides.openstack_config import OpenStackConfig, is_openstack_config, parse_openstack_config
 from configdb_sync.overrides.rules import Rule
 from configdb_sync.settings.loader import MAX_ENVIRONMENT_ID
 
@@ -102,11 +104,15 @@ class OverridesFile:
     Attributes:
         path: The file's location. ``{file: ...}`` is relative to it, or to the working directory if it is None.
         spellings: Each value with its scalars as written, by entry index, so that ``1.10`` can replace a string.
+        is_openstack_config: It is in Fuel's format, which has no scopes. The caller's replace those of the entries.
+        left_out: The keys of such a file that are no service options.
     """
 
     content: FileContent = field(repr=False)
     path: Path | None
     spellings: Mapping[int, Json] = field(repr=False)
+    is_openstack_config: bool = False
+    left_out: tuple[KeyPath, ...] = ()
 
     def check_environment(self, environment_id: int) -> None:
         """Raise ``SettingsError`` if the file is for another environment."""
@@ -128,10 +134,12 @@ def add_location_to_errors(path: Path | None, index: int | None = None) -> Itera
 
 
 def parse_file(text: str, path: Path | None = None) -> OverridesFile:
-    """Parse an overrides file. Raises ``InvalidFileError``, which never shows a rule's value."""
+    """Parse an overrides or openstack-config file. Raises ``InvalidFileError``, which never shows a rule's value."""
     with add_location_to_errors(path):
         try:
             document = load_yaml(text)
+            if is_openstack_config(document):
+                return _convert_openstack_config(parse_openstack_config(document, load_yaml_as_strings(text)), path)
             if isinstance(document, dict):
                 formats.OVERRIDES_FILE.check(document, f"the overrides file {path}" if path else None)
                 _convert_until_dates_to_text(document.get("overrides"))
@@ -143,6 +151,18 @@ def parse_file(text: str, path: Path | None = None) -> OverridesFile:
             raise InvalidFileError(f"the overrides file is invalid: {reason}") from None
         check_name(content.name)
     return OverridesFile(content, path, dict(_iter_values_as_written(text)))
+
+
+def _convert_openstack_config(config: OpenStackConfig, path: Path | None) -> OverridesFile:
+    if not config.values:
+        raise InvalidFileError(
+            "the file has neither `version` and `overrides`, nor a service option in the format of openstack-config"
+        )
+    name = f"openstack-config:{path.name if path else '-'}"
+    check_name(name)
+    entries = tuple(Entry(key=key, value=encode_value(value), all=True) for key, value in config.values.items())
+    content = FileContent(version=1, name=name, overrides=entries)
+    return OverridesFile(content, path, {}, is_openstack_config=True, left_out=tuple(config.left_out))
 
 
 def format_file(content: FileContent) -> str:

@@ -213,6 +213,7 @@ class ApplyResult(ChangeResult):
         expired_keys: The keys of the entries that were skipped because they have expired.
         unmanaged: The rules in force that the file neither manages nor declares. They are never removed.
         raw: If the file is complete, the raw overrides, which it cannot express.
+        left_out: The entries of an openstack-config file that are no service options, and so got no rule.
         has_differences: The rules differed from the entries or, if the file is complete, there are others in force.
     """
 
@@ -221,6 +222,7 @@ class ApplyResult(ChangeResult):
     expired_keys: tuple[KeyPath, ...]
     unmanaged: tuple[Rule, ...]
     raw: tuple[RawAddress, ...]
+    left_out: tuple[KeyPath, ...]
     has_differences: bool
 
 
