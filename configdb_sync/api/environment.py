@@ -58,7 +58,7 @@ class Environment:
         """The environment's override rules."""
         from configdb_sync.api.overrides import Overrides
 
-        return Overrides(self.id, self.session)
+        return Overrides(self.id, self.session, self.source)
 
     def check_source(self) -> None:
         """Raise ``ConfigDBSyncError`` unless a sync could reach the nodes' files. Nothing is changed."""
@@ -278,6 +278,7 @@ class Environment:
         calling_class: str | None = None,
         calling_module: str | None = None,
         show_secrets: bool = False,
+        ask_nodes: bool = True,
     ) -> LookupResult:
         """Return what Puppet reads for a key, according to the effective data in ConfigDB (U24).
 
@@ -292,6 +293,8 @@ class Environment:
             hiera_yaml: Use the hierarchy in this file instead of the node's own.
             calling_class, calling_module: The Puppet code that makes the lookup.
             show_secrets: Do not mask ``display_value`` and the explanation. ``value`` is never masked.
+            ask_nodes: For a service option that Hiera lacks, return the value in the nodes' files, or else the
+                service's default. An explanation also gets the option's type and help (U38).
 
         Raises ``SettingsError`` for invalid arguments or if the nodes disagree, and ``ConfigDBError``.
         """
@@ -302,6 +305,8 @@ class Environment:
             files=None if files is None else Path(files),
             hiera_yaml=None if hiera_yaml is None else Path(hiera_yaml),
             caller=PuppetCaller(calling_class, calling_module),
+            ask_nodes=ask_nodes,
+            source=self.source,
         )
 
     def find(

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from configdb_sync.api.arguments import Names, resolve_scopes
@@ -44,7 +44,10 @@ from configdb_sync.overrides.validation import InvalidRuleError, Proposal, check
 
 @dataclass(frozen=True, kw_only=True)
 class ApplyOptions:
-    """The keyword arguments of ``Overrides.apply``."""
+    """The keyword arguments of ``Overrides.apply``.
+
+    ``resolved_values`` keeps each entry's value by its index. A trial precedes the change, and a pipe can be read once.
+    """
 
     node: Names | None
     role: Names | None
@@ -56,6 +59,7 @@ class ApplyOptions:
     new_node: bool
     change_type: bool
     dry_run: bool
+    resolved_values: dict[int, tuple[Json, bool]] = field(default_factory=dict, repr=False)
 
 
 def read_overrides_file(path: Path) -> OverridesFile:
@@ -158,9 +162,10 @@ def _build_file_edit(
                     is_temporary = True
                     expiry_by_rule_id[_resolve_scope(manager, entry), key, is_temporary] = expires_at
                 continue
-            value, sensitive = _resolve_value(
-                entry, key, file.spellings.get(index), file.path.parent if file.path else Path()
-            )
+            if index not in options.resolved_values:
+                directory = file.path.parent if file.path else Path()
+                options.resolved_values[index] = _resolve_value(entry, key, file.spellings.get(index), directory)
+            value, sensitive = options.resolved_values[index]
             rule = Rule(
                 scope=_resolve_scope(manager, entry),
                 key=key,

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import date, datetime, timedelta
 from functools import cache
@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import TypedDict, Unpack
 
 from configdb_sync.api.arguments import Key, Names, parse_names, resolve_scopes
+from configdb_sync.api.option_check import OptionChecker, ResultT
 from configdb_sync.api.override_file import (
     ApplyOptions,
     apply_overrides_file,
@@ -20,7 +21,7 @@ from configdb_sync.api.override_manager import open_manager
 from configdb_sync.api.session import Session
 from configdb_sync.api.tracking import refresh_deployments
 from configdb_sync.common.jsonvalues import ABSENT, Json
-from configdb_sync.common.names import LevelPath
+from configdb_sync.common.names import CONFIGURATION_KEY, LevelPath
 from configdb_sync.configdb.changes import list_versions
 from configdb_sync.configdb.model import OVERRIDES, DocumentVersion
 from configdb_sync.errors import SettingsError
@@ -28,7 +29,7 @@ from configdb_sync.inventory.keys import parse_key
 from configdb_sync.overrides import edits
 from configdb_sync.overrides.expiry import format_time, parse_duration, parse_expiry
 from configdb_sync.overrides.file import OverridesFile
-from configdb_sync.overrides.manager import ChangeRequest
+from configdb_sync.overrides.manager import ChangeRequest, OverrideManager
 from configdb_sync.overrides.node_data import RawOverride
 from configdb_sync.overrides.raw_documents import RawDocuments
 from configdb_sync.overrides.results import ApplyResult, ChangeResult, ExportResult, OverrideStatus
@@ -66,6 +67,7 @@ class Overrides:
 
     environment_id: int
     session: Session = field(repr=False)
+    source: str | Path | None = None
 
     def set(self, key: Key, value: Json, **options: Unpack[SetOptions]) -> ChangeResult:
         """Override one key. See ``set_many`` for the options."""
@@ -89,6 +91,8 @@ class Overrides:
     ) -> ChangeResult:
         """Override several keys in one change (U25, U27).
 
+        If a node can be reached, its services are asked about their options. A value that one rejects is refused (U38).
+
         Args:
             values: JSON values by key. ``REMOVE`` removes a nested key, and ``Secret(value)`` is always masked.
             node, role, all_nodes: The scope. Exactly one is required.
@@ -103,7 +107,8 @@ class Overrides:
         assignments = values.items() if isinstance(values, Mapping) else values
         if not assignments:
             raise SettingsError("no key was given", hint="give at least one key and its value")
-        with open_manager(self.session, self.environment_id, lock=not dry_run, with_readers=True) as manager:
+
+        def change(manager: OverrideManager, *, dry_run: bool) -> ChangeResult:
             expires_at = _compute_expiry(until, duration, manager.now)
             scopes = resolve_scopes(manager.inventory, node, role, all_nodes=all_nodes)
             proposals = []
@@ -126,6 +131,23 @@ class Overrides:
                     proposals.append(Proposal(rule, spelling, new_key, new_node, change_type))
             request = ChangeRequest("set", lambda rule_set: edits.set_rules(rule_set, proposals), reason)
             return manager.change(request, dry_run=dry_run)
+
+        has_options = any(parse_key(key)[0] == CONFIGURATION_KEY for key, _ in assignments)
+        return self._change(change, dry_run=dry_run, check_options=has_options)
+
+    def _change(self, change: Callable[..., ResultT], *, dry_run: bool, check_options: bool = True) -> ResultT:
+        """Call ``change(manager, dry_run=...)``. To check its service options, it is first called as a dry run."""
+
+        def run(*, dry_run: bool) -> ResultT:
+            with open_manager(self.session, self.environment_id, lock=not dry_run, with_readers=True) as manager:
+                return change(manager, dry_run=dry_run)
+
+        if not check_options:
+            return run(dry_run=dry_run)
+        return self._build_option_checker().check_and_change(run, dry_run=dry_run)
+
+    def _build_option_checker(self) -> OptionChecker:
+        return OptionChecker(self.session, self.environment_id, self.source)
 
     def unset(
         self,
@@ -198,8 +220,11 @@ class Overrides:
             change_type=change_type,
             dry_run=dry_run,
         )
-        with open_manager(self.session, self.environment_id, lock=not dry_run, with_readers=True) as manager:
-            return apply_overrides_file(manager, overrides_file, options)
+
+        def change(manager: OverrideManager, *, dry_run: bool) -> ApplyResult:
+            return apply_overrides_file(manager, overrides_file, replace(options, dry_run=dry_run))
+
+        return self._change(change, dry_run=dry_run)
 
     def list(
         self,
@@ -230,6 +255,7 @@ class Overrides:
             expiry_cutoff = _compute_expiry(None, expiring, manager.now)
             nodes = manager.inventory.select(names, roles) if names or roles else None
             statuses = manager.list_overrides(nodes, include_removed=include_removed)
+            statuses = self._build_option_checker().add_last_warnings(statuses)
             if expiry_cutoff is None:
                 return _add_last_write_to_raw_overrides(statuses, RawDocuments(manager))
         return [

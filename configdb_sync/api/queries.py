@@ -119,6 +119,8 @@ class Queries:
         files: Path | None,
         hiera_yaml: Path | None,
         caller: PuppetCaller,
+        ask_nodes: bool,
+        source: str | Path | None,
     ) -> LookupResult:
         """Look a key up on the selected nodes, which must agree."""
         if self.selection.selects_all_nodes:
@@ -165,7 +167,25 @@ class Queries:
                 raise SettingsError(
                     f"{format_key(key)}: {error}", hint="the same lookup fails in Hiera on the node"
                 ) from None
-        return replace(lookup, notes=tuple(notes))
+        lookup = replace(lookup, notes=tuple(notes))
+        if ask_nodes and get_option_title(key) and (explain or not lookup.exists):
+            return self._ask_nodes(lookup, key, files or source, masker)
+        return lookup
+
+    def _ask_nodes(self, lookup: LookupResult, key: KeyPath, source: str | Path | None, masker: Masker) -> LookupResult:
+        """Add what the nodes have for a service option, if its file is known (U38)."""
+        # Deferred: other queries read only ConfigDB.
+        from configdb_sync.api.option_check import OptionChecker
+        from configdb_sync.overrides.option_check import list_questions
+        from configdb_sync.queries.option_lookup import add_option_facts
+
+        questions = list_questions(key, None)
+        if not questions:
+            return lookup
+        checker = OptionChecker(self.session, self.environment_id, source)
+        survey = checker.survey(dict.fromkeys(lookup.node_ids, questions))
+        facts_by_node = {node_id: node_facts[questions[0]] for node_id, node_facts in survey.items()}
+        return add_option_facts(lookup, key, facts_by_node, masker)
 
     def find(self, pattern: Pattern, *, max_matches: int | None = None) -> SearchResult[KeyMatch]:
         """Return the keys that match a pattern.

@@ -95,7 +95,10 @@ class ServiceApi:
     def explain(self, environment_id: int, query: LookupQuery) -> Explanation:
         """Look up a key on a node, and return where its value comes from."""
         env = self.environment(environment_id)
-        explanation = env.lookup(query.key, node=query.node, merge=query.merge, explain=True).explanation
+        # A web request must not run commands on a node.
+        explanation = env.lookup(
+            query.key, node=query.node, merge=query.merge, explain=True, ask_nodes=False
+        ).explanation
         assert explanation is not None
         return explanation
 

@@ -92,6 +92,7 @@ def _format_state_notes(rows: Sequence[OverrideOutput]) -> Iterator[str]:
         yield f"{note[0].upper()}{note[1:]}: {format_names(sorted(keys))}."
     if keys := {format_key(row.key) for row in rows for group in row.states if group.hides_list_change}:
         yield f"Fuel has changed a list that a rule replaces: {format_names(sorted(keys))}; {CHANGED_LIST_HINT}."
+    yield from dict.fromkeys(f"Warning: {warning}" for row in rows for warning in row.warnings)
 
 
 _OVERRIDES = Table(

@@ -166,6 +166,7 @@ def format_override_status(status: OverrideStatus) -> Iterator[str]:
             comment = f": {version.comment}" if version.comment else ""
             yield f"  document last written by {version.author or 'someone'}, {version.time}{comment}"
     yield from (f"  {state}" for state in _format_states(status))
+    yield from (f"  Warning: {warning}" for warning in status.warnings)
 
 
 def format_rule_author(rule: Rule) -> str:
@@ -223,6 +224,10 @@ def _format_value_changes(changes: Sequence[ValueChange]) -> Iterator[str]:
         for change in target_changes:
             sign = "+" if change.before is ABSENT else "-" if change.after is ABSENT else "~"
             before, after = format_distinct_values([change.before, change.after])
+            if change.before_origin == "default":
+                before += " (default)"
+            elif change.before_origin == "unknown":
+                before = "(unknown)"
             yield f"    {sign} {format_key(change.key)}: {before} -> {after}"
     if len(changes) > _MAX_VALUE_CHANGES:
         yield f"... and {format_count(len(changes) - _MAX_VALUE_CHANGES, 'more change')}"

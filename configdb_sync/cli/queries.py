@@ -42,7 +42,7 @@ from configdb_sync.hiera.keys import KeyedOutput, KeyPath, format_key
 from configdb_sync.hiera.lookup import MergeStrategy
 from configdb_sync.hiera.option_files import FILE_NAMES
 from configdb_sync.inventory.keys import guess_option_key, parse_key
-from configdb_sync.queries.explanation import Explanation, OtherResult
+from configdb_sync.queries.explanation import ExplainedOption, Explanation, OtherResult
 from configdb_sync.queries.search import KeyMatch
 from configdb_sync.queries.stored_keys import StoredKey
 
@@ -133,6 +133,8 @@ def lookup_key(env: Environment, *, key: str, output_format: str, **options: Any
     Reads ConfigDB with all overrides or, with --from, the node's files. Data sources are searched in the order of the
     node's hiera.yaml, or in Fuel's default order if that is unknown. Needs --node or --role; several nodes must read
     the same value. Secrets are masked, also where they are interpolated.
+
+    For a service option that is not overridden, prints the value in the node's file, or else the service's default.
     """
     lookup = env.lookup(key, **options)
     if lookup.explanation is None:
@@ -226,6 +228,8 @@ def _format_explanation(explanation: Explanation) -> Iterator[str]:
     for layer in explanation.layers:
         value = "(the block lacks this key)" if layer.value is msgspec.UNSET else format_value(layer.value)
         yield f"  {layer.outcome:<8} {layer.data_source}  {layer.level}  {layer.kind}: {value}"
+    if explanation.service:
+        yield from _format_option(explanation.service)
     for other in explanation.other_results:
         yield f"By {other.merge.label}: {f'fails: {other.error}' if other.error else _format_result(other)}"
     yield from _format_readers(explanation)
@@ -233,6 +237,19 @@ def _format_explanation(explanation: Explanation) -> Iterator[str]:
         yield "The node's hiera.yaml is unknown, so Fuel's default order is assumed."
     if explanation.unresolved_levels:
         yield f"Unresolved levels: {', '.join(explanation.unresolved_levels)}"
+
+
+def _format_option(option: ExplainedOption) -> Iterator[str]:
+    if option.origin == "file":
+        yield f"The file on node {option.node} has {option.title} = {format_value(option.value)}"
+    elif option.origin == "default":
+        yield f"The file on node {option.node} does not set it. The service's default is {format_value(option.value)}"
+    if option.problem:
+        yield f"The service could not be asked: {option.problem}."
+    if option.type:
+        yield f"Type: {option.type}"
+    if option.help:
+        yield f"Help: {option.help}"
 
 
 def _format_result(result: Explanation | OtherResult) -> str:

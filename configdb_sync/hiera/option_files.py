@@ -5,7 +5,10 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Mapping
 from pathlib import PurePosixPath
-from typing import NamedTuple
+from typing import Literal, NamedTuple, TypeAlias
+
+OptionOrigin: TypeAlias = Literal["file", "default", "absent", "unknown"]
+"""Where an option's present value is from. "absent" means that there is neither a line nor a declaration."""
 
 
 class OptionFile(NamedTuple):
@@ -13,6 +16,16 @@ class OptionFile(NamedTuple):
 
     path: str
     programs: tuple[str, ...]
+
+    @property
+    def project(self) -> str:
+        """The service's Python package, such as ``nova``."""
+        return self.programs[0].partition("-")[0]
+
+    @property
+    def is_paste(self) -> bool:
+        """Whether Paste reads the file, and not oslo.config. Its sections and options are not declared anywhere."""
+        return self.path.endswith("paste.ini")
 
 
 def _name_programs(project: str, *suffixes: str) -> tuple[str, ...]:

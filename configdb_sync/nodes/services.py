@@ -11,6 +11,14 @@ from typing import TypeVar
 from configdb_sync.errors import NodeError
 from configdb_sync.mcollective.outcomes import Rpc
 from configdb_sync.nodes.health import CHECK_SECONDS, CHECKS, HealthSample, parse_health
+from configdb_sync.nodes.option_descriptions import (
+    QUESTIONS_FILE,
+    OptionDescriptions,
+    OptionQuestion,
+    build_describe_arguments,
+    encode_questions,
+    parse_descriptions,
+)
 from configdb_sync.nodes.option_lines import (
     FileOptions,
     OptionName,
@@ -18,7 +26,7 @@ from configdb_sync.nodes.option_lines import (
     build_type_arguments,
     parse_option_lines,
 )
-from configdb_sync.nodes.remote.agents import Agents
+from configdb_sync.nodes.remote.agents import Agents, get_agent_error
 from configdb_sync.nodes.remote.command_output import (
     describe_command_failure,
     match_lines,
@@ -37,6 +45,8 @@ _MIN_CHECK_TIMEOUT_SECONDS = CHECK_SECONDS + 15
 """A check that hangs must be ended in time for the others to be reported."""
 _MIN_TIMEOUT_SECONDS = 300
 """Nova finishes its requests before it stops, which can take minutes."""
+_IMPORT_SECONDS = 30
+"""How long a busy node may take to import the options of one service."""
 _PROGRAM_LINE = re.compile(r"(?P<state>current|outdated) (?P<name>[ -~]{1,256})")
 
 
@@ -64,6 +74,31 @@ class NodeServices:
             for node_id in node_ids
         }
         return self._run("health", arguments, _parse_health, max(self.timeout, _MIN_CHECK_TIMEOUT_SECONDS))
+
+    def describe_options(
+        self, questions: Mapping[str, Sequence[OptionQuestion]]
+    ) -> dict[str, OptionDescriptions | NodeError]:
+        """Ask the installed services about options and their values, given by node ID (U38).
+
+        The values are uploaded into a private directory, because a command is visible in the process list.
+        """
+
+        def parse(node_id: str, lines: list[str]) -> OptionDescriptions:
+            return parse_descriptions(questions[node_id], lines)
+
+        directories = self._run("describe-begin", dict.fromkeys(questions, ()), _parse_directory, self.timeout)
+        errors, arguments = {}, {}
+        for node_id, directory in directories.items():
+            if isinstance(directory, NodeError):
+                errors[node_id] = directory
+            elif error := self._upload(node_id, f"{directory}/{QUESTIONS_FILE}", encode_questions(questions[node_id])):
+                errors[node_id] = error
+            else:
+                arguments[node_id] = build_describe_arguments(directory, questions[node_id])
+        file_count = len(
+            {question.resource_type for node_questions in questions.values() for question in node_questions}
+        )
+        return {**errors, **self._run("describe", arguments, parse, max(self.timeout, file_count * _IMPORT_SECONDS))}
 
     def check_programs(
         self, node_ids: Collection[str], path: str, programs: Collection[str]
@@ -127,6 +162,11 @@ class NodeServices:
         manifests = {node_id: [_build_removal_manifest(pairs)] for node_id, pairs in resources.items()}
         return self._run("puppet", manifests, lambda *_: None, self.long_timeout)
 
+    def _upload(self, node_id: str, path: str, content: bytes) -> NodeError | None:
+        with self.connect() as rpc:
+            (outcome,) = Agents(rpc, self.timeout).upload(path, content, [node_id], overwrite=True)
+        return get_agent_error(outcome)
+
     def _run(
         self,
         script: str,
@@ -164,6 +204,11 @@ def _build_check_arguments(checks: Mapping[str, Sequence[str]]) -> list[str]:
     for name, arguments in checks.items():
         words += [name, builder.build_command(f"health-{name}", *arguments)]
     return words
+
+
+def _parse_directory(_node_id: str, lines: list[str]) -> str:
+    (match,) = match_lines(re.compile(r"/[ -~]{1,200}"), lines)
+    return match[0]
 
 
 def _parse_health(_node_id: str, lines: list[str]) -> HealthSample:

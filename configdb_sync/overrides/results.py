@@ -16,6 +16,7 @@ from configdb_sync.common.names import format_level_path, format_names
 from configdb_sync.configdb.model import DocumentVersion
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.hiera.keys import KeyedOutput, KeyPath
+from configdb_sync.hiera.option_files import OptionOrigin
 from configdb_sync.overrides.node_data import RawAddress, RawOverride
 from configdb_sync.overrides.progress import format_progress
 from configdb_sync.overrides.rules import Change, Rule, Scope
@@ -60,6 +61,7 @@ class OverrideOutput(KeyedOutput, frozen=True, forbid_unknown_fields=True):
     expires_at: datetime | None = None
     manager: str | None = None
     sensitive: bool = False
+    warnings: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -77,6 +79,7 @@ class OverrideStatus:
         value: The value with secrets masked, or ``ABSENT`` for a rule that removes its key.
         nodes: The state by node ID. Empty if the rule has expired, or if the override applies to no known node.
         last_write: For a raw override in ``Overrides.list``, the newest version of its document, if one is recorded.
+        warnings: In ``Overrides.list``, why a service may ignore the option, as of the last check (U38).
     """
 
     override: Rule | RawOverride | RemovedOverride
@@ -84,6 +87,7 @@ class OverrideStatus:
     nodes: Mapping[str, NodeState]
     is_expired: bool = False
     last_write: DocumentVersion | None = None
+    warnings: tuple[str, ...] = ()
 
     @property
     def key(self) -> KeyPath:
@@ -137,6 +141,7 @@ class OverrideStatus:
             ],
             expired=self.is_expired,
             ineffective=self.is_ineffective,
+            warnings=self.warnings,
         )
         if isinstance(self.override, RemovedOverride):
             applies_to = f"{'node' if len(self.nodes) == 1 else 'nodes'} {format_names(self.nodes)}"
@@ -153,13 +158,17 @@ class OverrideStatus:
 
 @dataclass(frozen=True)
 class ValueChange:
-    """A change of effective data that is the same on several nodes. Values are masked, and ``ABSENT`` if missing."""
+    """A change of effective data that is the same on several nodes. Values are masked, and ``ABSENT`` if missing.
+
+    For a service option that was not overridden, ``before`` is what the nodes have, and ``before_origin`` is set (U38).
+    """
 
     data_source: str
     key: KeyPath
     before: JsonOrAbsent
     after: JsonOrAbsent
     node_ids: list[str]
+    before_origin: OptionOrigin | None = None
 
 
 @dataclass(frozen=True)

@@ -42,6 +42,8 @@ class WarningKind(StrEnum):
     GLOBALS_STALE = "globals-stale"
     NO_READER = "no-reader"
     OPTION_NAME = "option-name"
+    OPTION_UNCHECKED = "option-unchecked"
+    OPTION_VALUE = "option-value"
     ORPHANED = "orphaned"
     ROLE_MISMATCH = "role-mismatch"
     INTERPOLATED = "interpolated"

@@ -20,6 +20,7 @@ from configdb_sync.hiera.gaps import LOOKUP_OPTIONS, describe_lookup_options
 from configdb_sync.hiera.keys import KeyedOutput, KeyPath
 from configdb_sync.hiera.layers import NodeSettings
 from configdb_sync.hiera.lookup import HieraLookupError, HieraResult, MergeStrategy, Transform, lookup
+from configdb_sync.hiera.option_files import OptionOrigin
 from configdb_sync.queries.key_readers import ExplainedReader, KeyReaders
 
 
@@ -54,6 +55,21 @@ class OtherResult(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     value: Json = UNSET
 
 
+class ExplainedOption(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """What a node has for a service option: the masked value in its file, or else the service's default.
+
+    "title" is the name under which the file has it. "problem" says why the node or its service could not be asked.
+    """
+
+    node: str
+    origin: OptionOrigin
+    title: str | None
+    type: str | None
+    help: str | None
+    problem: str | None
+    value: Json = UNSET
+
+
 class Explanation(KeyedOutput, frozen=True, forbid_unknown_fields=True):
     """The result of a lookup on one node, the documents that have the key, and its readers. Secrets are masked.
 
@@ -79,6 +95,7 @@ class Explanation(KeyedOutput, frozen=True, forbid_unknown_fields=True):
     unevaluated: tuple[str, ...]
     unresolved_levels: tuple[str, ...]
     value: Json = UNSET
+    service: ExplainedOption | None = None
 
     def group_readers(self) -> dict[MergeStrategy, list[str]]:
         """Return the tasks by merge behavior."""

@@ -87,6 +87,10 @@ class StateDirectory:
         """Return the path of the cached scan of an environment's manifests, or of the ``manifests`` setting's."""
         return self.path / ("readers.json" if environment_id is None else f"readers-{environment_id}.json")
 
+    def get_option_cache_file(self, environment_id: int) -> Path:
+        """Return the path of the cached warnings about the names of an environment's service options."""
+        return self.path / f"options-{environment_id}.json"
+
     def create_kept_directory(self, now: datetime) -> Path:
         """Create a directory for the unusable databases that a restore replaces (R8). Raises ``OSError``."""
         path = Path(tempfile.mkdtemp(prefix=f"{_KEPT_PREFIX}{now:%Y%m%dT%H%M%S}-", dir=self.path))

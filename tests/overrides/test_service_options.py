@@ -137,7 +137,7 @@ OPTION = "nova.conf:DEFAULT/cpu_allocation_ratio"
 def test_every_command_takes_and_prints_the_short_form(cloud: Cloud, tmp_path: Path) -> None:
     cloud.env.overrides.set("other", 1, all_nodes=True, new_key=True)
     assert OPTION in cloud.cli("find", "cpu_allocation_ratio").err
-    assert "only while it is overridden" in cloud.cli("lookup", OPTION, "--node", 2).err
+    assert "not read over MCollective" in cloud.cli("lookup", OPTION, "--node", 2).err
     assert f"+ {OPTION}: (absent) -> 4" in cloud.cli("override", "set", f"{OPTION}=4", "--node", 2).out
     file = tmp_path / "overrides.yaml"
     file.write_text(cloud.env.overrides.export().text)

@@ -10,7 +10,7 @@ import itertools
 import re
 import shlex
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import nullcontext
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
@@ -19,6 +19,7 @@ from configdb_sync.errors import NodeError
 from configdb_sync.hiera.option_files import OPTION_FILES
 from configdb_sync.mcollective.outcomes import NoReply, Outcome, Reply, Rpc
 from configdb_sync.nodes.health import QUORUM_ITEM, HealthSample, get_program
+from configdb_sync.nodes.option_descriptions import OptionDescription, OptionDescriptions, OptionQuestion
 from configdb_sync.nodes.services import NodeServices
 
 _ticks = itertools.count(1)
@@ -162,10 +163,14 @@ class ServiceNode:
 
 @dataclass
 class ServiceBus(Rpc):
-    """The nodes by ID. ``calls`` has the script and the node IDs of each request."""
+    """The nodes by ID. ``calls`` has the script and the node IDs of each request.
+
+    ``installed`` gets the questions about options. Without it, every option passes.
+    """
 
     nodes: dict[str, ServiceNode] = field(default_factory=lambda: defaultdict(ServiceNode))
     calls: list[tuple[str, list[str]]] = field(default_factory=list)
+    installed: NodeServices | None = None
 
     @property
     def services(self) -> NodeServices:
@@ -201,6 +206,13 @@ class _SimulatedServices(NodeServices):
 
     def check_health(self, node_ids: Collection[str]) -> dict[str, HealthSample | NodeError]:
         return self._call("health", node_ids, lambda node_id: self.bus.nodes[node_id].check_health())
+
+    def describe_options(
+        self, questions: Mapping[str, Sequence[OptionQuestion]]
+    ) -> dict[str, OptionDescriptions | NodeError]:
+        if self.bus.installed is not None:
+            return self.bus.installed.describe_options(questions)
+        return {node_id: dict.fromkeys(group, OptionDescription()) for node_id, group in questions.items()}
 
     def restart(self, programs: Mapping[str, Collection[str]]) -> dict[str, frozenset[str] | NodeError]:
         nodes = self.bus.nodes

@@ -1,0 +1,156 @@
+"""Ask the nodes about service options, for ``override`` and ``lookup`` (U38). No sync or stage uses this."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from functools import cached_property
+from pathlib import Path
+from typing import TYPE_CHECKING, TypeVar
+
+from configdb_sync.api.session import Session
+from configdb_sync.errors import ConfigDBSyncError, SettingsError
+from configdb_sync.nodes.option_descriptions import OptionQuestion
+from configdb_sync.nodes.option_survey import OptionFacts, OptionQuestions, Survey, build_failed_survey, survey_options
+from configdb_sync.overrides import option_check
+from configdb_sync.overrides.option_cache import read_name_problems, update_name_problems
+from configdb_sync.overrides.results import ChangeResult, OverrideStatus, RemovedOverride
+from configdb_sync.overrides.rules import Rule
+from configdb_sync.overrides.validation import InvalidRuleError
+from configdb_sync.overrides.warnings import OverrideWarning, WarningKind
+
+if TYPE_CHECKING:
+    from configdb_sync.nodes.services import NodeServices
+
+ResultT = TypeVar("ResultT", bound=ChangeResult)
+
+_CONNECT_SECONDS = 3
+_REPLY_SECONDS = 5
+
+
+@dataclass(frozen=True)
+class OptionChecker:
+    """Reaches an environment's services through ``source``, by default that of the last sync.
+
+    Unless ``is_patient``, a bus or a node that does not respond costs only a few seconds.
+    """
+
+    session: Session
+    environment_id: int
+    source: str | Path | None = None
+    is_patient: bool = False
+
+    @property
+    def cache_file(self) -> Path:
+        """The file for ``overrides.option_cache``."""
+        return self.session.state.get_option_cache_file(self.environment_id)
+
+    @cached_property
+    def _services(self) -> NodeServices | None:
+        # Deferred: it loads the clients for all sources of nodes.
+        from configdb_sync.api.sources import find_last_source, get_provider
+
+        try:
+            source = self.source or find_last_source(self.session, self.environment_id)
+        except SettingsError:
+            return None
+        settings = self.session.settings
+        if not self.is_patient:
+            settings = replace(
+                settings,
+                mco_attempts=1,
+                mco_connect_limit=min(settings.mco_connect_limit, _CONNECT_SECONDS),
+                mco_timeout=min(settings.mco_timeout, _REPLY_SECONDS),
+            )
+        return get_provider(source).get_services(replace(self.session, settings=settings))
+
+    def survey(self, questions: OptionQuestions) -> Survey:
+        """Return what the nodes have for some options, or why that is unknown. Raises ``ConfigDBError``."""
+        if not questions or self._services is None:
+            return build_failed_survey(questions, "the nodes are not read over MCollective")
+        with self.session.open_client() as client:
+            inventory = self.session.load_inventory(client, self.environment_id)
+        online_ids = self._list_online_ids()
+        if online_ids is None:
+            online_ids = set(questions).difference(inventory.missing_ids)
+        roles = {node.id: node.roles for node in inventory.nodes if node.id in online_ids}
+        online_questions = {
+            node_id: node_questions for node_id, node_questions in questions.items() if node_id in roles
+        }
+        survey = survey_options(self._services, online_questions, roles)
+        return build_failed_survey(questions, "the node is offline, or has left the environment") | survey
+
+    def _list_online_ids(self) -> set[str] | None:
+        with suppress(ConfigDBSyncError):
+            if nailgun := self.session.connect_nailgun(fail_fast=True):
+                with nailgun:
+                    return {node.uid for node in nailgun.list_nodes(self.environment_id) if node.online}
+        return None
+
+    def check_and_change(self, change: Callable[..., ResultT], *, dry_run: bool) -> ResultT:
+        """Call ``change(dry_run=...)``, and add the warnings about its options and their old values to the result.
+
+        Raises ``InvalidRuleError``, before anything is stored, if a service rejects a new value.
+        """
+        # The nodes are asked about a dry run, because a stage would have to wait for the lock of the real change.
+        needs_trial = self._services is not None and not dry_run
+        result = change(dry_run=dry_run or needs_trial)
+        questions = defaultdict(list)
+        for status, question in _iter_questions(result.statuses):
+            for node_id in status.nodes:
+                questions[node_id].append(question)
+        survey = self.survey(questions)
+        warnings = _check_values(result, survey)
+        if needs_trial:
+            result = change(dry_run=False)
+        name_problems = update_name_problems(self.cache_file, survey, dry_run=dry_run)
+        warnings |= option_check.collect_warnings(survey, name_problems, result.masker)
+        return replace(
+            result,
+            warnings={**result.warnings, **warnings},
+            value_changes=tuple(option_check.add_old_values(result.value_changes, survey, result.masker)),
+        )
+
+    def add_last_warnings(self, statuses: Sequence[OverrideStatus]) -> list[OverrideStatus]:
+        """Return the overrides with what the last checks have said about their options' names. No node is asked."""
+        problems = read_name_problems(self.cache_file)
+
+        def add_warnings(status: OverrideStatus) -> OverrideStatus:
+            names = [option_check.format_option(question) for _, question in _iter_questions([status])]
+            messages = (problems.get(node_id, {}).get(name) for name in names for node_id in status.nodes)
+            return replace(status, warnings=tuple(dict.fromkeys(filter(None, messages))))
+
+        return list(map(add_warnings, statuses))
+
+
+def _iter_questions(statuses: Sequence[OverrideStatus]) -> Iterator[tuple[OverrideStatus, OptionQuestion]]:
+    for status in statuses:
+        if not isinstance(status.override, RemovedOverride):
+            for question in option_check.list_questions(status.key, status.override.value):
+                yield status, question
+
+
+def _check_values(result: ChangeResult, survey: Survey) -> dict[OverrideWarning, list[str]]:
+    """Raise ``InvalidRuleError`` for rejected new values. Return warnings for stored ones, and those without a node."""
+    added_rules = result.change.added if result.change else ()
+    warnings: dict[OverrideWarning, list[str]] = {}
+    errors = []
+    for status, question in _iter_questions(result.statuses):
+        if question.texts and not status.nodes:
+            facts = OptionFacts(problem="it applies to no known node")
+            message = f"{status.override} was not checked: {facts.problem}"
+            warnings[OverrideWarning(WarningKind.OPTION_UNCHECKED, status.key, message)] = []
+            for warning in option_check.find_reference_warnings(question, facts, result.masker):
+                warnings[warning] = []
+        if node_ids := [node_id for node_id in status.nodes if survey[node_id][question].description.is_rejected]:
+            facts = survey[node_ids[0]][question]
+            message = option_check.describe_rejection(status.key, question, facts, result.masker)
+            if isinstance(status.override, Rule) and status.override in added_rules:
+                errors.append(message)
+            else:
+                warnings[OverrideWarning(WarningKind.OPTION_VALUE, status.key, message)] = node_ids
+    if errors:
+        raise InvalidRuleError("; ".join(dict.fromkeys(errors)), hint="give a value of that type; nothing was changed")
+    return warnings
