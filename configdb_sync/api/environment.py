@@ -205,7 +205,7 @@ class Environment:
             quick=quick, task=task, batch=batch, noop=noop, together=together, redeploy=redeploy
         )
         request = rollout.RolloutRequest(self.id, parse_selection(node, role), options)
-        return rollout.plan_rollout(self.session, request)
+        return rollout.plan_rollout(self.session, request, self.source)
 
     def deploy(
         self,

@@ -1,4 +1,4 @@
-"""Ask the nodes about service options, for ``override`` and ``lookup`` (U38). No sync or stage uses this."""
+"""Ask the nodes about service options, for ``override``, ``lookup`` and ``deploy`` (U38). No sync uses this."""
 
 from __future__ import annotations
 

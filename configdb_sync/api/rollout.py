@@ -7,21 +7,25 @@ import socket
 from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import AbstractContextManager, closing, contextmanager, nullcontext
 from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import Path
 
 import msgspec
 
 from configdb_sync.api.arguments import Names, Selection, parse_names
+from configdb_sync.api.option_check import OptionChecker
 from configdb_sync.api.override_manager import open_manager
 from configdb_sync.api.readers import load_reader_map
 from configdb_sync.api.session import Session
 from configdb_sync.api.sources import get_provider
 from configdb_sync.common.clock import generate_run_id
+from configdb_sync.common.masking import Masker
 from configdb_sync.deploy.changes import ChangeFinder
 from configdb_sync.deploy.clusters import parse_clusters
 from configdb_sync.deploy.health import SETTLE_SECONDS, HealthMonitor
 from configdb_sync.deploy.journal import RolloutJournal
 from configdb_sync.deploy.new_nodes import NewNodeFinisher
+from configdb_sync.deploy.option_check import PlanOptionCheck
 from configdb_sync.deploy.planning import BatchSize, NodeChanges, NodeCondition, PlanOptions, RolloutPlan, build_plan
 from configdb_sync.deploy.probe import CommandProbe
 from configdb_sync.deploy.quick import PLUGIN_TASKS
@@ -91,9 +95,9 @@ def parse_options(
     return PlanOptions(BatchSize.parse(batch), quick, extra_tasks, noop, clusters, redeploy)
 
 
-def plan_rollout(session: Session, request: RolloutRequest) -> RolloutPlan:
+def plan_rollout(session: Session, request: RolloutRequest, source: str | Path | None) -> RolloutPlan:
     """See ``Environment.plan_rollout``."""
-    with _open_target(session, request) as target:
+    with _open_target(session, request, source, dry_run=True) as target:
         plan = target.plan()
         if target.transactions is None:
             return replace(plan, is_deployed_known=False)
@@ -119,7 +123,7 @@ def deploy(
     if not provider.supports_writes:
         raise SettingsError(f"a sync from {source} cannot change files on nodes", hint="set `source` to mcollective")
     with (
-        _open_target(session, request) as target,
+        _open_target(session, request, source, dry_run=False) as target,
         lock_rollout(
             target.finder.tracker.database,
             session.state.path,
@@ -136,8 +140,7 @@ def deploy(
                 "an interrupted rollout must be finished first, and that may restart services",
                 hint="run `configdb-sync deploy` without `noop`",
             )
-        with open_manager(session, request.environment_id) as manager:
-            masker = manager.load_masker(manager.read_rules())
+        masker = _load_masker(session, request.environment_id)
         node_services = provider.get_services(session)
         return RolloutRunner(
             target=target,
@@ -233,10 +236,12 @@ class _Target:
     node_ids: Collection[str] | None
     finder: ChangeFinder
     transactions: FuelTransactions | None
+    option_check: PlanOptionCheck
 
     def plan(self) -> RolloutPlan:
         nodes, request = list(self.find_changes(None).values()), self.request
-        return build_plan(request.environment_id, nodes, self.node_ids, request.options, self.finder.reader_map)
+        plan = build_plan(request.environment_id, nodes, self.node_ids, request.options, self.finder.reader_map)
+        return self.option_check.add_to(plan, nodes)
 
     def find_changes(self, node_ids: Collection[str] | None) -> Mapping[str, NodeChanges]:
         with open_manager(self.session, self.request.environment_id) as manager:
@@ -266,7 +271,9 @@ class _Target:
 
 
 @contextmanager
-def _open_target(session: Session, request: RolloutRequest) -> Iterator[_Target]:
+def _open_target(
+    session: Session, request: RolloutRequest, source: str | Path | None, *, dry_run: bool
+) -> Iterator[_Target]:
     """Connect to what a plan needs. Raises ``SettingsError`` if the request cannot be carried out."""
     environment_id, nailgun = request.environment_id, session.connect_nailgun()
     with nailgun or nullcontext(), closing(session.open_database()) as database:
@@ -288,7 +295,15 @@ def _open_target(session: Session, request: RolloutRequest) -> Iterator[_Target]
             node_ids = [node.id for node in select_nodes(nodes, *request.selection)]
         journal = RolloutJournal(database, environment_id)
         transactions = FuelTransactions(nailgun, environment_id, journal, session.clock) if nailgun else None
-        yield _Target(session, request, node_ids, finder, transactions)
+        checker = OptionChecker(session, environment_id, source, is_patient=not dry_run)
+        load_masker = partial(_load_masker, session, environment_id)
+        option_check = PlanOptionCheck(checker.survey, load_masker, checker.cache_file, dry_run)
+        yield _Target(session, request, node_ids, finder, transactions, option_check)
+
+
+def _load_masker(session: Session, environment_id: int) -> Masker:
+    with open_manager(session, environment_id) as manager:
+        return manager.load_masker(manager.read_rules())
 
 
 def _check_for_quick(reader_map: ReaderMap | None, nailgun: NailgunClient | None, environment_id: int) -> ReaderMap:
