@@ -168,7 +168,8 @@ class Queries:
                     f"{format_key(key)}: {error}", hint="the same lookup fails in Hiera on the node"
                 ) from None
         lookup = replace(lookup, notes=tuple(notes))
-        if ask_nodes and get_option_title(key) and (explain or not lookup.exists):
+        # A merge behavior makes it a question about Hiera, where another file may hide an overridden option.
+        if ask_nodes and merge is None and get_option_title(key) and (explain or not lookup.exists):
             return self._ask_nodes(lookup, key, files or source, masker)
         return lookup
 

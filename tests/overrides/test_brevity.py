@@ -51,7 +51,7 @@ def test_different_causes_stay_apart(large_cloud: Cloud) -> None:
 def test_change_of_many_nodes_is_printed_once(large_cloud: Cloud) -> None:
     text = run(large_cloud, "override set nova.conf:DEFAULT/a=%{b} --node 1,2,3,4,5 --sync")
     assert text.startswith('Set nova.conf:DEFAULT/a = "%{b}" for nodes 1, 2, 3, 4, 5\n\nSynced')
-    assert (text.count("+ nova.conf"), text.count("Warning")) == (1, 1)
+    assert (text.count("+ nova.conf"), text.count("Warning"), text.count("were not checked")) == (1, 2, 1)
     assert text.splitlines()[-1].startswith("Warning")
     large_cloud.env.overrides.set("workers", 3, all_nodes=True)
     assert run(large_cloud, "deploy --dry-run").count("workers") == 1

@@ -138,7 +138,7 @@ def test_every_command_takes_and_prints_the_short_form(cloud: Cloud, tmp_path: P
     cloud.env.overrides.set("other", 1, all_nodes=True, new_key=True)
     assert OPTION in cloud.cli("find", "cpu_allocation_ratio").err
     assert "not read over MCollective" in cloud.cli("lookup", OPTION, "--node", 2).err
-    assert f"+ {OPTION}: (absent) -> 4" in cloud.cli("override", "set", f"{OPTION}=4", "--node", 2).out
+    assert f"+ {OPTION}: (unknown) -> 4" in cloud.cli("override", "set", f"{OPTION}=4", "--node", 2).out
     file = tmp_path / "overrides.yaml"
     file.write_text(cloud.env.overrides.export().text)
     assert f"key: {OPTION}" in file.read_text()
