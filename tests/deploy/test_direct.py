@@ -225,6 +225,7 @@ class TestNewNodes:
         """Deploy all nodes. Fuel has not yet run ``globals`` on those that are named, as on a new node."""
         fuel.cloud.settings["time_limit"] = time_limit
         fuel.env.overrides.set(NEW_KEY, "long", all_nodes=True)
+        fuel.bus.calls.clear()
         for node_id in node_ids:
             fuel.cloud.path(node_id, "globals").unlink()
         fuel.engine.deploy_changes(force=True)
@@ -245,5 +246,7 @@ class TestNewNodes:
 
     def test_stage_without_time_leaves_the_node_to_deploy_for_good(self, fuel: FuelCloud) -> None:
         self.install(fuel, 6, time_limit=280)
+        assert fuel.bus.calls == []
         self.install(fuel)
-        assert (fuel.bus.calls, "6" in fuel.list_remaining()) == ([], True)
+        assert fuel.bus.calls == []
+        assert "6" in fuel.list_remaining()
