@@ -48,7 +48,8 @@ class OptionChecker:
         return self.session.state.get_option_cache_file(self.environment_id)
 
     @cached_property
-    def _services(self) -> NodeServices | None:
+    def services(self) -> NodeServices | None:
+        """The client for the nodes, or None if they are not read over MCollective."""
         # Deferred: it loads the clients for all sources of nodes.
         from configdb_sync.api.sources import find_last_source, get_provider
 
@@ -68,7 +69,7 @@ class OptionChecker:
 
     def survey(self, questions: OptionQuestions) -> Survey:
         """Return what the nodes have for some options, or why that is unknown. Raises ``ConfigDBError``."""
-        if not questions or self._services is None:
+        if not questions or self.services is None:
             return build_failed_survey(questions, "the nodes are not read over MCollective")
         with self.session.open_client() as client:
             inventory = self.session.load_inventory(client, self.environment_id)
@@ -79,7 +80,7 @@ class OptionChecker:
         online_questions = {
             node_id: node_questions for node_id, node_questions in questions.items() if node_id in roles
         }
-        survey = survey_options(self._services, online_questions, roles)
+        survey = survey_options(self.services, online_questions, roles)
         return build_failed_survey(questions, "the node is offline, or has left the environment") | survey
 
     def _list_online_ids(self) -> set[str] | None:
@@ -95,7 +96,7 @@ class OptionChecker:
         Raises ``InvalidRuleError``, before anything is stored, if a service rejects a new value.
         """
         # The nodes are asked about a dry run, because a stage would have to wait for the lock of the real change.
-        needs_trial = self._services is not None and not dry_run
+        needs_trial = self.services is not None and not dry_run
         result = change(dry_run=dry_run or needs_trial)
         questions = defaultdict(list)
         for status, question in _iter_questions(result.statuses):

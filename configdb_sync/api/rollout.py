@@ -26,7 +26,15 @@ from configdb_sync.deploy.health import SETTLE_SECONDS, HealthMonitor
 from configdb_sync.deploy.journal import RolloutJournal
 from configdb_sync.deploy.new_nodes import NewNodeFinisher
 from configdb_sync.deploy.option_check import PlanOptionCheck
-from configdb_sync.deploy.planning import BatchSize, NodeChanges, NodeCondition, PlanOptions, RolloutPlan, build_plan
+from configdb_sync.deploy.planning import (
+    Batch,
+    BatchSize,
+    NodeChanges,
+    NodeCondition,
+    PlanOptions,
+    RolloutPlan,
+    build_plan,
+)
 from configdb_sync.deploy.probe import CommandProbe
 from configdb_sync.deploy.quick import PLUGIN_TASKS
 from configdb_sync.deploy.report import RolloutReport
@@ -187,16 +195,9 @@ def finish_new_nodes(
     try:
         with closing(session.open_database()) as database:
             tracker, journal = DeploymentTracker(database, environment_id), RolloutJournal(database, environment_id)
-            # A node whose tasks have failed is still new when Fuel deploys it again.
-            node_ids = [
-                node_id
-                for node_id, keys in tracker.list_keys().items()
-                if any(entry.is_initial for entry in keys) and statuses.get(node_id) not in FAILED_STATUSES
-            ]
+            node_ids = [node_id for node_id in tracker.pop_new_nodes() if statuses.get(node_id) not in FAILED_STATUSES]
             if not node_ids:
                 return
-            # There is only one attempt. By the next deployment, the nodes are in use.
-            tracker.mark_installed(node_ids)
             services = get_provider(source).get_services(session)
             if services is None or find_running_batch(session, environment_id):
                 return
@@ -237,11 +238,24 @@ class _Target:
     finder: ChangeFinder
     transactions: FuelTransactions | None
     option_check: PlanOptionCheck
+    checker: OptionChecker
 
     def plan(self) -> RolloutPlan:
-        nodes, request = list(self.find_changes(None).values()), self.request
-        plan = build_plan(request.environment_id, nodes, self.node_ids, request.options, self.finder.reader_map)
-        return self.option_check.add_to(plan, nodes)
+        nodes = dict(self.find_changes(None))
+        plan = self._build_plan(nodes)
+        direct_keys = {
+            node_id: keys for batch in plan.batches if batch.is_direct for node_id, keys in batch.keys.items()
+        }
+        # Only the manifests know whether a service should run. If one is down, they start it.
+        if direct_keys and (unread := ServiceSupervisor(self.checker.services).find_unread_files(Batch(direct_keys))):
+            for node_id, path in unread.items():
+                nodes[node_id] = replace(nodes[node_id], direct_obstacle=f"no service that reads {path} is running")
+            plan = self._build_plan(nodes)
+        return self.option_check.add_to(plan, list(nodes.values()))
+
+    def _build_plan(self, nodes: Mapping[str, NodeChanges]) -> RolloutPlan:
+        request, reader_map = self.request, self.finder.reader_map
+        return build_plan(request.environment_id, list(nodes.values()), self.node_ids, request.options, reader_map)
 
     def find_changes(self, node_ids: Collection[str] | None) -> Mapping[str, NodeChanges]:
         with open_manager(self.session, self.request.environment_id) as manager:
@@ -298,7 +312,7 @@ def _open_target(
         checker = OptionChecker(session, environment_id, source, is_patient=not dry_run)
         load_masker = partial(_load_masker, session, environment_id)
         option_check = PlanOptionCheck(checker.survey, load_masker, checker.cache_file, dry_run)
-        yield _Target(session, request, node_ids, finder, transactions, option_check)
+        yield _Target(session, request, node_ids, finder, transactions, option_check, checker)
 
 
 def _load_masker(session: Session, environment_id: int) -> Masker:

@@ -141,9 +141,12 @@ class SyncTracker:
     client: ConfigDBClient
 
     def load_digests(self) -> Mapping[str, Mapping[KeyPath, str]]:
-        """Return the digest that each tracked key should have, by node ID."""
+        """Return the digest that each tracked key should have, by node ID. A sync begins with this."""
         nodes: Deployments = {}
         with log_tracking_errors():
+            if self.stage is Stage.PRE:
+                # If an earlier deployment never reached its last stage, its new nodes may be in use by now.
+                self.tracker.pop_new_nodes()
             nodes = self.tracker.list_keys()
         return {node_id: {entry.key: entry.digest for entry in keys} for node_id, keys in nodes.items()}
 

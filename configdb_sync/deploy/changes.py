@@ -124,7 +124,7 @@ class ChangeFinder:
         synced_digests = {entry.key: entry.digest for entry in tracked}
         observation = NodeObservation(node.id, observe_keys(rendering, effective, effective, synced_digests))
         for entry in add_sync(tracked, observation, stage=None, since=None):
-            if entry.state.is_outstanding:
+            if entry.state.is_outstanding and not entry.is_withdrawn:
                 # Another key may have taken an option over.
                 kept_options = list_options(effective, (CONFIGURATION_KEY,)) if entry.dropped_options else frozenset()
                 yield ChangedKey(

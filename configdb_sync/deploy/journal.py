@@ -12,6 +12,7 @@ import sqlalchemy as sa
 from configdb_sync.deploy.planning import Batch
 from configdb_sync.errors import DamagedStateError
 from configdb_sync.hiera.keys import KeyPath
+from configdb_sync.overrides.service_options import ServiceOption
 from configdb_sync.store.database import Database
 from configdb_sync.store.schema import ROLLOUTS
 
@@ -49,11 +50,14 @@ class JournalEntry:
 
     ``suspects`` has, for those of these nodes that another node's batch has harmed, that batch's keys and digests.
     Without it, a second attempt would "repair" such a node by giving it the same values.
+
+    ``unrestored`` has, by node ID, the options whose old lines a rollback could not put back. The node still has them.
     """
 
     open_batch: OpenBatch | None = None
     stopped_services: Mapping[str, frozenset[str]] = field(default_factory=dict)
     suspects: Mapping[str, frozenset[tuple[KeyPath, str]]] = field(default_factory=dict)
+    unrestored: Mapping[str, frozenset[ServiceOption]] = field(default_factory=dict)
 
     @property
     def open_transaction(self) -> OpenBatch | None:
@@ -65,7 +69,7 @@ class JournalEntry:
     def replace_stopped(self, stopped_services: Mapping[str, frozenset[str]]) -> JournalEntry:
         """Return the entry with other ``stopped_services``. A node that is well again has no suspects."""
         suspects = {node_id: keys for node_id, keys in self.suspects.items() if node_id in stopped_services}
-        return JournalEntry(self.open_batch, stopped_services, suspects)
+        return replace(self, stopped_services=stopped_services, suspects=suspects)
 
     def close_batch(self, batch: Batch, down: Mapping[str, frozenset[str]]) -> JournalEntry:
         """Return the entry after a batch, given the items that were found ``down`` on its nodes and on their peers."""
@@ -76,16 +80,21 @@ class JournalEntry:
             stopped[node_id] = items.union(stopped.get(node_id, ()))
             if node_id not in batch.keys:
                 suspects[node_id] = batch_keys.union(suspects.get(node_id, ()))
-        return JournalEntry(suspects=suspects).replace_stopped(stopped)
+        unrestored = {node_id: names for node_id, names in self.unrestored.items() if node_id not in batch.keys}
+        return JournalEntry(suspects=suspects, unrestored=unrestored).replace_stopped(stopped)
 
-    def close_rollback(self, request: OpenBatch, down: Mapping[str, frozenset[str]]) -> JournalEntry:
+    def close_rollback(
+        self, request: OpenBatch, down: Mapping[str, frozenset[str]], unrestored_ids: Collection[str]
+    ) -> JournalEntry:
         """Like ``close_batch``. A peer that the batch had harmed may have recovered too."""
         unchecked = {
             node_id: rest
             for node_id, items in self.stopped_services.items()
             if (rest := items.difference(request.services.get(node_id, ())))
         }
-        return self.replace_stopped(unchecked).close_batch(request.batch, down)
+        entry = self.replace_stopped(unchecked).close_batch(request.batch, down)
+        unrestored = {node_id: frozenset(request.batch.options[node_id]) for node_id in unrestored_ids}
+        return replace(entry, unrestored={**entry.unrestored, **unrestored})
 
 
 @dataclass(frozen=True)

@@ -34,6 +34,7 @@ from configdb_sync.deploy.way_back import describe_way_back
 from configdb_sync.errors import ConfigDBSyncError, NodeError, PlanChangedError, RunOutcomeUnknownError, UnsafeError
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.overrides.rules import Change
+from configdb_sync.overrides.states import OriginalLines
 from configdb_sync.sync.render.wording import format_node_ids, group_by_line
 from configdb_sync.sync.report import Report
 
@@ -143,7 +144,8 @@ class RolloutRunner:
         with suppress(ConfigDBSyncError):
             down = self.transactions.journal.load().stopped_services
             causes = self.target.find_causes(suspect_keys)
-        is_rolled_back = not down and bool(self._report.rolled_back_ids) and not self._report.undeployed
+        report = self._report
+        is_rolled_back = bool(report.rolled_back_ids) and not (down or report.undeployed or report.deployed_ids)
         return describe_way_back(causes, list(self._iter_way_back_arguments(down)), is_rolled_back=is_rolled_back)
 
     def _iter_way_back_arguments(self, down: Mapping[str, frozenset[str]]) -> Iterator[str]:
@@ -260,10 +262,12 @@ class RolloutRunner:
         if noop:
             return self.transactions.start(batch, {}, self.masker, noop=True)
         expected = self._take_baseline(batch)
+        self._restore_leftovers(batch)
         if batch.is_direct:
             # A resumed batch must not take its own lines for the old ones, so they are kept before it is opened.
             self.services.save_options(batch)
-            request = OpenBatch(batch, expected, is_noop=False, previous_id=0)
+            request = OpenBatch(batch, expected, is_noop=False, previous_id=self.transactions.find_last_id())
+            self.tracker.record_lines(batch, OriginalLines.KEPT)
             self.transactions.save(request)
             return request
         if any(key.dropped_options for keys in batch.keys.values() for key in keys):
@@ -274,6 +278,17 @@ class RolloutRunner:
         except RunOutcomeUnknownError:
             self._set_outcome(batch, batch.keys)
             raise
+
+    def _restore_leftovers(self, batch: Batch) -> None:
+        """Put back the lines that an earlier rollback could not, so that this batch does not take bad ones for old."""
+        unrestored = self.transactions.journal.load().unrestored
+        options = {node_id: unrestored[node_id] for node_id in batch.keys if node_id in unrestored}
+        for node_id, error in self.services.restore_options(options).items():
+            if batch.is_direct:
+                raise RolloutFailedError(
+                    f"cannot finish an earlier rollback on node {node_id}: {error.message}",
+                    hint="check the node, or go on without its old lines with `redeploy`",
+                )
 
     def _take_baseline(self, batch: Batch) -> dict[str, frozenset[str]]:
         """Return the health items that must be healthy after a batch, by node ID."""
@@ -313,10 +328,12 @@ class RolloutRunner:
         self._begun_keys |= request.batch.keys
         if not request.is_noop:
             self._set_outcome(request.batch, request.batch.keys)
-        if request.batch.is_direct:
-            self._finish_direct(request, is_resumed=is_resumed)
-        else:
+        if not request.batch.is_direct:
             self._finish_transaction(request, is_resumed=is_resumed)
+        elif is_resumed:
+            self._resume_direct(request)
+        else:
+            self._finish_direct(request)
 
     def _finish_transaction(self, request: OpenBatch, *, is_resumed: bool) -> None:
         """Follow a transaction, and look at its result."""
@@ -359,17 +376,34 @@ class RolloutRunner:
         self._close(request.batch, verdict.down)
         self._report_outcome(request.batch, verdict.healthy_ids, verdict.unread)
 
-    def _finish_direct(self, request: OpenBatch, *, is_resumed: bool) -> None:
-        """Write a batch's options, restart their readers, check the nodes, and roll back those that have failed."""
-        if is_resumed:
-            self.transactions.check_idle(runs_tasks=False)
+    def _resume_direct(self, request: OpenBatch) -> None:
+        """Continue an interrupted direct batch. It may restart services, so it stays open unless that is still safe."""
+        self.transactions.check_idle(runs_tasks=False)
+        conditions = self.transactions.find_conditions()
+        # A peer that has gone offline meanwhile was not harmed by the batch.
+        request = request.select(
+            [node_id for node_id, node in conditions.items() if node.is_online or node_id in request.batch.keys]
+        )
+        batch = request.batch
+        if not batch.keys or self.transactions.has_deployed_since(request):
+            # The kept lines may be older than Fuel's. The keys are still undeployed, so the new plan has them.
+            self._close(batch, self._check_health(request))
+            self.services.discard_saved_options(batch.keys)
+            return
+        self.services.check_restartable(batch)
+        if self._lacks_probe(request):
+            raise UnsafeError(_describe_missing_probe(batch.keys), hint=_MISSING_PROBE_HINT)
+        if not (request.is_rolling_back or self.allow_degraded):
+            self.health.check_peers([batch], self.target.plan().members, conditions)
         self._has_started = True
-        request = request.select(self.transactions.find_conditions())
         if request.is_rolling_back:
             self._add_errors(RolloutFailedError("an interrupted rollout had failed, and had begun to roll back"))
             self._roll_back(request)
-            return
+        else:
+            self._finish_direct(request)
 
+    def _finish_direct(self, request: OpenBatch) -> None:
+        """Write a batch's options, restart their readers, check the nodes, and roll back those that have failed."""
         batch = request.batch
         verdict = self._inspect(request, self._activate_options(request))
         passed_ids = verdict.healthy_ids
@@ -380,6 +414,7 @@ class RolloutRunner:
         if failed_ids := batch.keys.keys() - passed_ids:
             rollback = replace(request.select(failed_ids | request.services.keys() - passed_ids), is_rolling_back=True)
 
+        self.tracker.record_lines(batch.select(passed_ids), None)
         self.tracker.record_options(batch.select(passed_ids), verdict.unread)
         self._close(batch, verdict.down, rollback)
         if rollback:
@@ -390,7 +425,7 @@ class RolloutRunner:
     def _roll_back(self, request: OpenBatch) -> None:
         """Put the old lines back, restart their readers, and check again. One node's failure stops no other."""
         self.listener.on_rollback(request.batch)
-        failures = self.services.restore_options(request.batch)
+        failures = self.services.restore_options(request.batch.options)
         self._add_errors(
             *(build_node_error(node_id, "put the old lines back", failures[node_id]) for node_id in failures)
         )
@@ -400,8 +435,8 @@ class RolloutRunner:
             batch = request.batch.select([node_id])
             try:
                 self.services.revive(batch, {node_id: down_before.get(node_id, ())})
-                self.services.reload_options(batch)
-                restored_ids.add(node_id)
+                if not self.services.reload_options(batch):
+                    restored_ids.add(node_id)
             except RolloutFailedError as error:
                 self._add_errors(error)
 
@@ -411,11 +446,12 @@ class RolloutRunner:
             down |= dict.fromkeys(recovered_ids, frozenset({PROBE_ITEM}))
             recovered_ids = set()
         journal = self.transactions.journal
-        journal.save(journal.load().close_rollback(request, down))
+        journal.save(journal.load().close_rollback(request, down, failures))
+        self.tracker.record_lines(request.batch.select(recovered_ids), OriginalLines.RESTORED)
         rolled_back_ids = sorted({*self._report.rolled_back_ids, *recovered_ids}, key=natural_sort_key)
         self._set_outcome(request.batch.select(recovered_ids), {})
         self._report = replace(self._report, rolled_back_ids=tuple(rolled_back_ids))
-        self.services.discard_saved_options(restored_ids)
+        self.services.discard_saved_options(request.batch.keys.keys() - failures.keys())
         self.target.refresh()
 
     def _activate_options(self, request: OpenBatch) -> Mapping[str, Collection[str]] | None:
@@ -498,9 +534,13 @@ class RolloutRunner:
     def _is_probe_missing(self) -> bool:
         return self.probe is None and not self.health.may_stop(PROBE_ITEM)
 
+    def _lacks_probe(self, request: OpenBatch) -> bool:
+        """Return whether a batch began with the operator's command, and this call has neither that nor a waiver."""
+        return self._is_probe_missing and any(PROBE_ITEM in items for items in request.services.values())
+
     def _run_probe(self, request: OpenBatch, node_ids: Collection[str]) -> bool:
         """Return whether the operator's command succeeds, or none was asked for."""
-        if self._is_probe_missing and any(PROBE_ITEM in items for items in request.services.values()):
+        if self._lacks_probe(request):
             self._add_errors(RolloutFailedError(_describe_missing_probe(node_ids), hint=_MISSING_PROBE_HINT))
             return False
         if self.probe is None:

@@ -8,13 +8,14 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field
 
 from configdb_sync.common.names import format_names
 from configdb_sync.deploy.hazards import ROUTING_AGENTS
 from configdb_sync.deploy.planning import Batch, NodeChanges
 from configdb_sync.deploy.report import RETRY_HINT, RolloutFailedError, build_node_error, unwrap_results
-from configdb_sync.errors import NodeError, SettingsError, UnsafeError
+from configdb_sync.errors import BusError, NodeError, SettingsError, UnsafeError
 from configdb_sync.hiera.option_files import OPTION_FILES
 from configdb_sync.nodes.health import QUORUM_ITEM, get_program
 from configdb_sync.nodes.option_lines import FileOptions
@@ -51,6 +52,25 @@ class ServiceSupervisor:
                     hint="set a single value. If the option is a comma-separated list, give that list as one string",
                 )
 
+    def find_unread_files(self, batch: Batch) -> dict[str, str]:
+        """Return, by node ID, a file of a batch's options that the node has, but of whose readers none runs.
+
+        Nodes that cannot be asked are omitted, because their batch will fail anyway.
+        """
+        paths: dict[str, str] = {}
+        if self.nodes is None:
+            return paths
+        with suppress(BusError):
+            for resource_type, node_ids in self._group_by_option_type(batch).items():
+                path, programs = OPTION_FILES[resource_type]
+                running = self.nodes.check_programs(node_ids, path, programs)
+                # Any option tells whether the file exists.
+                options = {node_id: [(resource_type, "DEFAULT/debug")] for node_id in running if not running[node_id]}
+                for node_id, texts in self.nodes.read_options(options).items():
+                    if texts and not isinstance(texts, NodeError):
+                        paths[node_id] = path
+        return paths
+
     def check_restartable(self, batch: Batch) -> None:
         """Raise ``UnsafeError`` if a direct batch could not be finished without stopping the ``ROUTING_AGENTS``."""
         for resource_type, node_ids in self._group_by_option_type(batch).items():
@@ -71,11 +91,11 @@ class ServiceSupervisor:
         if self.nodes:
             unwrap_results(self.nodes.save_options(batch.options), "keep the old lines of the options")
 
-    def restore_options(self, batch: Batch) -> dict[str, NodeError]:
+    def restore_options(self, options: Mapping[str, Collection[ServiceOption]]) -> dict[str, NodeError]:
         """Put back the lines that ``save_options`` has kept. Return the errors by node ID."""
         if self.nodes is None:
-            return dict.fromkeys(batch.keys, NodeError("that needs MCollective"))
-        return {node_id: error for node_id, error in self.nodes.restore_options(batch.options).items() if error}
+            return dict.fromkeys(options, NodeError("that needs MCollective"))
+        return {node_id: error for node_id, error in self.nodes.restore_options(options).items() if error}
 
     def discard_saved_options(self, node_ids: Collection[str]) -> None:
         """Delete the kept lines. Where that fails, the node's next direct batch does it."""

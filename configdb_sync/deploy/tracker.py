@@ -22,7 +22,7 @@ from configdb_sync.nailgun.roster import UNDEPLOYED_STATUSES
 from configdb_sync.nailgun.transactions import TaskStatus, Transaction
 from configdb_sync.overrides.ledger import KeyDigest
 from configdb_sync.overrides.progress import DeploymentSummary, KeyCheck, KeyProgress, KeyState
-from configdb_sync.overrides.states import DeploymentState, State
+from configdb_sync.overrides.states import DeploymentState, OriginalLines, State
 from configdb_sync.store.database import Database
 from configdb_sync.store.tracked_nodes import DeploymentCounts, TrackedNodeStore, TrackedRow
 from configdb_sync.sync.observations import NodeObservation
@@ -173,9 +173,24 @@ class DeploymentTracker:
             lambda node_id, keys: tracking.apply_options(keys, batch.keys[node_id], unread.get(node_id, ())),
         )
 
-    def mark_installed(self, node_ids: Collection[str]) -> None:
-        """Note that the first deployment of these nodes has ended."""
-        self._update(node_ids, lambda _, keys: tuple(replace(entry, is_initial=False) for entry in keys))
+    def record_lines(self, batch: Batch, place: OriginalLines | None) -> None:
+        """Store where the original lines of a batch's keys are now, for the keys of which that was known."""
+
+        def update(node_id: str, keys: NodeKeys) -> NodeKeys:
+            paths = {key.path for key in batch.keys[node_id]}
+            return tuple(
+                replace(entry, original_lines=place) if entry.original_lines and entry.key in paths else entry
+                for entry in keys
+            )
+
+        self._update(batch.node_ids, update)
+
+    def pop_new_nodes(self) -> list[str]:
+        """Return the nodes with options that were synced for their first deployment, and note that it is over."""
+        node_ids = [node_id for node_id, keys in self.list_keys().items() if any(entry.is_initial for entry in keys)]
+        if node_ids:
+            self._update(node_ids, lambda _, keys: tuple(replace(entry, is_initial=False) for entry in keys))
+        return node_ids
 
     def mark_unknown(self) -> None:
         """Note that a refresh was impossible, so that Fuel may have deployed any key that was waiting."""

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from configdb_sync.common.names import CONFIGURATION_KEY
 from configdb_sync.deploy.planning import ChangedKey
 from configdb_sync.hiera.layers import BASE_SOURCES
-from configdb_sync.overrides.states import NOT_WRITTEN, DeploymentState, KeyDeployment
+from configdb_sync.overrides.states import NOT_WRITTEN, DeploymentState, KeyDeployment, OriginalLines
 from configdb_sync.sync.observations import KeyObservation, NodeObservation
 from configdb_sync.sync.run_options import Stage
 
@@ -54,12 +54,23 @@ def add_sync(keys: NodeKeys, observation: NodeObservation, stage: Stage | None, 
             # Fuel rewrites files throughout a first deployment, so the same override may be written several times.
             was_initial = old is not None and old.is_initial and old.digest in {observed.digest, NOT_WRITTEN}
             entry = replace(entry, is_initial=bool(observed.options) and (observation.is_new or was_initial))
-            new_keys.append(reset_key(replace(entry, dropped_options=former_options - observed.options), since))
+            entry = reset_key(replace(entry, dropped_options=former_options - observed.options), since)
+            new_keys.append(entry if stage else _follow_original_lines(old, entry, observed))
         elif stage is Stage.PRE and since is not None and old.state.is_outstanding:
             new_keys.append(reset_key(old, min(since, old.since or since)))
         else:
             new_keys.append(old)
     return tuple(new_keys)
+
+
+def _follow_original_lines(old: KeyDeployment | None, entry: KeyDeployment, observed: KeyObservation) -> KeyDeployment:
+    """Return a key that a sync outside a deployment has changed, with its ``original_lines``."""
+    if old is None and entry.options and observed.changed_sources and not entry.is_removed:
+        return replace(entry, original_lines=OriginalLines.KEPT)
+    if old is not None and old.original_lines and old.digest != entry.digest:
+        # Fuel may have written the previous value, so the transactions since its sync must still be examined.
+        return replace(entry, original_lines=old.original_lines, since=old.since)
+    return entry
 
 
 def _was_removed_by_task(old: KeyDeployment, observed: KeyObservation) -> bool:
@@ -91,11 +102,13 @@ def apply_history(keys: NodeKeys, history: NodeHistory) -> NodeKeys:
 
 
 def _apply_history_to_key(entry: KeyDeployment, history: NodeHistory) -> KeyDeployment:
+    if entry.since != history.next_id:
+        entry = replace(entry, original_lines=None)
     # A restored master has lost transactions, and uses their IDs again.
     since = min(entry.since or history.next_id, history.next_id)
     # Fuel writes a new service option after it has started the service, and never removes one.
     can_fuel_deploy = entry.digest != NOT_WRITTEN and entry.key[0] != CONFIGURATION_KEY
-    if can_fuel_deploy and history.completed_id >= since:
+    if entry.is_withdrawn or (can_fuel_deploy and history.completed_id >= since):
         state = DeploymentState.DEPLOYED
     elif not entry.state.is_outstanding:
         state = entry.state
@@ -120,7 +133,8 @@ def apply_batch(
         if entry.since is None or entry.since > transaction_id:
             new_keys.append(entry)
             continue
-        change, new_entry = changes_by_key.get((entry.key, entry.digest)), replace(entry, since=transaction_id + 1)
+        change = changes_by_key.get((entry.key, entry.digest))
+        new_entry = replace(entry, since=transaction_id + 1, original_lines=None)
         if change is not None and not change.option_types.isdisjoint(unread):
             # Removing the options again would change the file again, so the service could never catch up.
             new_entry = replace(new_entry, options=entry.options | entry.dropped_options, dropped_options=frozenset())

@@ -34,7 +34,7 @@ from configdb_sync.errors import (
 from configdb_sync.nailgun.client import NailgunClient
 from configdb_sync.nailgun.model import MASTER_UID, NailgunNode
 from configdb_sync.nailgun.roster import FAILED_STATUSES, READY, get_skip_reason
-from configdb_sync.nailgun.transactions import PARENT_NAME, Transaction, was_stopped
+from configdb_sync.nailgun.transactions import PARENT_NAME, TaskStatus, Transaction, was_stopped
 from configdb_sync.sync.run_options import STAGE_TASKS
 
 PENDING_SECONDS = 900.0
@@ -111,11 +111,23 @@ class FuelTransactions:
             for node in self.nailgun.list_nodes(self.environment_id)
         }
 
+    def find_last_id(self) -> int:
+        """Return the ID of the newest transaction, or 0."""
+        return get_next_id(self.nailgun.list_transactions(self.environment_id)) - 1
+
+    def has_deployed_since(self, request: OpenBatch) -> bool:
+        """Return whether Fuel has run a task on one of a direct batch's nodes since that batch began."""
+        return any(
+            run.status != TaskStatus.SKIPPED
+            for transaction in self.nailgun.list_transactions(self.environment_id)
+            if transaction.id > request.previous_id and transaction.is_real_deployment
+            for run in self.nailgun.get_task_runs(transaction, request.batch.node_ids)
+        )
+
     def start(self, batch: Batch, services: Mapping[str, frozenset[str]], masker: Masker, *, noop: bool) -> OpenBatch:
         """Have Nailgun deploy a batch. Raises ``RunRefusedError`` and ``RunOutcomeUnknownError``."""
         tasks = None if batch.tasks is None else self.list_plugin_tasks().union(*batch.tasks.values())
-        previous_id = get_next_id(self.nailgun.list_transactions(self.environment_id)) - 1
-        request = OpenBatch(batch, services, noop, previous_id)
+        request = OpenBatch(batch, services, noop, self.find_last_id())
         self.save(request)
         failpoints.hit("transaction-recorded")
         try:

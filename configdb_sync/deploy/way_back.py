@@ -54,7 +54,7 @@ def describe_way_back(causes: Sequence[Change], deploy_arguments: Sequence[str],
     if settings and is_rolled_back:
         sentences = [
             f"The override is still set. Correct it, or remove it now with {_format_undos(settings)}.",
-            f"Later, {deploy} completes the removal.",
+            f"Then run {deploy}.",
         ]
     elif settings:
         sentences = [f"To go back, run {_format_undos(settings)}, and then {deploy}."]

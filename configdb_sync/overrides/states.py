@@ -62,6 +62,18 @@ class DeploymentState(StrEnum):
         return self not in {DeploymentState.DEPLOYED, DeploymentState.QUICK}
 
 
+class OriginalLines(StrEnum):
+    """Where the lines are that a service's file had before a key was first overridden (U38).
+
+    This is known only from the key's first sync until it is deployed, or until Fuel runs any transaction.
+    """
+
+    KEPT = "kept"
+    """In the file, or put aside by the direct batch that is running."""
+    RESTORED = "restored"
+    """In the file again after a rollback. So removing the override leaves nothing to deploy."""
+
+
 class KeyDeployment(msgspec.Struct, frozen=True, omit_defaults=True):
     """Whether one key is deployed on one node, as ``deploy.tracking`` has found.
 
@@ -73,6 +85,7 @@ class KeyDeployment(msgspec.Struct, frozen=True, omit_defaults=True):
         options: The service options under the key.
         dropped_options: The service options that it no longer has, but that may still be in a service's file.
         is_initial: It has options, and was synced for the node's first deployment, which has not ended (U38).
+        original_lines: None if Fuel or a rollout may have replaced them for good.
     """
 
     key: KeyPath
@@ -83,6 +96,12 @@ class KeyDeployment(msgspec.Struct, frozen=True, omit_defaults=True):
     options: frozenset[ServiceOption] = frozenset()
     dropped_options: frozenset[ServiceOption] = frozenset()
     is_initial: bool = False
+    original_lines: OriginalLines | None = None
+
+    @property
+    def is_withdrawn(self) -> bool:
+        """Whether its override was rolled back and then removed, so that the node is as it was before."""
+        return self.original_lines is OriginalLines.RESTORED and self.digest == NO_OVERRIDE
 
     @property
     def is_listed(self) -> bool:

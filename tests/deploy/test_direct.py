@@ -9,6 +9,7 @@ import pytest
 
 from configdb_sync.api import BusyError, DegradedClusterError, ExitCode, SettingsError
 from configdb_sync.deploy.services import ServiceSupervisor
+from configdb_sync.errors import UnsafeError
 from tests.deploy.conftest import MANAGED_OPTION, NEW_OPTION, NOVA, FuelCloud, format_option_key
 from tests.deploy.controllers import BAD_VALUES, GOOD_OPTION, list_outages, list_serving, set_online, start_controllers
 
@@ -39,18 +40,20 @@ def list_writes(fuel: FuelCloud) -> list[str]:
     return [",".join(node_ids) for script, node_ids in fuel.bus.calls if script == "options-write"]
 
 
-def interrupt_after(fuel: FuelCloud, step: str) -> None:
+def interrupt_after(fuel: FuelCloud, step: str, **options: Any) -> None:
     """Run a rollout that ends abruptly after a method of ``ServiceSupervisor``."""
     method = getattr(ServiceSupervisor, step)
 
-    def run_and_interrupt(*arguments: Any) -> None:
-        method(*arguments)
-        raise KeyboardInterrupt
+    def run_and_interrupt(supervisor: ServiceSupervisor, work: Any, *arguments: Any) -> Any:
+        result = method(supervisor, work, *arguments)
+        if work:
+            raise KeyboardInterrupt
+        return result
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(ServiceSupervisor, step, run_and_interrupt)
         with pytest.raises(KeyboardInterrupt):
-            fuel.env.deploy()
+            fuel.env.deploy(**options)
 
 
 def test_options_go_live_one_controller_at_a_time_and_outlast_a_redeployment(fuel: FuelCloud) -> None:
@@ -194,7 +197,65 @@ def test_unsafe_rollout_is_refused_before_any_write(fuel: FuelCloud) -> None:
     assert list_writes(fuel) == []
 
 
+@pytest.mark.parametrize("between", ["nothing", "another bad value", "a deployment"])
+def test_removal_after_a_rollback_needs_tasks_only_if_fuel_may_have_written_the_value(
+    fuel: FuelCloud, between: str
+) -> None:
+    node = fuel.get_node(4)
+    node.write_options({NEW_OPTION: "by hand"})
+    node.bad_values = {"bad": NOVA, "worse": NOVA}
+    for value in ["bad", "worse"] if between == "another bad value" else ["bad"]:
+        fuel.env.overrides.set(NEW_KEY, value, node=4)
+        assert fuel.env.deploy().rolled_back_ids == ("4",)
+    if between == "a deployment":
+        fuel.run_by_hand("4", "create_resources")
+    fuel.env.overrides.unset(NEW_KEY, node=4)
+    if between != "nothing":
+        fuel.cloud.sync()
+    outcome = len(fuel.deploy().transactions), fuel.read_nova(4).get(NEW_OPTION)
+    assert outcome == ((1, None) if between == "a deployment" else (0, "by hand"))
+    assert (fuel.read_configuration(4), fuel.list_remaining()) == ({}, [])
+    assert "not deployed" not in fuel.cloud.cli("override", "list").out
+
+
+def test_service_that_is_already_down_is_started_by_the_tasks(fuel: FuelCloud) -> None:
+    fuel.get_node(4).stop(NOVA)
+    fuel.env.overrides.set(NEW_KEY, 600, node=4)
+    assert ("no service that reads" in fuel.deploy().plan.task_reasons["4"], fuel.read_nova(4)[NEW_OPTION]) == (
+        True,
+        600,
+    )
+
+
 class TestInterruption:
+    @pytest.mark.parametrize("missing", ["peer", "check", "consent"])
+    def test_batch_stays_open_until_it_is_safe(self, fuel: FuelCloud, missing: str) -> None:
+        fuel.env.overrides.set("neutron.conf:DEFAULT/agent_down_time", 90, node=1)
+        interrupt_after(fuel, "ensure_options", check="true", allow_agent_restart=True)
+        processes = dict(fuel.get_node(1).processes)
+        set_online(fuel, 3, is_online=missing != "peer")
+        with pytest.raises(UnsafeError):
+            fuel.env.deploy(check=None if missing == "check" else "true", allow_agent_restart=missing != "consent")
+        assert fuel.get_node(1).processes == processes
+        assert fuel.deploy(check="true", allow_agent_restart=True, allow_degraded=True).deployed_ids == ("1",)
+
+    def test_old_lines_outlast_a_rollback_that_could_not_reach_the_node(self, fuel: FuelCloud) -> None:
+        fuel.env.overrides.set(BAD_KEY, BAD_VALUE, node=1)
+        interrupt_after(fuel, "ensure_options")
+        fuel.get_node(1).is_reachable = False
+        assert fuel.env.deploy().rolled_back_ids == ()
+        fuel.get_node(1).is_reachable = True
+        assert (fuel.env.deploy().rolled_back_ids, list_serving(fuel)) == (("1",), [1, 2, 3])
+
+    def test_old_lines_do_not_replace_newer_ones_of_fuel(self, fuel: FuelCloud) -> None:
+        fuel.env.overrides.set(MANAGED_KEY, 9, node=4)
+        interrupt_after(fuel, "ensure_options")
+        fuel.env.overrides.unset(MANAGED_KEY, node=4)
+        fuel.cloud.rewrite(4, workers=7)
+        fuel.engine.deploy_changes(force=True)
+        fuel.env.deploy(confirm=lambda _: False)
+        assert fuel.read_nova(4)[MANAGED_OPTION] == 7
+
     @pytest.mark.parametrize("step", ["save_options", "ensure_options", "reload_options"])
     def test_good_value_is_finished(self, fuel: FuelCloud, step: str) -> None:
         fuel.env.overrides.set(NEW_KEY, 600, node=4)
@@ -225,7 +286,6 @@ class TestNewNodes:
         """Deploy all nodes. Fuel has not yet run ``globals`` on those that are named, as on a new node."""
         fuel.cloud.settings["time_limit"] = time_limit
         fuel.env.overrides.set(NEW_KEY, "long", all_nodes=True)
-        fuel.bus.calls.clear()
         for node_id in node_ids:
             fuel.cloud.path(node_id, "globals").unlink()
         fuel.engine.deploy_changes(force=True)
@@ -246,7 +306,13 @@ class TestNewNodes:
 
     def test_stage_without_time_leaves_the_node_to_deploy_for_good(self, fuel: FuelCloud) -> None:
         self.install(fuel, 6, time_limit=280)
-        assert fuel.bus.calls == []
-        self.install(fuel)
-        assert fuel.bus.calls == []
-        assert "6" in fuel.list_remaining()
+        fuel.cloud.settings["time_limit"] = 1740
+        fuel.engine.deploy_changes()
+        assert (NEW_OPTION in fuel.read_nova(6), "6" in fuel.list_remaining()) == (False, True)
+
+    def test_node_is_no_longer_new_if_its_deployment_ended_early(self, fuel: FuelCloud) -> None:
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setitem(fuel.engine.actions, "upload_data_to_configdb_post", lambda _: None)
+            self.install(fuel, 6)
+        fuel.engine.deploy_changes()
+        assert NEW_OPTION not in fuel.read_nova(6)
