@@ -107,7 +107,7 @@ def _generate_small_files(node_id: int, environment_id: int) -> Iterator[tuple[s
         "override/plugins.yaml",
         {"tuning": {_hash("key", index)[:6]: _hash("value", index) for index in range(12)}},
     )
-    yield f"override/node/{_format_fqdn(node_id)}.yaml", {"rack": f"r{node_id % 6}", "location": f"стойка {node_id}"}
+    yield f"override/node/{format_fqdn(node_id)}.yaml", {"rack": f"r{node_id % 6}", "location": f"стойка {node_id}"}
     ratio = {"value": f"{4 + node_id % 4}.0"}
     yield "override/configuration.yaml", {"configuration": {"nova_config": {"DEFAULT/cpu_allocation_ratio": ratio}}}
     yield "override/configuration/cluster.yaml", {"configuration": {"keystone_config": {"token/expiration": 3600}}}
@@ -131,7 +131,8 @@ def _derive_password(*parts: object) -> str:
     return _hash("password", *parts)[:24]
 
 
-def _format_fqdn(node_id: int) -> str:
+def format_fqdn(node_id: int) -> str:
+    """Return the FQDN in a generated node's files."""
     return f"node-{node_id}.domain.tld"
 
 
@@ -139,7 +140,8 @@ def _format_address(network: str, node_id: int) -> str:
     return f"10.{NETWORKS[network]}.{(node_id + 9) // 250}.{(node_id + 9) % 250 + 1}"
 
 
-def _choose_roles(node_id: int) -> list[str]:
+def choose_roles(node_id: int) -> list[str]:
+    """Return the roles in a generated node's files."""
     if node_id == 1:
         return ["primary-controller"]
     return ["controller"] if node_id <= 3 else [("compute", "ceph-osd", "cinder", "compute", "mongo")[node_id % 5]]
@@ -157,11 +159,11 @@ def _build_node_metadata(node_id: int) -> dict[str, Any]:
             "hugepages": {"dpdk": {"value": 0}, "nova": {"value": pages}},
             "hypervisor": {"hypervisor_id": _hash("hypervisor", node_id)[:8]},
         },
-        "fqdn": _format_fqdn(node_id),
+        "fqdn": format_fqdn(node_id),
         "mac": ":".join(_hash("mac", node_id)[offset : offset + 2] for offset in range(0, 12, 2)),
         "name": f"node-{node_id}",
         "network_roles": {**roles, "neutron/private": None},
-        "node_roles": _choose_roles(node_id),
+        "node_roles": choose_roles(node_id),
         "nova_cpu_pinning_enabled": node_id % 7 == 0,
         "nova_hugepages_enabled": node_id % 11 == 0,
         "swift_zone": str(node_id),
@@ -173,7 +175,7 @@ def _build_node_metadata(node_id: int) -> dict[str, Any]:
 def _build_node_list(node_count: int) -> list[dict[str, Any]]:
     return [
         {
-            "fqdn": _format_fqdn(node_id),
+            "fqdn": format_fqdn(node_id),
             "internal_address": _format_address("management", node_id),
             "internal_netmask": "255.255.0.0",
             "name": f"node-{node_id}",
@@ -187,7 +189,7 @@ def _build_node_list(node_count: int) -> list[dict[str, Any]]:
             "user_node_name": f"Untitled ({_hash(node_id)[:2]}:{_hash(node_id)[2:4]})",
         }
         for node_id in range(1, node_count + 1)
-        for role in (*_choose_roles(node_id), *(("cinder",) if node_id % 5 < 2 else ()))
+        for role in (*choose_roles(node_id), *(("cinder",) if node_id % 5 < 2 else ()))
     ]
 
 
@@ -401,14 +403,14 @@ def _build_volumes(node_id: int) -> list[dict[str, Any]]:
 
 def _build_node_values(node_id: int) -> dict[str, Any]:
     return {
-        "fqdn": _format_fqdn(node_id),
+        "fqdn": format_fqdn(node_id),
         "last_controller": "node-3",
         "network_scheme": _build_network_scheme(node_id),
         "node_volumes": _build_volumes(node_id),
         "online": True,
         "priority": 100 * (node_id % 9),
-        "role": _choose_roles(node_id)[0],
-        "roles": _choose_roles(node_id),
+        "role": choose_roles(node_id)[0],
+        "roles": choose_roles(node_id),
         "status": "ready",
         "swift_zone": str(node_id),
         "uid": str(node_id),
@@ -428,7 +430,7 @@ def _build_globals(node_id: int) -> dict[str, Any]:
         "max_retries": -1,
         "network_scheme": _build_network_scheme(node_id),
         "node": _build_node_metadata(node_id),
-        "node_role": _choose_roles(node_id)[0],
+        "node_role": choose_roles(node_id)[0],
         "ratio": 1.5,
         "region": "RegionOne",
         "use_syslog": True,

@@ -14,6 +14,7 @@ import msgspec
 
 from configdb_sync.api.arguments import Names, Selection, parse_names
 from configdb_sync.api.option_check import OptionChecker
+from configdb_sync.api.option_edits import check_option_edits
 from configdb_sync.api.override_manager import open_manager
 from configdb_sync.api.readers import load_reader_map
 from configdb_sync.api.session import Session
@@ -150,6 +151,7 @@ def deploy(
             )
         masker = _load_masker(session, request.environment_id)
         node_services = provider.get_services(session)
+        check_option_edits(session, target.finder.tracker, node_services, target.node_ids)
         return RolloutRunner(
             target=target,
             transactions=target.transactions,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import logging
 import socket
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import AbstractContextManager, closing, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
@@ -12,6 +12,7 @@ from functools import partial
 from pathlib import Path
 
 from configdb_sync.api.environment import Environment
+from configdb_sync.api.option_edits import check_option_edits
 from configdb_sync.api.override_manager import open_manager
 from configdb_sync.api.runs import build_run_options, open_run
 from configdb_sync.api.session import Session
@@ -21,6 +22,7 @@ from configdb_sync.common.clock import generate_run_id
 from configdb_sync.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.deploy.health import HealthMonitor
 from configdb_sync.deploy.journal import RolloutJournal
+from configdb_sync.deploy.tracker import DeploymentTracker
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.findings.detection import get_findings_exit_code
 from configdb_sync.findings.lifecycle import record_outages
@@ -121,6 +123,7 @@ class Watcher:
                 refresh,
                 self._open_manager,
                 partial(self._check_outages, database),
+                partial(self._check_options, database),
             )
             with watch.lock(self.session.run_id, socket.gethostname()):
                 for environment_id in self.environment_ids or self._list_environments(database):
@@ -230,6 +233,17 @@ class Watcher:
         except ConfigDBSyncError as error:
             _LOG.warning("cannot check the services of environment %s: %s", environment_id, error)
         return [finding for finding in store.list_open(environment_id) if finding.kind is FindingKind.SERVICE_DOWN]
+
+    def _check_options(self, database: Database, environment_id: int, node_ids: Collection[str]) -> None:
+        """Look for edits in the services' files. A failure is only logged, because the next round retries (U38)."""
+        if not node_ids:
+            return
+        session = self.session.for_environment(environment_id)
+        try:
+            services = get_provider(self._get_source(environment_id)).get_services(session)
+            check_option_edits(session, DeploymentTracker(database, environment_id), services, node_ids)
+        except ConfigDBSyncError as error:
+            _LOG.warning("cannot check the service options of environment %s: %s", environment_id, error)
 
     def _notify_fuel(self, database: Database, environment_id: int, finding_count: int) -> None:
         """Update the notifications and the dashboard link. A failure is only logged, because the next round retries."""

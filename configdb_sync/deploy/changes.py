@@ -100,7 +100,7 @@ class ChangeFinder:
         if not options:
             return changes
         wanted = {option: entry for option, entry in list_wanted_options(rendering).items() if option in options}
-        data_obstacle = self._release_obstacle or direct.find_data_obstacle(rendering.effective, masker)
+        data_obstacle = self.find_data_obstacle(rendering, masker)
         direct_obstacle = data_obstacle or direct.find_key_obstacle(changes.keys, wanted)
         reverted = dict(_iter_own_texts(rendering, options - wanted.keys()))
         return replace(
@@ -110,6 +110,10 @@ class ChangeFinder:
             direct_obstacle=direct_obstacle,
             data_obstacle=data_obstacle,
         )
+
+    def find_data_obstacle(self, rendering: Rendering, masker: Masker) -> str | None:
+        """Return why only Fuel's tasks may write a node's options, whichever they are, or None."""
+        return self._release_obstacle or direct.find_data_obstacle(rendering.effective, masker)
 
     @cached_property
     def _release_obstacle(self) -> str | None:

@@ -192,6 +192,16 @@ class DeploymentTracker:
             self._update(node_ids, lambda _, keys: tuple(replace(entry, is_initial=False) for entry in keys))
         return node_ids
 
+    def mark_undeployed(self, lost: Collection[tuple[str, KeyPath, str]]) -> None:
+        """Note that nodes no longer use some overrides, each given as node ID, key and ``KeyDeployment.digest``."""
+        self._update(
+            {node_id for node_id, _, _ in lost},
+            lambda node_id, keys: tuple(
+                tracking.reset_key(entry, entry.since) if (node_id, entry.key, entry.digest) in lost else entry
+                for entry in keys
+            ),
+        )
+
     def mark_unknown(self) -> None:
         """Note that a refresh was impossible, so that Fuel may have deployed any key that was waiting."""
         self._update(

@@ -6,12 +6,15 @@ nothing about the others. The functions that take a store or a run raise ``State
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable
+from typing import TYPE_CHECKING
 
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.deploy.journal import RolloutJournal
 from configdb_sync.errors import DoubtError
 from configdb_sync.findings.detection import (
+    abbreviate_names,
     collect_outage_findings,
     find_failed,
     find_undecided,
@@ -28,6 +31,9 @@ from configdb_sync.sync.plan import Plan
 from configdb_sync.sync.report import NodeReport, Report
 from configdb_sync.sync.run import Run
 from configdb_sync.sync.run_options import ChangeHandling, RunOptions, Stage
+
+if TYPE_CHECKING:
+    from configdb_sync.deploy.option_edits import OptionEdit
 
 _PLAN_FAILURE_KINDS = frozenset(
     {FindingKind.CONFIGDB_UNAVAILABLE, FindingKind.NODES_UNAVAILABLE, FindingKind.NOT_WATCHED}
@@ -101,10 +107,28 @@ def record_check(
 
 def record_deployments(store: FindingStore, environment_id: int, summary: DeploymentSummary) -> None:
     """Resolve the findings for the keys that no longer wait for a deployment."""
-    open_keys = {format_key(entry.key) for _, entry in summary.iter_keys() if entry.state.is_outstanding}
+    open_keys = {
+        (finding_node, format_key(entry.key))
+        for node_id, entry in summary.iter_keys()
+        if entry.state.is_outstanding
+        for finding_node in (node_id, None)
+    }
     store.resolve(
-        environment_id, lambda finding: finding.kind is FindingKind.NOT_DEPLOYED and finding.key not in open_keys
+        environment_id,
+        lambda finding: finding.kind is FindingKind.NOT_DEPLOYED and (finding.node, finding.key) not in open_keys,
     )
+
+
+def record_option_edits(store: FindingStore, environment_id: int, edits: Iterable[OptionEdit]) -> None:
+    """Open findings that say why keys are undeployed again. ``record_deployments`` resolves them (U38)."""
+    names = defaultdict(list)
+    for edit in edits:
+        names[edit.node_id, format_key(edit.entry.key)].append(str(edit.option))
+    findings = []
+    for (node_id, key), options in names.items():
+        text = f"{abbreviate_names(options)} {'were' if options[1:] else 'was'} changed in the service's file"
+        findings.append(Finding(environment_id, FindingKind.NOT_DEPLOYED, text, node_id, key=key, count=len(options)))
+    store.save(environment_id, findings, lambda _: False)
 
 
 def record_outages(store: FindingStore, journal: RolloutJournal) -> None:

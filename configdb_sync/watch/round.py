@@ -8,7 +8,7 @@ writes between the stages of a deployment.
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
@@ -95,7 +95,8 @@ class Watch:
 
     ``refresh_deployments`` brings an environment's tracked keys up to date, and resolves their findings.
     ``open_manager`` opens an environment's overrides for reading. ``check_outages`` looks again at what
-    rollouts have left down, and returns its findings.
+    rollouts have left down, and returns its findings. ``check_options`` marks the service options that were edited
+    on some nodes as undeployed.
     """
 
     database: Database
@@ -105,6 +106,7 @@ class Watch:
     refresh_deployments: Callable[[int], DeploymentSummary]
     open_manager: Callable[[int], AbstractContextManager[OverrideManager]]
     check_outages: Callable[[int], list[Finding]]
+    check_options: Callable[[int, Collection[str]], None]
 
     @contextmanager
     def lock(self, holder: str, host: str) -> Iterator[None]:
@@ -139,6 +141,8 @@ class Watch:
             node.node: sync_times.get(node.node) for node in nodes if not node.is_skipped and not is_unreadable(node)
         }
         run_findings = collect_run_findings(environment_id, last_run, node_sync_times, now, self.limits.max_run_age)
+        # A node that has just failed to respond would cost a second timeout.
+        self.check_options(environment_id, node_sync_times.keys())
         deployment_findings = collect_deployment_findings(environment_id, self.refresh_deployments(environment_id))
         findings = [*plan_findings.findings, *run_findings, *deployment_findings]
         if overrides is not None:

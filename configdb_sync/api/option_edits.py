@@ -1,0 +1,42 @@
+"""Check the deployed service options for edits, and store what follows from them (U38)."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from configdb_sync.api.override_manager import open_manager
+from configdb_sync.api.session import Session
+from configdb_sync.deploy.changes import ChangeFinder
+from configdb_sync.deploy.journal import RolloutJournal
+from configdb_sync.deploy.option_edits import OptionEditFinder, list_deployed_options
+from configdb_sync.deploy.tracker import DeploymentTracker
+from configdb_sync.deploy.transactions import FuelTransactions
+from configdb_sync.findings.lifecycle import record_option_edits
+from configdb_sync.findings.store import FindingStore
+from configdb_sync.nodes.services import NodeServices
+
+
+def check_option_edits(
+    session: Session, tracker: DeploymentTracker, services: NodeServices | None, node_ids: Collection[str] | None
+) -> None:
+    """Mark the edited options on these nodes, or on all for None, as undeployed, and open a finding for each.
+
+    Nothing is checked without ``services`` or Nailgun. Raises ``ConfigDBSyncError``.
+    """
+    if services is None:
+        return
+    tracked = {
+        node_id: keys for node_id, keys in tracker.list_keys().items() if node_ids is None or node_id in node_ids
+    }
+    options = list_deployed_options(tracked)
+    if not options or not (nailgun := session.connect_nailgun(fail_fast=True)):
+        return
+    environment_id, database = tracker.environment_id, tracker.database
+    with nailgun, open_manager(session, environment_id) as manager:
+        journal = RolloutJournal(database, environment_id)
+        transactions = FuelTransactions(nailgun, environment_id, journal, session.clock)
+        finder = OptionEditFinder(ChangeFinder(tracker, None, nailgun), manager, transactions, services)
+        edits = finder.find(tracked, options)
+    if edits:
+        tracker.mark_undeployed({(edit.node_id, edit.entry.key, edit.entry.digest) for edit in edits})
+        record_option_edits(FindingStore(database, session.clock), environment_id, edits)
