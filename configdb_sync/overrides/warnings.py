@@ -96,8 +96,8 @@ def find_blocking_entry_warnings(rendering: Rendering) -> Iterator[OverrideWarni
     for key in entries if entries and list_wanted_options(rendering) else ():
         sources = [source for source, document in rendering.effective.items() if get_value(document, key) is not ABSENT]
         message = (
-            f"from Fuel 9.2 on, deployments write no new service option while {format_key(key)} is set"
-            f" (in {format_names(sources)}), because it holds no Puppet resources; remove that entry"
+            f"from 9.2 on, Fuel's own tasks write no new service option while {format_key(key)} is set"
+            f" (in {format_names(sources)}), which holds no Puppet resources; only the deploy command writes them"
         )
         yield OverrideWarning(WarningKind.MAYBE_SHADOWED, key, message)
 
