@@ -159,7 +159,7 @@ class ChangeFinder:
 def _iter_own_texts(
     rendering: Rendering, options: Collection[ServiceOption]
 ) -> Iterator[tuple[ServiceOption, OptionTexts]]:
-    """Yield the lines that Fuel's own data gives some options. Lists are omitted, because Hiera joins them."""
+    """Yield the lines that Fuel's own data gives some options. Those that Hiera joins or expands are omitted."""
     for option in options:
         if option.resource_type not in OPTION_FILES or not is_file_option(option):
             continue
@@ -169,7 +169,7 @@ def _iter_own_texts(
                 parameters |= entry
         if parameters.get("ensure") == "absent":
             yield option, ()
-        elif isinstance(parameters.get("value"), str | int | float):
+        elif isinstance(parameters.get("value"), str | int | float) and "%{" not in str(parameters["value"]):
             yield option, format_option_texts(parameters["value"])
 
 

@@ -267,7 +267,7 @@ class RolloutRunner:
             # A resumed batch must not take its own lines for the old ones, so they are kept before it is opened.
             self.services.save_options(batch)
             request = OpenBatch(batch, expected, is_noop=False, previous_id=self.transactions.find_last_id())
-            self.tracker.record_lines(batch, OriginalLines.KEPT)
+            self.tracker.record_lines(batch, OriginalLines.PRESERVED)
             self.transactions.save(request)
             return request
         if any(key.dropped_options for keys in batch.keys.values() for key in keys):

@@ -173,13 +173,13 @@ class DeploymentTracker:
             lambda node_id, keys: tracking.apply_options(keys, batch.keys[node_id], unread.get(node_id, ())),
         )
 
-    def record_lines(self, batch: Batch, place: OriginalLines | None) -> None:
+    def record_lines(self, batch: Batch, location: OriginalLines | None) -> None:
         """Store where the original lines of a batch's keys are now, for the keys of which that was known."""
 
         def update(node_id: str, keys: NodeKeys) -> NodeKeys:
             paths = {key.path for key in batch.keys[node_id]}
             return tuple(
-                replace(entry, original_lines=place) if entry.original_lines and entry.key in paths else entry
+                replace(entry, original_lines=location) if entry.original_lines and entry.key in paths else entry
                 for entry in keys
             )
 

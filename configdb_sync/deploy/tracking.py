@@ -66,7 +66,7 @@ def add_sync(keys: NodeKeys, observation: NodeObservation, stage: Stage | None, 
 def _follow_original_lines(old: KeyDeployment | None, entry: KeyDeployment, observed: KeyObservation) -> KeyDeployment:
     """Return a key that a sync outside a deployment has changed, with its ``original_lines``."""
     if old is None and entry.options and observed.changed_sources and not entry.is_removed:
-        return replace(entry, original_lines=OriginalLines.KEPT)
+        return replace(entry, original_lines=OriginalLines.PRESERVED)
     if old is not None and old.original_lines and old.digest != entry.digest:
         # Fuel may have written the previous value, so the transactions since its sync must still be examined.
         return replace(entry, original_lines=old.original_lines, since=old.since)

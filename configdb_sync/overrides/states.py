@@ -68,7 +68,7 @@ class OriginalLines(StrEnum):
     This is known only from the key's first sync until it is deployed, or until Fuel runs any transaction.
     """
 
-    KEPT = "kept"
+    PRESERVED = "preserved"
     """In the file, or put aside by the direct batch that is running."""
     RESTORED = "restored"
     """In the file again after a rollback. So removing the override leaves nothing to deploy."""
