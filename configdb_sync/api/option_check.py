@@ -93,6 +93,7 @@ class OptionChecker:
     def check_and_change(self, change: Callable[..., ResultT], *, dry_run: bool) -> ResultT:
         """Call ``change(dry_run=...)``, and add the warnings about its options and their old values to the result.
 
+        Once the nodes have replied, ``change`` also gets the ``secret_options`` for its ``OverrideManager``.
         Raises ``InvalidRuleError``, before anything is stored, if a service rejects a new value.
         """
         # The nodes are asked about a dry run, because a stage would have to wait for the lock of the real change.
@@ -104,8 +105,9 @@ class OptionChecker:
                 questions[node_id].append(question)
         survey = self.survey(questions)
         warnings = _check_values(result, survey)
-        if needs_trial:
-            result = change(dry_run=False)
+        secret_options = option_check.find_secret_options(survey, result.masker)
+        if needs_trial or secret_options:
+            result = change(dry_run=dry_run, secret_options=secret_options)
         name_problems = update_name_problems(self.cache_file, survey, dry_run=dry_run)
         warnings |= option_check.collect_warnings(survey, name_problems, result.masker)
         return replace(

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import date, datetime, timedelta
 from functools import cache
@@ -25,6 +25,7 @@ from configdb_sync.common.names import CONFIGURATION_KEY, LevelPath
 from configdb_sync.configdb.changes import list_versions
 from configdb_sync.configdb.model import OVERRIDES, DocumentVersion
 from configdb_sync.errors import SettingsError
+from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.inventory.keys import parse_key
 from configdb_sync.overrides import edits
 from configdb_sync.overrides.expiry import format_time, parse_duration, parse_expiry
@@ -138,9 +139,9 @@ class Overrides:
     def _change(self, change: Callable[..., ResultT], *, dry_run: bool, check_options: bool = True) -> ResultT:
         """Call ``change(manager, dry_run=...)``. To check its service options, it is first called as a dry run."""
 
-        def run(*, dry_run: bool) -> ResultT:
+        def run(*, dry_run: bool, secret_options: Collection[KeyPath] = ()) -> ResultT:
             with open_manager(self.session, self.environment_id, lock=not dry_run, with_readers=True) as manager:
-                return change(manager, dry_run=dry_run)
+                return change(replace(manager, secret_options=secret_options), dry_run=dry_run)
 
         if not check_options:
             return run(dry_run=dry_run)

@@ -100,6 +100,7 @@ class OverrideManager:
         record_pending: Receives the pending keys of each rendered node, and the top-level keys that were rendered,
             or None for all.
         on_untracked_change: Is called if a change may have done more to the keys' states than ``record_pending`` shows.
+        secret_options: The keys that their services declare as secret. A rule that is set on one is sensitive (U38).
     """
 
     storage: OverrideStorage
@@ -115,6 +116,7 @@ class OverrideManager:
     load_edited_keys: Callable[[str], Collection[KeyPath]] = lambda _: ()
     record_pending: Callable[[Mapping[str, frozenset[KeyPath]], Collection[str] | None], None] = lambda *_: None
     on_untracked_change: Callable[[], None] = lambda: None
+    secret_options: Collection[KeyPath] = ()
 
     @cached_property
     def _checks(self) -> Mapping[str, KeyCheck]:
@@ -339,6 +341,8 @@ class OverrideManager:
                 self._read_sample_documents(rule.scope),
                 reader_map=self.reader_map,
             )
+        if is_proposal and rule.key in self.secret_options:
+            return replace(rule, sensitive=True)
         documents = (document for data in nodes_in_scope for document in data.values.values())
         return replace(rule, sensitive=True) if not rule.sensitive and is_secret_key(rule.key, documents) else rule
 

@@ -47,10 +47,24 @@ def _build_key(question: OptionQuestion) -> KeyPath:
     return (CONFIGURATION_KEY, *question.name, "value")
 
 
+def _is_secret(key: KeyPath, facts: OptionFacts, masker: Masker) -> bool:
+    other_keys = {(*key[:2], title, "value") for title in facts.description.titles} - {key}
+    return facts.description.is_secret or any(map(masker.is_secret, other_keys))
+
+
+def find_secret_options(survey: Survey, masker: Masker) -> set[KeyPath]:
+    """Return the keys of the options that are secret for their service, or under another of their names."""
+    return {
+        _build_key(question)
+        for node_facts in survey.values()
+        for question, facts in node_facts.items()
+        if _is_secret(_build_key(question), facts, masker)
+    }
+
+
 def mask_option_value(key: KeyPath, value: JsonOrAbsent, facts: OptionFacts, masker: Masker) -> JsonOrAbsent:
     """Mask a value as usual, and also if the option is secret for its service or under another of its names."""
-    other_keys = [(*key[:2], title, "value") for title in facts.description.titles]
-    if facts.description.is_secret or any(map(masker.is_secret, other_keys)):
+    if _is_secret(key, facts, masker):
         masker = masker.with_secrets(keys=[key])
     return masker.mask(key, value)
 

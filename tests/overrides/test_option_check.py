@@ -263,3 +263,13 @@ def test_the_preview_has_each_nodes_old_value(cloud: Cloud, nodes: InstalledServ
     output = cloud.cli("override", "set", f"{RATIO}=2", "--all", "--dry-run").out
     old_values = [line.split(": ")[1].split(" ->")[0] for line in output.splitlines() if f"{RATIO}: " in line]
     assert old_values == ["(unknown)", "1.5", "0.0 (default)"]
+
+
+def test_a_new_value_that_the_service_calls_secret_stays_masked(cloud: Cloud, nodes: InstalledServices) -> None:
+    key, secret = "cinder.conf:DEFAULT/dial", "98769876"
+    assignment = f"override set {key}={secret} --node 1"
+    commands = f"{assignment} --dry-run", assignment, "override list", "override export", f"lookup {key} --node 1"
+    for command in commands:
+        result = cloud.cli(*command.split())
+        assert (result.code, secret in result.out + result.err) == (0, False), command
+    assert "Unchanged" in cloud.cli(*assignment.split()).out
