@@ -11,13 +11,14 @@ from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar
 
 from configdb_sync.api.session import Session
+from configdb_sync.common.jsonvalues import is_json_equal
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.nodes.option_descriptions import OptionQuestion
 from configdb_sync.nodes.option_survey import OptionFacts, OptionQuestions, Survey, build_failed_survey, survey_options
 from configdb_sync.overrides import option_check
 from configdb_sync.overrides.option_cache import read_name_problems, update_name_problems
 from configdb_sync.overrides.results import ChangeResult, OverrideStatus, RemovedOverride
-from configdb_sync.overrides.rules import Rule
+from configdb_sync.overrides.rules import Change, Rule
 from configdb_sync.overrides.validation import InvalidRuleError
 from configdb_sync.overrides.warnings import OverrideWarning, WarningKind
 
@@ -135,9 +136,15 @@ def _iter_questions(statuses: Sequence[OverrideStatus]) -> Iterator[tuple[Overri
                 yield status, question
 
 
+def _has_new_value(rule: Rule, change: Change | None) -> bool:
+    """Return whether a change does more to a rule than, for example, hand it over to a file."""
+    if change is None or rule not in change.added:
+        return False
+    return not any(old.id == rule.id and is_json_equal(old.target, rule.target) for old in change.removed)
+
+
 def _check_values(result: ChangeResult, survey: Survey) -> dict[OverrideWarning, list[str]]:
     """Raise ``InvalidRuleError`` for rejected new values. Return warnings for stored ones, and those without a node."""
-    added_rules = result.change.added if result.change else ()
     warnings: dict[OverrideWarning, list[str]] = {}
     errors = []
     for status, question in _iter_questions(result.statuses):
@@ -150,7 +157,7 @@ def _check_values(result: ChangeResult, survey: Survey) -> dict[OverrideWarning,
         if node_ids := [node_id for node_id in status.nodes if survey[node_id][question].description.is_rejected]:
             facts = survey[node_ids[0]][question]
             message = option_check.describe_rejection(status.key, question, facts, result.masker)
-            if isinstance(status.override, Rule) and status.override in added_rules:
+            if isinstance(status.override, Rule) and _has_new_value(status.override, result.change):
                 errors.append(message)
             else:
                 warnings[OverrideWarning(WarningKind.OPTION_VALUE, status.key, message)] = node_ids

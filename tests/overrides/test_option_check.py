@@ -273,3 +273,17 @@ def test_a_new_value_that_the_service_calls_secret_stays_masked(cloud: Cloud, no
         result = cloud.cli(*command.split())
         assert (result.code, secret in result.out + result.err) == (0, False), command
     assert "Unchanged" in cloud.cli(*assignment.split()).out
+
+
+def test_a_value_that_hiera_interpolates_is_not_rejected(cloud: Cloud, nodes: InstalledServices) -> None:
+    assert cloud.env.overrides.set(QUOTA, "%{::processorcount}", node=2).change
+
+
+def test_an_export_with_a_stored_rejected_value_can_be_applied(cloud: Cloud, nodes: InstalledServices) -> None:
+    nodes.silent_ids.add("2")
+    cloud.env.overrides.set(QUOTA, "many", node=2)
+    nodes.silent_ids.clear()
+    text = cloud.env.overrides.export().text
+    result = cloud.cli("override", "apply", "-", stdin=text)
+    assert (result.code, "cannot read" in result.out) == (0, True)
+    assert cloud.cli("override", "apply", "-", stdin=text.replace("many", "more")).code == 2

@@ -225,8 +225,8 @@ def describe_option(catalog, named_sections, title, texts):
     if option.default is not None:
         is_repeated = option.multi and isinstance(option.default, (list, tuple))
         result["default"] = list(map(format_default, option.default if is_repeated else [option.default]))
-    # What a reference stands for differs between nodes, so such a value is never rejected.
-    if texts and not references:
+    # What a reference or Hiera's %{...} stands for differs between nodes, so such a value is never rejected.
+    if texts and not references and not any("%{" in text for text in texts):
         result["is_rejected"] = not any(is_accepted(candidate, texts) for candidate in options)
     return dict(
         result,
