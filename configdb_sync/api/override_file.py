@@ -35,6 +35,7 @@ from configdb_sync.overrides.file import (
 from configdb_sync.overrides.file_edit import FileEdit
 from configdb_sync.overrides.manager import ChangeRequest, OverrideManager
 from configdb_sync.overrides.node_data import RawOverride
+from configdb_sync.overrides.openstack_config import list_superseded_keys
 from configdb_sync.overrides.rendering import render
 from configdb_sync.overrides.results import ApplyResult, ExportResult
 from configdb_sync.overrides.rules import NO_RULES, Rule, RuleSet, Scope
@@ -130,7 +131,7 @@ def apply_overrides_file(manager: OverrideManager, file: OverridesFile, options:
     undeclared_rules = () if options.prune else file_edit.find_undeclared(old_rule_set)
     unmanaged_rules = file_edit.find_unmanaged(old_rule_set)
     if file.is_openstack_config:
-        undeclared_rules, unmanaged_rules = (), (*undeclared_rules, *unmanaged_rules)  # It cannot prune them.
+        undeclared_rules, unmanaged_rules = (), ()  # Such files add up, so none of them lacks a rule.
     has_other_rules = any(not rule.is_expired(manager.now) for rule in (*undeclared_rules, *unmanaged_rules))
     is_changed = result.replaced_damaged or (result.change is not None and file_edit.is_difference(result.change))
     return ApplyResult(
@@ -187,9 +188,13 @@ def _build_file_edit(
                 change_type=entry.change_type or options.change_type,
             )
         )
+    superseded_ids = set()
     if scopes:
         proposals = [replace(item, rule=replace(item.rule, scope=scope)) for scope in scopes for item in proposals]
-    return FileEdit(file.content.name, proposals, expiry_by_rule_id, manager.now), tuple(expired_keys)
+        superseded_ids = {
+            replace(item.rule, key=key).id for item in proposals for key in list_superseded_keys(item.rule.key)
+        }
+    return FileEdit(file.content.name, proposals, expiry_by_rule_id, manager.now, superseded_ids), tuple(expired_keys)
 
 
 def _resolve_file_scopes(manager: OverrideManager, file: OverridesFile, options: ApplyOptions) -> list[Scope]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
 
@@ -30,12 +30,14 @@ class FileEdit:
         name: The file's name, which is the manager of its rules.
         proposals: The entries that have not expired.
         expired: The expiry times of the other entries.
+        superseded: The file's own rules with these IDs are removed even without ``prune``.
     """
 
     name: str
     proposals: Sequence[Proposal]
     expired: Mapping[RuleID, datetime]
     now: datetime
+    superseded: Collection[RuleID] = ()
 
     def apply(self, current: RuleSet, *, prune: bool) -> list[Rule | Proposal]:
         """Return the rules that should exist.
@@ -44,8 +46,7 @@ class FileEdit:
         the file every night must not cancel someone's emergency override.
         """
         dropped_ids = {proposal.rule.id for proposal in self.proposals}
-        if prune:
-            dropped_ids |= {rule.id for rule in self.find_undeclared(current)}
+        dropped_ids |= {rule.id for rule in self.find_undeclared(current) if prune or rule.id in self.superseded}
         return [
             *(self._expire_if_entry_expired(rule) for rule in current.rules if rule.id not in dropped_ids),
             *self.proposals,

@@ -43,6 +43,12 @@ def parse_openstack_config(document: dict[str, Json], spelling: Json) -> OpenSta
     return config
 
 
+def list_superseded_keys(key: KeyPath) -> list[KeyPath]:
+    """Return the keys that an entry makes obsolete: an option's value ends its removal, and the reverse."""
+    parameters = {"value": ["ensure"], "ensure": ["value", "secret"]}.get(key[-1], [])
+    return [(*key[:-1], parameter) for parameter in parameters]
+
+
 def _add_resource(config: OpenStackConfig, key: KeyPath, parameters: dict[str, Json]) -> None:
     main_parameter = "value" if parameters.get("ensure", PRESENT) == PRESENT else "ensure"
     option = parse_option((*key, main_parameter))

@@ -49,9 +49,23 @@ def test_files_add_up_by_option_and_remove_no_rule(cloud: Cloud) -> None:
     result = cloud.cli(*apply, "--all", stdin=RESOURCES)
     assert (result.code, "service.nova-compute" in result.err, "hunter" in result.out + result.err) == (0, True, False)
     result = cloud.cli(*apply, "--role", "compute", stdin=other_file)
-    assert (result.code, "--prune" in result.err) == (0, False)
+    assert (result.code, "x/b" in result.err, "not in the file" in result.out) == (0, False, False)
     assert "--all" in cloud.cli(*apply, stdin=other_file).err
     assert "leave out --prune" in cloud.cli(*apply, "--all", "--prune", stdin=other_file).err
     assert "own scopes" in cloud.cli(*apply, "--all", stdin="{version: 1, name: a, overrides: []}").err
     values = [cloud.env.lookup(f"nova.conf:x/{name}", node=node).value for node in (1, 2) for name in "ab"]
     assert values == [1, "0770", 2, "0770"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("server", ["sqlite"])
+def test_edited_file_switches_an_option_between_a_value_and_its_removal(cloud: Cloud) -> None:
+    def apply(parameters: str, node: int = 2) -> set[tuple[str | None, str]]:
+        text = f"nova_config: {{x/a: {parameters}}}"
+        assert cloud.cli("override", "apply", "-", "--node", node, stdin=text).code == 0
+        return {(rule.scope.name, rule.key[-1]) for rule in cloud.env.overrides.export().rules}
+
+    other = apply("{ensure: absent}", node=1)
+    apply("{value: 1, secret: true}")
+    assert apply("{ensure: absent}") == {*other, ("2", "ensure")}
+    assert apply("{value: 2}") == {*other, ("2", "value")}
