@@ -56,6 +56,7 @@ from configdb_sync.overrides.warnings import (
     find_globals_input_warnings,
     find_interpolation_warnings,
     find_logging_warnings,
+    find_notify_warnings,
     find_state_warnings,
 )
 from configdb_sync.readers.model import ReaderMap
@@ -404,6 +405,8 @@ class OverrideManager:
             for source in {**before, **after}:
                 for key in find_changed_keys(before.get(source, {}), after.get(source, {})):
                     values = [get_value(documents, (source, *key)) for documents in (before, after)]
+                    if values[0] is ABSENT and (source, key) in rendering.implied:
+                        continue  # Version 0.1.0 rendered the same rule without `ensure: present`.
                     masker = masker.with_keys_of_copies(values[0], key)
                     old_value, new_value = (masker.mask(key, value) for value in values)
                     change_key = (source, key, compute_digest(old_value), compute_digest(new_value))
@@ -419,6 +422,7 @@ class OverrideManager:
             for warning in (
                 *blocked_warnings,
                 *find_blocking_entry_warnings(rendering),
+                *find_notify_warnings(rendering, reported_rules),
                 *dict.fromkeys(gap_warnings),
                 *find_globals_input_warnings(before, after, data.ledger.copied),
             ):

@@ -10,7 +10,7 @@ from itertools import product
 
 from configdb_sync.common.jsonvalues import ABSENT, Document, dumps_canonical, find_changed_paths, is_json_equal
 from configdb_sync.common.masking import Masker
-from configdb_sync.common.names import LevelPath, format_names
+from configdb_sync.common.names import CONFIGURATION_KEY, LevelPath, format_names
 from configdb_sync.hiera.keys import KeyPath, format_key, get_option_title
 from configdb_sync.hiera.layers import BASE_SOURCES
 from configdb_sync.inventory.keys import get_value
@@ -21,6 +21,7 @@ from configdb_sync.overrides.node_data import Documents, NodeData, RawOverride
 from configdb_sync.overrides.option_values import find_blocking_entries, list_wanted_options
 from configdb_sync.overrides.rendering import Rendering, get_block_value
 from configdb_sync.overrides.rules import Rule, RuleSet, Scope
+from configdb_sync.overrides.service_options import iter_option_parameters
 from configdb_sync.overrides.states import State, compute_state, find_hidden_list_sources
 
 CHANGED_LIST_HINT = (
@@ -121,6 +122,20 @@ def find_interpolation_warnings(overrides: Iterable[Rule | RawOverride]) -> Iter
                 " with nothing; unless you intend that, choose another value"
             )
             yield OverrideWarning(WarningKind.INTERPOLATED, override.key, message)
+
+
+def find_notify_warnings(rendering: Rendering, rules: Iterable[Rule]) -> Iterator[OverrideWarning]:
+    """Yield a warning if ``rules`` set options on a node where a ``notify`` may keep Fuel from writing them (U38)."""
+    if not any(rule.option_parameters and rule.scope.matches(rendering.data.node) for rule in rules):
+        return
+    for source, document in rendering.effective.items():
+        parameters = iter_option_parameters((CONFIGURATION_KEY,), document.get(CONFIGURATION_KEY, ABSENT))
+        if key := next((path for path, _ in parameters if path[-1] == "notify"), None):
+            message = (
+                f"from 9.2 on, Fuel's own tasks may write no new service option while {format_key(key)} is set"
+                f" (in {source}); the deploy command writes them, and needs no notify"
+            )
+            yield OverrideWarning(WarningKind.OPTION_VALUE, key, message)
 
 
 def find_logging_warnings(rules: Iterable[Rule], rule_set: RuleSet, masker: Masker) -> Iterator[OverrideWarning]:

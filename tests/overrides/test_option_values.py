@@ -192,3 +192,22 @@ def test_entry_that_blocks_new_options_is_named(cloud: Cloud) -> None:
         result = cloud.cli(*command.split(), stdin=cloud.env.overrides.export().text)
         text = " ".join((result.out + result.err).split())
         assert (result.code, warning in text, "configuration.service" in text) == (0, True, False), text
+
+
+@pytest.mark.slow
+@embedded_server
+def test_notify_is_named_when_an_option_is_set(cloud: Cloud) -> None:
+    cloud.rewrite(2, **build_document(value=1, notify="Service[nova-compute]"))
+    cloud.sync()
+    warnings = cloud.env.overrides.set("nova.conf:DEFAULT/b", 4, all_nodes=True).warnings
+    assert [node_ids for warning, node_ids in warnings.items() if "notify" in warning.message] == [["2"]]
+
+
+@pytest.mark.slow
+@embedded_server
+def test_preview_after_an_upgrade_omits_older_options(cloud: Cloud, monkeypatch: pytest.MonkeyPatch) -> None:
+    with monkeypatch.context() as patch:
+        patch.setattr(rendering_module, "_find_implied_keys", lambda *_: {})  # As in version 0.1.0.
+        cloud.env.overrides.set(OPTION, 4, node=2)
+    changes = cloud.env.overrides.set("nova.conf:DEFAULT/b", 4, node=2).value_changes
+    assert [change.key[2:] for change in changes] == [("DEFAULT/b", "value")]
