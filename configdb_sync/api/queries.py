@@ -169,7 +169,7 @@ class Queries:
                 ) from None
         lookup = replace(lookup, notes=tuple(notes))
         # A merge behavior makes it a question about Hiera, where another file may hide an overridden option.
-        if ask_nodes and merge is None and get_option_title(key) and (explain or not lookup.exists):
+        if ask_nodes and merge is None and get_option_title(key):
             return self._ask_nodes(lookup, key, files or source, masker)
         return lookup
 

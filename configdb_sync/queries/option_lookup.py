@@ -14,6 +14,7 @@ from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.nodes.option_survey import OptionFacts
 from configdb_sync.overrides.option_check import mask_option_value
+from configdb_sync.overrides.option_values import format_option_texts
 from configdb_sync.queries.explanation import ExplainedOption
 from configdb_sync.queries.results import LookupResult, MissingKeyError
 
@@ -21,7 +22,7 @@ from configdb_sync.queries.results import LookupResult, MissingKeyError
 def add_option_facts(
     lookup: LookupResult, key: KeyPath, facts_by_node: Mapping[str, OptionFacts], masker: Masker
 ) -> LookupResult:
-    """Return a lookup that explains the option, and has the nodes' value if Hiera has none.
+    """Return a lookup that explains the option, and has the nodes' value. Hiera's stands if no node has told another.
 
     Raises ``SettingsError`` if that value differs between the nodes.
     """
@@ -41,15 +42,18 @@ def add_option_facts(
         )
         details = msgspec.structs.replace(details, service=option)
     lookup = replace(lookup, explanation=details)
+    notes = list(lookup.notes)
     if lookup.exists:
-        return lookup
+        texts = format_option_texts(lookup.value)
+        if all(other.value is ABSENT or format_option_texts(other.value) == texts for other in known_facts.values()):
+            return lookup
+        notes.append("This is what the node has. Hiera has another value, which `--merge deep` shows.")
     if other_ids := [other_id for other_id, other in known_facts.items() if other.value != facts.value]:
         raise SettingsError(
             f"nodes {node_id} and {other_ids[0]} have different values for {format_key(key)}", hint="name one node"
         )
     if facts.value is ABSENT:
         return replace(lookup, error=_build_error(key, node_id, facts))
-    notes = list(lookup.notes)
     if silent_ids := [other_id for other_id in facts_by_node if other_id not in known_facts]:
         notes.append(f"node {format_names(silent_ids)} is skipped: {facts_by_node[silent_ids[0]].problem}")
     return replace(

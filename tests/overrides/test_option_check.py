@@ -231,6 +231,18 @@ def test_lookup_gives_the_line_or_the_default(cloud: Cloud, nodes: InstalledServ
     assert QUOTA in cloud.cli("lookup", "nova.conf:quota/instances", "--node", 2).err
 
 
+@pytest.mark.parametrize("is_override", [False, True])
+def test_lookup_prefers_the_file_to_hiera(cloud: Cloud, nodes: InstalledServices, is_override: bool) -> None:
+    if is_override:
+        cloud.env.overrides.set(RATIO, 3, node=2)
+    else:
+        cloud.rewrite(2, configuration={"nova_config": {"DEFAULT/ram_allocation_ratio": {"value": 3}}})
+        cloud.sync()
+    result = cloud.cli("lookup", RATIO, "--node", 2)
+    assert (result.out, "Hiera has another value" in result.err) == ("1.5\n", True)
+    assert cloud.cli("lookup", RATIO, "--node", 2, "--merge", "deep").out == "3\n"
+
+
 def test_lookup_reads_the_file_as_the_service_does(cloud: Cloud, nodes: InstalledServices) -> None:
     text = "[DEFAULT]\nnovncproxy_base_url=http://a\nnovncproxy_base_url: http://b\npci_alias=x\npci_alias=y\n"
     nodes.write(2, text)
