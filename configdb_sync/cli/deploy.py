@@ -29,6 +29,7 @@ from configdb_sync.cli.output import (
     show_notes,
 )
 from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.common.wording import format_count, format_node_ids
 from configdb_sync.deploy.report import TransactionResult
 from configdb_sync.deploy.text import (
     format_batch,
@@ -39,7 +40,6 @@ from configdb_sync.deploy.text import (
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import KeyedOutput
 from configdb_sync.sync.render.outputs import ProblemOutput
-from configdb_sync.sync.render.wording import format_count, format_node_ids
 
 
 class ChangedKeyOutput(KeyedOutput, frozen=True):

@@ -26,11 +26,11 @@ from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.jsonvalues import ABSENT, Json
 from configdb_sync.common.names import sanitize_line
 from configdb_sync.common.value_format import format_distinct_values, format_value
+from configdb_sync.common.wording import format_count
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import KeyedOutput, KeyPath, format_key
 from configdb_sync.queries.comparison import Difference
 from configdb_sync.queries.results import Comparison, KeyCounts
-from configdb_sync.sync.render.wording import format_count
 
 _MAX_LINES_WITHOUT_SUMMARY = 40
 _MAX_SUMMARY_ROWS = 15

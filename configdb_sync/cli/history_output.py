@@ -16,6 +16,7 @@ from configdb_sync.cli.override_output import format_assignment, format_rule_aut
 from configdb_sync.cli.tables import Table, TableOutput
 from configdb_sync.common.hints import add_environment
 from configdb_sync.common.names import format_level_path, format_names, sanitize_line
+from configdb_sync.common.wording import format_count, format_problems
 from configdb_sync.configdb.model import DocumentAddress, DocumentVersion
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.hiera.keys import KeyPath, format_key
@@ -25,7 +26,7 @@ from configdb_sync.overrides.expiry import format_time
 from configdb_sync.overrides.rules import Change, Rule
 from configdb_sync.sync.diff import LeafChange
 from configdb_sync.sync.render.outputs import LeafChangeOutput, ReportOutput, convert_leaf_change
-from configdb_sync.sync.render.wording import format_count, format_leaf_change, format_problems
+from configdb_sync.sync.render.plan_lines import format_leaf_change
 
 SHORT_RUN_ID_LENGTH = 12
 

@@ -42,11 +42,11 @@ from configdb_sync.cli.override_output import format_override_status, format_rul
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.names import Note, format_level_path, format_names, sanitize_line
+from configdb_sync.common.wording import format_count, format_problems
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.overrides.results import OverrideOutput
 from configdb_sync.sync.forget import ForgetResult, RemovedNode
 from configdb_sync.sync.render.outputs import ProblemOutput
-from configdb_sync.sync.render.wording import format_count, format_problems
 from configdb_sync.sync.report import get_plan_exit_code
 
 _CHANGE_SETTINGS = (*CONNECTION_SETTINGS, "tenant", "wait")

@@ -42,6 +42,7 @@ from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.jsonvalues import ABSENT
 from configdb_sync.common.names import format_names
 from configdb_sync.common.value_format import format_value
+from configdb_sync.common.wording import format_node_ids
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory.keys import parse_assignment
@@ -49,7 +50,6 @@ from configdb_sync.overrides.results import ChangeResult, OverrideOutput
 from configdb_sync.overrides.states import DeploymentState
 from configdb_sync.overrides.validation import Secret
 from configdb_sync.overrides.warnings import CHANGED_LIST_HINT
-from configdb_sync.sync.render.wording import format_node_ids
 
 _USE_FILE_HINT = "use --from-file KEY=FILE, or --from-file KEY=- for standard input"
 

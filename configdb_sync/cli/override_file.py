@@ -41,13 +41,13 @@ from configdb_sync.cli.override_options import (
 from configdb_sync.cli.override_output import show_rule_change
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.names import format_names
+from configdb_sync.common.wording import format_count
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.overrides.file import OverridesFile, parse_file
 from configdb_sync.overrides.file_edit import describe_manager
 from configdb_sync.overrides.results import ApplyResult, OverrideOutput
 from configdb_sync.overrides.rules import Rule
-from configdb_sync.sync.render.wording import format_count
 
 
 class ApplyOutput(msgspec.Struct):

@@ -14,6 +14,7 @@ from configdb_sync.common.jsonvalues import ABSENT, JsonOrAbsent
 from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import Note, format_names, sanitize_line
 from configdb_sync.common.value_format import format_distinct_values, format_value
+from configdb_sync.common.wording import format_count, format_node_ids, format_problems
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.overrides.expiry import format_time
 from configdb_sync.overrides.node_data import RawOverride
@@ -22,7 +23,6 @@ from configdb_sync.overrides.results import ChangeResult, OverrideStatus, Remove
 from configdb_sync.overrides.rules import Rule, Scope
 from configdb_sync.overrides.states import State
 from configdb_sync.overrides.warnings import WarningKind
-from configdb_sync.sync.render.wording import format_count, format_node_ids, format_problems
 
 _MAX_VALUE_CHANGES = 20
 _WARNINGS_OF_SYNC = (WarningKind.BLOCKED, WarningKind.SHADOWED, WarningKind.MAYBE_SHADOWED, WarningKind.GLOBALS_INPUT)

@@ -26,9 +26,9 @@ from configdb_sync.cli.options import (
 )
 from configdb_sync.cli.output import create_progress, output_option, show_message, show_note
 from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.common.wording import format_count
 from configdb_sync.errors import SettingsError
 from configdb_sync.sync.render.outputs import PlanOutput, ReportOutput
-from configdb_sync.sync.render.wording import format_count
 from configdb_sync.sync.report import get_plan_exit_code
 from configdb_sync.sync.run_options import Stage
 

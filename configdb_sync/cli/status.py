@@ -19,9 +19,9 @@ from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.hints import add_environment
 from configdb_sync.common.names import format_names
+from configdb_sync.common.wording import format_node_ids
 from configdb_sync.status.export import StatusExport
 from configdb_sync.status.representations import EnvironmentStatus, EnvironmentSummary
-from configdb_sync.sync.render.wording import format_node_ids
 
 
 class StatusOutput(msgspec.Struct):

@@ -26,10 +26,10 @@ from configdb_sync.cli.output import F, output_option, show_error, show_json, sh
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.names import sanitize_line
+from configdb_sync.common.wording import format_count
 from configdb_sync.errors import ConfigDBError
 from configdb_sync.overrides.expiry import format_time
 from configdb_sync.settings.loader import MAX_ENVIRONMENT_ID
-from configdb_sync.sync.render.wording import format_count
 from configdb_sync.tenants.results import (
     DEFAULT_RETENTION_DAYS,
     OutboxResult,

@@ -30,9 +30,9 @@ from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.hints import add_environment
 from configdb_sync.common.names import format_names, sanitize_line
+from configdb_sync.common.wording import format_count, group_by_line
 from configdb_sync.errors import identify_cause
 from configdb_sync.overrides.expiry import format_time, parse_duration
-from configdb_sync.sync.render.wording import format_count, group_by_line
 from configdb_sync.watch.round import WatchLimits
 
 

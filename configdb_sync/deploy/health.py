@@ -14,6 +14,7 @@ from fnmatch import fnmatchcase
 
 from configdb_sync.common.clock import Clock
 from configdb_sync.common.names import format_names
+from configdb_sync.common.wording import format_node_ids, group_by_line
 from configdb_sync.deploy.clusters import CONTROL_PLANE, find_weak_items, list_peers
 from configdb_sync.deploy.journal import RolloutJournal
 from configdb_sync.deploy.planning import Batch, NodeCondition
@@ -27,7 +28,6 @@ from configdb_sync.deploy.report import (
 from configdb_sync.errors import NodeError
 from configdb_sync.nodes.health import HealthSample, get_program
 from configdb_sync.nodes.services import NodeServices
-from configdb_sync.sync.render.wording import format_node_ids, group_by_line
 
 SETTLE_SECONDS = 22.0
 """How long an item must stay healthy. A daemon that crashes on a bad setting runs for a moment after each start, and

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from configdb_sync.common.masking import Masker
+from configdb_sync.common.wording import group_by_line
 from configdb_sync.deploy.planning import NodeChanges, RolloutPlan
 from configdb_sync.nodes.option_descriptions import OptionQuestion
 from configdb_sync.nodes.option_survey import OptionFacts, OptionQuestions, Survey
@@ -15,7 +16,6 @@ from configdb_sync.overrides.option_cache import update_name_problems
 from configdb_sync.overrides.option_check import collect_warnings, describe_rejection
 from configdb_sync.overrides.option_values import is_same_option
 from configdb_sync.overrides.service_options import ServiceOption
-from configdb_sync.sync.render.wording import group_by_line
 
 _REJECTION_HINT = "correct or remove the override"
 

@@ -13,6 +13,7 @@ from functools import cache, partial
 from typing import NamedTuple
 
 from configdb_sync.common.names import format_names, natural_sort_key
+from configdb_sync.common.wording import format_node_ids, group_by_line
 from configdb_sync.deploy import quick
 from configdb_sync.deploy.clusters import CLUSTERS, CONTROL_PLANE, ClusterKind, list_clustered_roles, list_peers
 from configdb_sync.deploy.hazards import HAZARDS, match_keys
@@ -24,7 +25,6 @@ from configdb_sync.overrides.derived_values import GLOBALS_TASK
 from configdb_sync.overrides.option_values import OptionTexts, WantedOption
 from configdb_sync.overrides.service_options import ServiceOption, is_file_option
 from configdb_sync.readers.model import ReaderMap
-from configdb_sync.sync.render.wording import format_node_ids, group_by_line
 
 
 class BatchSize(NamedTuple):

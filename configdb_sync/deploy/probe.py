@@ -10,8 +10,8 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 
 from configdb_sync.common.names import natural_sort_key
+from configdb_sync.common.wording import format_node_ids
 from configdb_sync.deploy.report import RolloutFailedError
-from configdb_sync.sync.render.wording import format_node_ids
 
 PROBE_ITEM = "check:command"
 """Stands for the command among a node's health items. Only a rollout can check it, because it is not stored."""

@@ -10,6 +10,7 @@ from typing import TypeVar
 from configdb_sync.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import natural_sort_key
+from configdb_sync.common.wording import format_count, format_node_ids
 from configdb_sync.deploy.noop import PropertyChange, extract_changes
 from configdb_sync.deploy.planning import Batch, RolloutPlan
 from configdb_sync.errors import ConfigDBSyncError, NodeError, UnsafeError
@@ -17,7 +18,6 @@ from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.nailgun.model import MASTER_UID
 from configdb_sync.nailgun.transactions import FINAL_STATUSES, TaskRun, TaskStatus
 from configdb_sync.overrides.derived_values import GLOBALS_TASK
-from configdb_sync.sync.render.wording import format_count, format_node_ids
 from configdb_sync.sync.report import Report
 from configdb_sync.sync.run_options import STAGE_TASKS, Stage
 

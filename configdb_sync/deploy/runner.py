@@ -14,6 +14,7 @@ from typing import NamedTuple, Protocol
 
 from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import format_names, natural_sort_key
+from configdb_sync.common.wording import format_node_ids, group_by_line
 from configdb_sync.deploy.clusters import CLUSTERS, CONTROL_PLANE
 from configdb_sync.deploy.health import HealthMonitor, describe_stopped
 from configdb_sync.deploy.journal import OpenBatch
@@ -35,7 +36,6 @@ from configdb_sync.errors import ConfigDBSyncError, NodeError, PlanChangedError,
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.overrides.rules import Change
 from configdb_sync.overrides.states import OriginalLines
-from configdb_sync.sync.render.wording import format_node_ids, group_by_line
 from configdb_sync.sync.report import Report
 
 _MISSING_PROBE_HINT = f"give `check` again, or go on without it with `allow_stop={PROBE_ITEM}`"

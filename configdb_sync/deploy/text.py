@@ -8,19 +8,13 @@ from collections.abc import Iterable, Iterator
 
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.names import Note, format_names, natural_sort_key, sanitize_line
+from configdb_sync.common.wording import append_node_ids, format_count, format_node_ids, format_problems, group_by_line
 from configdb_sync.deploy.planning import Batch, ChangedKey, RolloutPlan
 from configdb_sync.deploy.report import RolloutReport, TaskResult, TransactionResult
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.nailgun.model import MASTER_UID
 from configdb_sync.nailgun.transactions import TaskStatus
 from configdb_sync.overrides.service_options import is_file_option
-from configdb_sync.sync.render.wording import (
-    append_node_ids,
-    format_count,
-    format_node_ids,
-    format_problems,
-    group_by_line,
-)
 
 _WIDTH = 80
 _MAX_LISTED_BATCHES = 8

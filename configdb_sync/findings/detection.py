@@ -9,6 +9,7 @@ from datetime import datetime, timedelta
 from configdb_sync.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.common.hints import shorten_message
 from configdb_sync.common.names import natural_sort_key, sanitize_line
+from configdb_sync.common.wording import format_node_ids
 from configdb_sync.deploy.planning import describe_outage
 from configdb_sync.errors import (
     AccessError,
@@ -28,7 +29,7 @@ from configdb_sync.overrides.states import State
 from configdb_sync.store.runs import RUNNING, Problem, StoredRun
 from configdb_sync.sync.diff import LeafChange
 from configdb_sync.sync.plan import NodePlan, Plan
-from configdb_sync.sync.render.wording import format_leaf_change, format_node_ids
+from configdb_sync.sync.render.plan_lines import format_leaf_change
 from configdb_sync.sync.report import NodeReport
 
 FIXED_BY_SYNC_KINDS = frozenset({FindingKind.PENDING, FindingKind.OVERRIDE_EXPIRED})

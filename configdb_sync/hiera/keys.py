@@ -8,7 +8,7 @@ from typing import TypeAlias
 
 import msgspec
 
-from configdb_sync.common.names import CONFIGURATION_KEY, suggest_names
+from configdb_sync.common.names import CONFIGURATION_KEY, sanitize_line, suggest_names
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.option_files import FILE_NAMES, OPTION_FILES
 
@@ -92,6 +92,11 @@ def format_key(path: Sequence[str]) -> str:
     The syntax has no escapes, so an empty segment, or one with both kinds of quotes, cannot be parsed back.
     """
     return format_option_key(path) or ".".join(map(_quote_if_needed, path))
+
+
+def format_printable_key(path: Sequence[str]) -> str:
+    """Return a key in Puppet's syntax on one line, such as ``rabbit.user`` or ``a."b.c"``."""
+    return sanitize_line(format_key(path))
 
 
 def _quote_if_needed(segment: str) -> str:

@@ -11,13 +11,13 @@ from collections.abc import Iterable, Sequence
 from datetime import timedelta
 
 from configdb_sync.common.hints import shorten_message
+from configdb_sync.common.wording import format_count
 from configdb_sync.findings.model import Finding, FindingKind, StoredFinding
 from configdb_sync.findings.store import FindingStore
 from configdb_sync.overrides.states import State
 from configdb_sync.status.file_states import FILE_STATES, compute_file_states
 from configdb_sync.status.representations import FileStates, NodeSummary
 from configdb_sync.store.sync_states import NodeRow, SyncMatrix
-from configdb_sync.sync.render.wording import format_count
 
 RECENT_PERIOD = timedelta(days=7)
 """How long uploaded edits and resolved findings are shown."""

@@ -15,6 +15,7 @@ from enum import Enum
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.hints import shorten_message
 from configdb_sync.common.names import format_names, sanitize_line
+from configdb_sync.common.wording import format_count, format_node_ids, format_problems, group_by_line
 from configdb_sync.errors import (
     AccessError,
     AmbiguousError,
@@ -28,15 +29,8 @@ from configdb_sync.errors import (
 from configdb_sync.nailgun.roster import DEPLOYING, READY
 from configdb_sync.overrides.derived_values import GLOBALS
 from configdb_sync.sync.decision import FileAction
+from configdb_sync.sync.render.plan_lines import find_shared_notes, format_warnings
 from configdb_sync.sync.render.text import summarize_outcome
-from configdb_sync.sync.render.wording import (
-    find_shared_notes,
-    format_count,
-    format_node_ids,
-    format_problems,
-    format_warnings,
-    group_by_line,
-)
 from configdb_sync.sync.report import NodeReport, Report
 from configdb_sync.sync.run_options import Stage
 

@@ -17,7 +17,7 @@ from configdb_sync.sync.diff import (
     diff_documents,
     diff_new_document,
 )
-from configdb_sync.sync.render.wording import format_leaf_change
+from configdb_sync.sync.render.plan_lines import format_leaf_change
 from tests.overrides.builders import NODE_1, NOW, build_data, build_rule
 
 MASKER = Masker(b"k" * 32)

@@ -11,7 +11,7 @@ from configdb_sync.api.session import Session
 from configdb_sync.cli.help import CommandGroup
 from configdb_sync.cli.options import STATE_SETTINGS, NamedPath, with_session
 from configdb_sync.cli.output import show_message
-from configdb_sync.sync.render.wording import format_count
+from configdb_sync.common.wording import format_count
 
 
 @click.group(cls=CommandGroup)

@@ -25,13 +25,14 @@ from msgspec import UNSET
 from configdb_sync.common.hints import add_environment
 from configdb_sync.common.names import format_names, parse_level_path, sanitize_line
 from configdb_sync.common.package import __version__
+from configdb_sync.common.wording import format_count
 from configdb_sync.errors import identify_cause
 from configdb_sync.findings.model import NEXT_COMMANDS
+from configdb_sync.hiera.keys import format_printable_key
 from configdb_sync.overrides.states import DeploymentState, State
 from configdb_sync.status.render.links import Links, Navigation, format_environment_title, quote_level
 from configdb_sync.status.representations import FileStates, MatrixColumn, MatrixView
 from configdb_sync.sync.render.outputs import ProblemOutput
-from configdb_sync.sync.render.wording import format_count, format_printable_key
 
 TEMPLATE_DIRECTORY = Path(__file__).parent / "templates"
 MAX_VALUE_LENGTH = 400

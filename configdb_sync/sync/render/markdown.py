@@ -12,22 +12,20 @@ from dataclasses import replace
 
 from configdb_sync.common.hints import shorten_message
 from configdb_sync.common.names import format_names
+from configdb_sync.common.wording import append_node_ids, format_count, format_problems
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.sync.decision import FileAction
 from configdb_sync.sync.diff import LeafChange
 from configdb_sync.sync.plan import DocumentChange, EnvironmentChange, NodePlan, Plan
-from configdb_sync.sync.render.summary import WRITE_ACTIONS, group_changes
-from configdb_sync.sync.render.text import summarize_outcome
-from configdb_sync.sync.render.wording import (
-    append_node_ids,
+from configdb_sync.sync.render.plan_lines import (
     collect_notes,
     find_shared_notes,
-    format_count,
     format_leaf_change,
-    format_problems,
     format_upload_size,
     format_warnings,
 )
+from configdb_sync.sync.render.summary import WRITE_ACTIONS, group_changes
+from configdb_sync.sync.render.text import summarize_outcome
 from configdb_sync.sync.report import Report
 
 MAX_NODES = 50

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from configdb_sync.sync.decision import FileAction
 from configdb_sync.sync.diff import LeafChange
 from configdb_sync.sync.plan import DocumentChange, NodePlan
-from configdb_sync.sync.render.wording import format_leaf_change
+from configdb_sync.sync.render.plan_lines import format_leaf_change
 
 RENDER_ACTION = "update the rendered overrides in ConfigDB"
 WRITE_ACTIONS = {FileAction.REPLACE: "write", FileAction.CREATE: "create", FileAction.REMOVE: "remove"}

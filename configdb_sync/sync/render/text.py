@@ -6,23 +6,20 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from configdb_sync.common.names import Note, format_names, sanitize_line
+from configdb_sync.common.wording import append_node_ids, format_count, format_node_ids, format_problems
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.sync.decision import FileAction
 from configdb_sync.sync.diff import LeafChange
 from configdb_sync.sync.plan import DocumentChange, EnvironmentChange, NodePlan, Plan
-from configdb_sync.sync.render.summary import RENDER_ACTION, WRITE_ACTIONS, ChangeGroup, group_changes
-from configdb_sync.sync.render.wording import (
-    append_node_ids,
+from configdb_sync.sync.render.plan_lines import (
     collect_notes,
     find_shared_notes,
-    format_count,
     format_leaf_change,
-    format_node_ids,
-    format_problems,
     format_upload_size,
     format_warnings,
 )
+from configdb_sync.sync.render.summary import RENDER_ACTION, WRITE_ACTIONS, ChangeGroup, group_changes
 from configdb_sync.sync.report import Report
 
 MAX_CHANGES = 20
