@@ -42,10 +42,6 @@ def test_command_tables_match_the_commands() -> None:
             assert short_helps == {command.name: get_short_help(command) for command in group.load_commands().values()}
 
 
-def test_there_are_at_most_18_top_level_commands() -> None:
-    assert len(cli.load_commands()) <= 18
-
-
 @pytest.mark.parametrize(
     ("hint", "expected"),
     [

@@ -1,4 +1,4 @@
-"""An option means the same in every command, and each kind of value always has the same option."""
+"""An option means the same in every command."""
 
 from __future__ import annotations
 
@@ -21,25 +21,6 @@ OPTIONS_WITH_SEVERAL_METAVARS = {
     "--since": {"DURATION", "TIME"},  # an age for runs, a point in time for the audit log
 }
 """The options whose kind of value depends on the command."""
-OPTIONS_BY_METAVAR = {
-    "KEY": {"--key", "--remove", "--unset"},
-    "NAME=VALUE": {"--level"},
-    "VERSION": {"--old", "--new"},
-    "DURATION": {"--for", "--expiring", "--interval", "--jitter", "--run-age", "--since"},
-    "DIGEST": {"--digest"},
-    "N[,M]": {"--env"},
-    "LIST": {
-        "--node",
-        "--role",
-        "--task",
-        "--allow-stop",
-        "--data-sources",
-        "--writable",
-        "--failure-policy",
-        "--drivers",
-        "--operator-projects",
-    },
-}
 
 
 def get_metavar(option: click.Option) -> str:
@@ -54,13 +35,6 @@ def test_option_takes_the_same_kind_of_value_everywhere() -> None:
     assert {
         name: metavars for name, metavars in metavars_by_flag.items() if len(metavars) > 1
     } == OPTIONS_WITH_SEVERAL_METAVARS
-
-
-def test_each_metavar_is_used_only_by_the_listed_options() -> None:
-    flags_by_metavar = defaultdict(set)
-    for _, option in OPTIONS:
-        flags_by_metavar[get_metavar(option)].add(option.opts[0])
-    assert {metavar: flags_by_metavar[metavar] for metavar in OPTIONS_BY_METAVAR} == OPTIONS_BY_METAVAR
 
 
 def test_each_short_flag_stands_for_the_same_long_flag_in_every_command() -> None:

@@ -25,7 +25,7 @@ class Hiera
       ([override] + REQUEST['levels']).compact.each { |level| yield level }
     end
 
-    def self.parse_answer(data, _scope, _extra = {}) # retired-name: ok
+    def self.parse_answer(data, _scope, _extra = {})
       data
     end
 
@@ -33,7 +33,7 @@ class Hiera
       text.gsub(/%\{(.*?)\}/) { scope[$1].to_s }
     end
 
-    def self.merge_answer(left, right) # retired-name: ok
+    def self.merge_answer(left, right)
       left.merge(right)
     end
   end

@@ -19,7 +19,7 @@ from tests.support.nailgun import Nailgun, create_nailgun, serve_nailgun
 
 RECORDED_RELEASES = ("9.0.1", "9.2", "newton")
 TASK = "top-role-compute"
-REPLY = "answer"  # retired-name: ok  # the field of the recordings
+REPLY = "answer"  # the field of the recordings
 VARYING_FIELDS = {"id", "uuid", "parent_id", "time_start", "time_end", "summary"}
 
 JSONObject = dict[str, Any]

@@ -60,20 +60,9 @@ def test_import_linter_rejects_upward_imports_and_undeclared_packages(tmp_path: 
     assert "configdb_sync.undeclared" in process.stdout
 
 
-@pytest.mark.parametrize(
-    ("path", "text"),
-    [
-        ("example.py", "found = 1"),
-        ("example.py", "def load(what): pass"),
-        ("example.py", "def loaded(): pass"),
-        ("example.py", "def limit_of(): pass"),
-        ("example.py", "state_folder = 1"),  # retired-name: ok
-        ("example.rb", "rows.each { |one| puts one }"),
-        ("example.txt", "Mend the file."),  # retired-name: ok
-    ],
-)
-def test_retired_names_are_reported(path: str, text: str) -> None:
-    assert len(check_names.check_names(path, text)) == 1
+@pytest.mark.parametrize("text", ["def loaded(): pass", "def limit_of(): pass"])
+def test_function_that_is_named_like_a_value_is_reported(text: str) -> None:
+    assert len(check_names.check_names("example.py", text)) == 1
 
 
 @pytest.mark.parametrize("text", ["# U18", "size = 1  # (R8)", '"""F5."""', '"""See U14, B18."""'])
@@ -85,5 +74,5 @@ def test_comment_with_a_reason_and_an_id_is_accepted() -> None:
     assert check_names.check_names("example.py", "# Puppet may read the file at any moment (W01).") == []
 
 
-def test_retired_name_inside_a_longer_name_or_a_string_is_accepted() -> None:
-    assert check_names.check_names("example.py", "def load(path):\n    was_found = 'one was found'") == []
+def test_ordinary_words_are_accepted() -> None:
+    assert check_names.check_names("example.py", "def load(path):\n    found = 'an answer'") == []

@@ -62,12 +62,12 @@ class Hiera
 
       def interpolate(value, scope, context)
         arguments = context.nil? ? [value, scope] : [value, scope, {}, context]
-        Backend.parse_answer(*arguments) # retired-name: ok
+        Backend.parse_answer(*arguments)
       end
 
       # Hiera 1 does not take a resolution type.
       def merge(value, result, resolution_type)
-        merger = Backend.method(:merge_answer) # retired-name: ok
+        merger = Backend.method(:merge_answer)
         merger.arity == 2 ? merger.call(value, result) : merger.call(value, result, resolution_type)
       end
 
