@@ -199,12 +199,26 @@ def _get_flags_by_parameter_name(command: click.Command) -> dict[str | None, str
 
 
 class DocumentedCommand(click.Command):
-    """A command whose help starts with examples, one per line of ``example``, and omits the shared options."""
+    """A command whose help starts with examples, one per line of ``example``, and omits the shared options.
 
-    def __init__(self, *args: Any, example: str, **kwargs: Any) -> None:
+    ``renamed_flags`` maps each deprecated flag to its new name. It works, but no help or completion shows it.
+    """
+
+    def __init__(self, *args: Any, example: str, renamed_flags: Mapping[str, str] | None = None, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
         self.params += _create_verbosity_options()
         self.example = example
+        self.renamed_flags = renamed_flags or {}
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        """Parse a command line, and warn about its deprecated flags."""
+        option_count = args.index("--") if "--" in args else len(args)
+        options, operands = args[:option_count], args[option_count:]
+        remaining = super().parse_args(ctx, [self.renamed_flags.get(word, word) for word in options] + operands)
+        for old_flag, new_flag in self.renamed_flags.items():
+            if old_flag in options and not (ctx.resilient_parsing or is_quiet()):
+                click.echo(f"Warning: {old_flag} is deprecated for this command; use {new_flag}", err=True)
+        return remaining
 
     def invoke(self, ctx: click.Context) -> Any:
         """Run the command, and make its errors name options instead of Python parameters."""

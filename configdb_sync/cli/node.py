@@ -103,7 +103,7 @@ class RemovedNodeRow(msgspec.Struct):
 
 
 class ForgetOutput(msgspec.Struct):
-    """The nodes that no longer exist. The forgotten IDs are null without --remove."""
+    """The nodes that no longer exist. The forgotten IDs are null without --delete."""
 
     environment: int
     environment_gone: bool
@@ -226,7 +226,7 @@ def replace_node(env: Environment, *, dry_run: bool, **options: Any) -> ExitCode
     return show_errors_or_next_step(replacement.result, dry_run=dry_run)
 
 
-@node.command("forget", example="configdb-sync node forget 2 --remove")
+@node.command("forget", example="configdb-sync node forget 2 --delete", renamed_flags={"--remove": "--delete"})
 @with_environment(*_CHANGE_SETTINGS, *NAILGUN_SETTINGS)
 @target_option(
     "--from",
@@ -237,15 +237,15 @@ def replace_node(env: Environment, *, dry_run: bool, **options: Any) -> ExitCode
 )
 @_names_argument
 @target_option("--node", multiple=True, metavar="LIST", callback=split_names, help="The same as NAME.")
-@click.option("--remove", is_flag=True, help="Forget the nodes, except those with overrides of their own.")
-@click.option("--remove-overrides", is_flag=True, help="With --remove: also forget nodes with overrides.")
+@click.option("--delete", "remove", is_flag=True, help="Forget the nodes, except those with overrides of their own.")
+@click.option("--remove-overrides", is_flag=True, help="With --delete: also forget nodes with overrides.")
 @output_option(ForgetOutput)
 def forget_nodes(
     env: Environment, *, source: Path | None, node: tuple[str, ...] | None, output_format: str, **options: Any
 ) -> ExitCode:
     """Remove the data of nodes that no longer exist.
 
-    Changes nothing without --remove. A node is gone if it is neither in Nailgun nor in the directory of --from.
+    Changes nothing without --delete. A node is gone if it is neither in Nailgun nor in the directory of --from.
     The original values of overridden keys are kept, in case the node comes back with overrides in its files.
     An environment that was deleted in Fuel is forgotten with its last node.
     """
@@ -301,7 +301,7 @@ def _format_forget_result(environment_id: int, result: ForgetResult) -> Iterator
     if not result.nodes:
         yield f"There is no node to forget in environment {environment_id}."
     elif result.forgotten_ids is None:
-        yield "Nothing was removed. Add --remove to forget these nodes."
+        yield "Nothing was removed. Add --delete to forget these nodes."
     else:
         yield f"Forgotten nodes: {format_names(result.forgotten_ids) or 'none'}"
     attempted_ids = {*(result.forgotten_ids or ()), *(error.node for error in result.errors)}

@@ -97,18 +97,18 @@ def export_overrides(env: Environment, *, output: Path | None, name: str | None,
 
 
 def _with_overrides_file(command: Callable[..., ExitCode]) -> Callable[..., ExitCode]:
-    """Parse FILE before the settings are loaded, because they depend on its environment, and --quick needs none."""
+    """Parse FILE before the settings are loaded. They depend on its environment, and --syntax-only needs none."""
 
     @click.argument("path", metavar="FILE", type=click.Path(allow_dash=True, path_type=Path))
     @functools.wraps(command)
-    def run(*, path: Path, environment: int | None, quick: bool, **options: Any) -> ExitCode:
-        if quick and (not options["dry_run"] or options["exit_code"] or options["output_format"] != "text"):
+    def run(*, path: Path, environment: int | None, syntax_only: bool, **options: Any) -> ExitCode:
+        if syntax_only and (not options["dry_run"] or options["exit_code"] or options["output_format"] != "text"):
             raise SettingsError(
-                "--quick only checks the file's syntax",
+                "--syntax-only only checks the file's syntax",
                 hint="use it with --dry-run, and without --exit-code or --format",
             )
         file = parse_file(read_text(path, "the overrides file", "check the path"), None if str(path) == "-" else path)
-        if quick:
+        if syntax_only:
             check_overrides_file(file)
             show_message("The file's syntax is valid. Its keys, nodes and references were not checked.")
             return ExitCode.OK
@@ -117,7 +117,12 @@ def _with_overrides_file(command: Callable[..., ExitCode]) -> Callable[..., Exit
     return run
 
 
-@click.command("apply", cls=DocumentedCommand, example="configdb-sync override apply cloud.yaml --prune --dry-run")
+@click.command(
+    "apply",
+    cls=DocumentedCommand,
+    example="configdb-sync override apply cloud.yaml --prune --dry-run",
+    renamed_flags={"--quick": "--syntax-only"},
+)
 @_with_overrides_file
 @with_environment(*RULE_SETTINGS)
 @selection_options
@@ -127,7 +132,9 @@ def _with_overrides_file(command: Callable[..., ExitCode]) -> Callable[..., Exit
     "--force", is_flag=True, help="Take over rules that have a different value, and replace a damaged rules document."
 )
 @dry_run_option
-@click.option("--quick", is_flag=True, help="With --dry-run, check only the syntax. Needs no ConfigDB and no secrets.")
+@click.option(
+    "--syntax-only", is_flag=True, help="With --dry-run, check only the syntax. Needs no ConfigDB and no secrets."
+)
 @click.option("--exit-code", is_flag=True, help="Exit with 10 if the rules differed from the file.")
 @reason_option
 @new_key_option

@@ -144,7 +144,7 @@ def record_forgotten_nodes(store: FindingStore, environment_id: int, node_ids: C
 
 def record_deletion(store: FindingStore, environment_id: int, *, forget: bool = False) -> None:
     """Replace the findings of an environment that Fuel no longer has with one that says so, or with none."""
-    now, command = store.clock.now(), f"configdb-sync node forget --env {environment_id} --remove"
+    now, command = store.clock.now(), f"configdb-sync node forget --env {environment_id} --delete"
     finding = Finding(environment_id, FindingKind.ENVIRONMENT_DELETED, f"it was deleted in Fuel; run `{command}`")
     store.save(environment_id, [] if forget else [finding], lambda _: True)
     store.save_round(WatchRound(environment_id, now, now, FORGOTTEN if forget else DELETED, finding.text))

@@ -35,7 +35,7 @@ COMMANDS = (
     "history undo last --env 5",
     "sync --env 5 --from ROOT/nodes --accept-node",
     "sync --env 5 --from ROOT/nodes --accept-configdb",
-    "node forget --env 5 --from ROOT/nodes --remove",
+    "node forget --env 5 --from ROOT/nodes --delete",
     "node replace 2 1 --env 5",
     "tenant recover acme",
 )

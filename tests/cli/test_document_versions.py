@@ -186,7 +186,7 @@ def test_documents_written_by_rules_have_versions(cli: CommandLine, nodes_dir: P
 @pytest.mark.slow
 def test_forgotten_node_keeps_its_versions(cli: CommandLine, nodes_dir: Path) -> None:
     (nodes_dir / "node-2").rename(nodes_dir.parent / "removed")
-    assert cli("node", "forget", "--from", nodes_dir, "--remove").code == ExitCode.OK
+    assert cli("node", "forget", "--from", nodes_dir, "--delete").code == ExitCode.OK
     assert "node" in list_version_fields(cli, "comment", "2", "globals", "--values")[0]
     result = cli("history", "show", "last", "-r", "globals", "--level", "nodes=2", "--values")
     assert "- use_syslog: true" in result.out

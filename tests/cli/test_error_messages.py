@@ -277,7 +277,7 @@ ERROR_CASES: list[tuple[str, ExitCode, str, str, str]] = [
     # Files and directories of other commands
     ("plan --env 1 --from TMP/no", USAGE, "TMP/no", "No such file", "node-<id>/etc/hiera"),
     ("node forget --env 1 --from TMP/no", USAGE, "TMP/no", "does not exist", "--from"),
-    ("node forget --env 1 --remove-overrides", USAGE, "--remove-overrides", "needs", "--remove"),
+    ("node forget --env 1 --remove-overrides", USAGE, "--remove-overrides", "needs", "--delete"),
     ("lookup debug --env 1 --node 2 --hiera-yaml TMP/list.yaml", USAGE, "hiera.yaml", "TMP/list.yaml", "node's"),
     ("plan --env 1 --from TMP/cloud --report TMP/x.xml", USAGE, "report", "x.xml", ".json, .md or .txt"),
     ("plan --env 1 --from TMP/cloud --report TMP/no/x.txt", USAGE, "report", "TMP/no/x.txt", "--report"),

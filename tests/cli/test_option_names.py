@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections import defaultdict
 
 import click
+import pytest
 
-from tests.cli.test_help import LEAF_COMMANDS
+from tests.cli.test_help import LEAF_COMMANDS, get_help
 
 OPTIONS = [
     (" ".join(path), parameter)
@@ -16,7 +17,6 @@ OPTIONS = [
 ]
 OPTIONS_WITH_SEVERAL_METAVARS = {
     "--env": {"N", "N[,M]"},  # diff takes two
-    "--remove": {"KEY", "flag"},  # a key for override set; node forget only previews without it
     "--from": {"mcollective|DIR|nailgun", "mcollective|DIR", "DIR"},  # the sources that each command supports
     "--since": {"DURATION", "TIME"},  # an age for runs, a point in time for the audit log
 }
@@ -51,3 +51,21 @@ def test_format_always_has_its_short_flags() -> None:
         path for path, option in OPTIONS if "--format" in option.opts and not {"-f", "-o"} <= {*option.opts}
     ]
     assert commands_without_flag == []
+
+
+@pytest.mark.parametrize(
+    ("path", "operands", "old_flag", "new_flag"),
+    [
+        (("override", "apply"), ["-"], "--quick", "--syntax-only"),
+        (("node", "forget"), ["2"], "--remove", "--delete"),
+        (("admin", "status-page"), [], "--remove", "--disable"),
+        (("admin", "api"), [], "--remove", "--disable"),
+    ],
+)
+def test_former_flag_works_but_is_hidden_and_deprecated(
+    path: tuple[str, ...], operands: list[str], old_flag: str, new_flag: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    old, new = (LEAF_COMMANDS[path].make_context(path[-1], [*operands, flag]).params for flag in (old_flag, new_flag))
+    assert old == new
+    assert capsys.readouterr().err.count(f"deprecated for this command; use {new_flag}") == 1
+    assert old_flag not in get_help(*path).split()

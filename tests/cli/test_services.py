@@ -439,10 +439,10 @@ def test_one_command_turns_the_status_page_on_and_off(master: FakeMachine, nailg
     assert [link["url"] for link in nailgun.links] == ["https://10.20.0.2:18083/status/environments/5"]
 
     master.settings_file.write_text(f"{settings_text}services: {{watch: {{intervall: 30m}}}}\n")
-    run_admin("status-page", "--remove", code=ExitCode.USAGE)
+    run_admin("status-page", "--disable", code=ExitCode.USAGE)
     assert nailgun.links
     master.settings_file.write_text(settings_text)
-    run_admin("status-page", "--remove")
+    run_admin("status-page", "--disable")
     assert master.pop_calls() == [f"{verb} {unit}" for unit in (TENANTS, TIMER) for verb in ("disable", "stop")]
     assert (nailgun.links, master.settings_file.read_text()) == ([], settings_text)
 
@@ -520,7 +520,7 @@ def test_one_command_turns_the_api_on_and_off(master: FakeMachine, master_keysto
     run_admin("api")
     assert list_catalog_urls(master_keystone) == ["https://172.16.0.2:9082"] * 3
     for _ in range(2):
-        run_admin("api", "--remove")
+        run_admin("api", "--disable")
     assert master.pop_calls() == [f"{verb} {CONFIGDB}" for verb in ("restart", "disable", "stop")]
     assert master_keystone.request("GET", "/services?type=config")["services"] == []
 
@@ -537,7 +537,7 @@ def test_catalog_never_leads_to_a_server_without_the_data(master: FakeMachine, m
     master.settings_file.write_text(settings_text)
 
     master_keystone.add_endpoint(other_url := "http://10.20.0.2:8000/api/v1/config")
-    run_admin("api", "--remove")
+    run_admin("api", "--disable")
     master.pop_calls()
     assert other_url in run_admin("api", code=ExitCode.USAGE)
     assert (master.pop_calls(), list_catalog_urls(master_keystone)) == ([], [other_url])

@@ -23,7 +23,7 @@ class Terminal(io.StringIO):
 @pytest.mark.parametrize(
     "text",
     [
-        "`configdb-sync node forget 7 --remove`",
+        "`configdb-sync node forget 7 --delete`",
         "/etc/hiera/override/node/node-1.example.com.yaml",
         "https://fuel-master.example.com:8443/api/v1/config",
         'nova."a key with spaces".debug',

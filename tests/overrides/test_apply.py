@@ -369,8 +369,8 @@ def test_rule_that_a_complete_file_no_longer_declares_is_a_difference_without_pr
 )
 def test_syntax_is_checked_without_configdb_or_secrets(cli: CommandLine, entry: str, message: str | None) -> None:
     text = f"version: 1\nname: a\noverrides: [{{key: nova.db_password, value: {{env: UNSET}}, all: true}}, {{{entry}}}]"
-    result = cli("override", "apply", "-", "--dry-run", "--quick", stdin=text)
+    result = cli("override", "apply", "-", "--dry-run", "--syntax-only", stdin=text)
     assert result.code == (ExitCode.USAGE if message else ExitCode.OK)
     assert message is None or ("entry 2" in result.err and message in result.err)
     assert (cli.requests, list(cli.state.iterdir())) == ([], [])
-    assert cli("override", "apply", "-", "--quick", stdin=text).code == ExitCode.USAGE
+    assert cli("override", "apply", "-", "--syntax-only", stdin=text).code == ExitCode.USAGE

@@ -150,7 +150,7 @@ def test_all_commands_work_with_a_role_level(empty_cloud: Cloud) -> None:
 
     cloud.remove_node(2)
     run_successfully(cloud, "node", "replace", 2, 1)
-    run_successfully(cloud, "node", "forget", "Server 2", "--remove")
+    run_successfully(cloud, "node", "forget", "Server 2", "--delete")
     assert [node["node"] for node in cloud.cli("node", "list", "-f", "json").json["nodes"]] == ["1"]
     assert cloud.env.lookup("nova.port", role="controller").value == 9
 
@@ -216,11 +216,11 @@ def test_sync_removes_obsolete_overrides_from_a_forgotten_node_that_returns(
 def test_forget_removes_rules_only_when_asked(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 4, node=[1, 2])
     cloud.remove_node(2)
-    assert "rule on workers" in run_successfully(cloud, "node", "forget", "--remove")
+    assert "rule on workers" in run_successfully(cloud, "node", "forget", "--delete")
     for name in ("Server 2", "Server 1", "9", "nobody"):
-        assert cloud.cli("node", "forget", name, "--remove").code == ExitCode.USAGE
+        assert cloud.cli("node", "forget", name, "--delete").code == ExitCode.USAGE
     assert list_node_ids(cloud) == ["1", "2"]
-    run_successfully(cloud, "node", "forget", 2, "--remove", "--remove-overrides")
+    run_successfully(cloud, "node", "forget", 2, "--delete", "--remove-overrides")
     rule_set = read_rules(cloud)
     assert [rule.scope.name for rule in rule_set.rules] == ["1"]
     assert rule_set.history[-1].action == "forget"
@@ -247,7 +247,7 @@ def test_interrupted_forget_is_completed_by_running_it_again(cloud: Cloud, write
     with pytest.raises(Crash):
         cloud.env.nodes.forget(remove=True)
     cloud.command_line.interceptor = None
-    assert cloud.cli("node", "forget", "--remove", "-f", "json").json["forgotten"] == ["2"]
+    assert cloud.cli("node", "forget", "--delete", "-f", "json").json["forgotten"] == ["2"]
     assert list_node_ids(cloud) == ["1"]
     assert cloud.env.nodes.forget().nodes == ()
 

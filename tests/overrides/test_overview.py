@@ -69,7 +69,7 @@ def test_nodes_that_only_the_watch_knows_to_be_broken_count_until_they_are_forgo
     cloud.remove_node(3)
     cloud.cli("watch")
     assert_overview_is_sum_of_nodes(cloud, node_ids=[1, 2, 3, 4], failed_ids=[3, 4])
-    assert cloud.cli("node", "forget", 3, "--remove").code == ExitCode.OK
+    assert cloud.cli("node", "forget", 3, "--delete").code == ExitCode.OK
     assert_overview_is_sum_of_nodes(cloud, node_ids=[1, 2, 4], failed_ids=[4])
 
 

@@ -108,7 +108,7 @@ def test_deployment_works_with_the_embedded_configdb(
         assert f"/{FILE} (configdb-sync)" in " ".join(process.stdout.split())
         assert "CANARY" not in process.stdout + process.stderr
         # uninstall.sh runs this, also without systemd.
-        master.run("configdb-sync admin status-page --remove")
+        master.run("configdb-sync admin status-page --disable")
         assert nailgun.links == []
 
 

@@ -67,7 +67,7 @@ def test_wrong_directory_proves_no_node_gone(cli: CommandLine, nodes_dir: Path, 
     else:
         create_node_tree(tmp_path / "other", "9", env=6)
     cli.pop_writes()
-    assert cli("node", "forget", "--env", 5, "--from", tmp_path / "other", "--remove").code == ExitCode.USAGE
+    assert cli("node", "forget", "--env", 5, "--from", tmp_path / "other", "--delete").code == ExitCode.USAGE
     assert cli.pop_writes() == []
 
 
@@ -83,7 +83,7 @@ def test_preview_changes_nothing(cli: CommandLine, nodes_dir: Path) -> None:
     assert "raw overrides: use_syslog\n    last set by" in preview.out
     assert "because" in preview.out
     assert "astute: values of 7 keys" in preview.out
-    assert "--remove" in preview.out
+    assert "--delete" in preview.out
     assert "CANARY" not in preview.out
     assert cli("node", "forget", "--env", 5, "--from", nodes_dir).out == preview.out
     assert cli.pop_writes() == []
@@ -94,7 +94,7 @@ def test_only_the_removed_nodes_data_is_deleted(cli: CommandLine, nodes_dir: Pat
     sync(cli, nodes_dir)
     shutil.rmtree(nodes_dir / "node-3")
     cli.pop_writes()
-    assert forget(cli, "--from", nodes_dir, "--remove")["forgotten"] == ["3"]
+    assert forget(cli, "--from", nodes_dir, "--delete")["forgotten"] == ["3"]
     *removals, index_update = cli.pop_writes()
     assert all("/nodes/3/" in request.path and request.body == b"{}" for request in removals)
     assert "/nodes/" not in index_update.path
@@ -111,7 +111,7 @@ def test_node_with_overrides_is_forgotten_only_with_remove_overrides(cli: Comman
     sync(cli, nodes_dir)
     override_use_syslog(cli, "3")
     shutil.rmtree(nodes_dir / "node-3")
-    result = cli("node", "forget", "--env", 5, "--from", nodes_dir, "--remove")
+    result = cli("node", "forget", "--env", 5, "--from", nodes_dir, "--delete")
     assert result.code == ExitCode.OK
     assert "Nodes with overrides are kept: 3" in result.out
     assert get_stored_json(cli, "3", "globals") != "{}"
@@ -120,7 +120,7 @@ def test_node_with_overrides_is_forgotten_only_with_remove_overrides(cli: Comman
     remaining_nodes = forget(cli, "--from", nodes_dir)["nodes"]
     assert [document["data_source"] for document in remaining_nodes[0]["documents"]] == ["astute", "globals"]
     assert remaining_nodes[0]["documents"][1]["overrides"] == ["use_syslog"]
-    forget(cli, "--from", nodes_dir, "--remove", "--remove-overrides")
+    forget(cli, "--from", nodes_dir, "--delete", "--remove-overrides")
     assert get_stored_json(cli, "3", "globals") == get_stored_json(cli, "3", "globals", "overrides") == "{}"
     assert forget(cli, "--from", nodes_dir)["nodes"] == []
 
@@ -135,7 +135,7 @@ def test_returning_node_gets_its_own_values_back(cli: CommandLine, nodes_dir: Pa
     assert (nodes_dir / "node-3/etc/hiera/globals.yaml").read_bytes() != original_content
     (nodes_dir / "node-3").rename(tmp_path / "elsewhere")
     remove_override(cli, "globals", "3", "use_syslog")
-    assert "comes back: use_syslog" in cli("node", "forget", "--env", 5, "--from", nodes_dir, "--remove").out
+    assert "comes back: use_syslog" in cli("node", "forget", "--env", 5, "--from", nodes_dir, "--delete").out
     (tmp_path / "elsewhere").rename(nodes_dir / "node-3")
     sync(cli, nodes_dir)
     assert (nodes_dir / "node-3/etc/hiera/globals.yaml").read_bytes() == original_content
@@ -148,7 +148,7 @@ def test_nailgun_decides_which_nodes_exist(cli: CommandLine, nodes_dir: Path, na
     nailgun.get_node("2")["online"] = False  # An offline node still exists.
     assert forget(cli, "--from", nodes_dir, "--nailgun", nailgun.url)["nodes"] == []
     nailgun.nodes.remove(nailgun.get_node("3"))
-    result = forget(cli, "--nailgun", nailgun.url, "--remove")
+    result = forget(cli, "--nailgun", nailgun.url, "--delete")
     assert result["forgotten"] == ["3"]
 
 
@@ -156,7 +156,7 @@ def test_nailgun_decides_which_nodes_exist(cli: CommandLine, nodes_dir: Path, na
 def test_records_from_another_source_are_kept(cli: CommandLine, nodes_dir: Path, tmp_path: Path) -> None:
     sync(cli, nodes_dir)
     other_nodes_dir = create_node_trees(tmp_path / "other", "1", "2")
-    result = cli("node", "forget", "--env", 5, "--from", other_nodes_dir, "--remove")
+    result = cli("node", "forget", "--env", 5, "--from", other_nodes_dir, "--delete")
     assert result.code == ExitCode.OK
     assert f"also known from directory:{nodes_dir}" in result.out
     assert get_stored_json(cli, "3", "astute") == "{}"
@@ -173,7 +173,7 @@ def test_all_nodes_are_forgotten_if_nailgun_lacks_the_environment(
     nailgun.cluster["id"] = 6
     for node in nailgun.nodes:
         node["cluster"] = None
-    result = cli("node", "forget", "--env", 5, "--nailgun", nailgun.url, "--remove", "--remove-overrides")
+    result = cli("node", "forget", "--env", 5, "--nailgun", nailgun.url, "--delete", "--remove-overrides")
     assert result.code == ExitCode.OK
     assert "Nailgun has no environment 5" in result.out
     assert [get_stored_json(cli, node, "astute") for node in "123"] == ["{}"] * 3
@@ -195,7 +195,7 @@ def test_wrong_node_list_from_nailgun_removes_nothing(
     sync(cli, nodes_dir)
     cli.pop_writes()
     nailgun.handlers["/nodes"] = respond
-    assert cli("node", "forget", "--env", 5, "--nailgun", nailgun.url, "--remove").code == ExitCode.NODES
+    assert cli("node", "forget", "--env", 5, "--nailgun", nailgun.url, "--delete").code == ExitCode.NODES
     assert cli.pop_writes() == []
 
 
@@ -206,7 +206,7 @@ def test_another_environment_is_not_touched(cli: CommandLine, nodes_dir: Path, t
     create_node_tree(other_nodes_dir, "9", env=6)
     assert cli("sync", "--env", 6, "--from", other_nodes_dir).code == ExitCode.OK
     shutil.rmtree(nodes_dir / "node-3")
-    forget(cli, "--from", nodes_dir, "--remove")
+    forget(cli, "--from", nodes_dir, "--delete")
     cli.pop_writes()
     assert cli("sync", "--env", 6, "--from", other_nodes_dir).code == ExitCode.OK
     assert cli.pop_writes() == []
@@ -229,14 +229,14 @@ def test_concurrently_changed_document_is_kept(
         return candidates
 
     monkeypatch.setattr(RemovedNodeCleaner, "find", find_then_modify)
-    result = cli("node", "forget", "--env", 5, "--from", nodes_dir, "--remove")
+    result = cli("node", "forget", "--env", 5, "--from", nodes_dir, "--delete")
     assert result.code == ExitCode.PARTIAL
     assert "node 3, data source astute: the values were changed" in result.out
     assert get_stored_json(cli, "3", "astute") != "{}"
     assert get_stored_json(cli, "3", "globals") == "{}"
 
 
-@pytest.mark.parametrize("flags", [["--from", "mcollective"], ["--remove-overrides"], ["2", "--remove"]])
+@pytest.mark.parametrize("flags", [["--from", "mcollective"], ["--remove-overrides"], ["2", "--delete"]])
 def test_invalid_request_changes_nothing(cli: CommandLine, nodes_dir: Path, flags: list[str]) -> None:
     sync(cli, nodes_dir)
     shutil.rmtree(nodes_dir / "node-3")
@@ -261,8 +261,8 @@ def test_forget_with_default_directory_removes_only_nodes_synced_from_it(
     sync(cli, subset)
     shutil.rmtree(subset / "node-8")
     shutil.rmtree(subset / "node-9")
-    assert forget(cli, "node-9", "--remove")["forgotten"] == ["9"]
-    result = forget(cli, "--remove")
+    assert forget(cli, "node-9", "--delete")["forgotten"] == ["9"]
+    result = forget(cli, "--delete")
     assert result["forgotten"] == ["8"]
     assert "1, 2, 3" in result["notes"][0]
 
@@ -276,7 +276,7 @@ def test_forget_works_without_etags_or_history(cli: CommandLine, nodes_dir: Path
     shutil.rmtree(nodes_dir / "node-3")
     result = cli("node", "forget", "--env", 5, "--from", nodes_dir)
     assert "raw overrides: use_syslog\n" in result.out
-    forget(cli, "--from", nodes_dir, "--remove", "--remove-overrides")
+    forget(cli, "--from", nodes_dir, "--delete", "--remove-overrides")
     assert forget(cli, "--from", nodes_dir)["nodes"] == []
     assert get_stored_json(cli, "2", "astute") != "{}"
 
@@ -286,5 +286,5 @@ def test_forget_works_with_outer_levels(cli: CommandLine, nodes_dir: Path) -> No
     levels = ("--levels", "cluster=%{deployment_id},nodes=%{uid}")
     assert cli("sync", "--env", 5, "--from", nodes_dir, *levels).code == ExitCode.OK
     shutil.rmtree(nodes_dir / "node-3")
-    assert forget(cli, "--from", nodes_dir, "--remove")["forgotten"] == ["3"]
+    assert forget(cli, "--from", nodes_dir, "--delete")["forgotten"] == ["3"]
     assert forget(cli, "--from", nodes_dir)["nodes"] == []

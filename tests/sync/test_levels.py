@@ -177,7 +177,7 @@ def test_rules_follow_their_node_to_another_level(cli: CommandLine, nodes_dir: P
     scenario.levels = "nodes=%{fqdn}"
     scenario.sync()
     assert "use_syslog: false" in scenario.read_globals("2")
-    assert scenario.forget("--from", nodes_dir, "--remove")["forgotten"] == ["/nodes/1/", "/nodes/2/", "/nodes/3/"]
+    assert scenario.forget("--from", nodes_dir, "--delete")["forgotten"] == ["/nodes/1/", "/nodes/2/", "/nodes/3/"]
     assert scenario("lookup", "use_syslog", "--node", 2).out == "false\n"
 
 
@@ -198,7 +198,7 @@ def test_forget_deletes_only_the_removed_node(scenario: Scenario) -> None:
     (removed_node,) = scenario.forget("--from", scenario.nodes_dir)["nodes"]
     assert removed_node["node"] == "3"
     assert [document["data_source"] for document in removed_node["documents"]] == ["astute", "globals"]
-    assert scenario.forget("--from", scenario.nodes_dir, "--remove")["forgotten"] == ["3"]
+    assert scenario.forget("--from", scenario.nodes_dir, "--delete")["forgotten"] == ["3"]
     assert scenario.forget("--from", scenario.nodes_dir)["nodes"] == []
     assert scenario("config", "get", *KEY_OPTIONS, *scenario.get_level_option("1")).out == "false\n"
     scenario.command_line.pop_writes()
@@ -219,7 +219,7 @@ def test_forget_is_rejected_while_a_node_is_unsynced(fqdn_scenario: Scenario) ->
     shutil.rmtree(fqdn_scenario.nodes_dir / "node-3")
     create_node_tree(fqdn_scenario.nodes_dir, "9")
     result = fqdn_scenario(
-        "node", "forget", "--env", 5, "--from", fqdn_scenario.nodes_dir, "--remove", code=ExitCode.USAGE
+        "node", "forget", "--env", 5, "--from", fqdn_scenario.nodes_dir, "--delete", code=ExitCode.USAGE
     )
     assert "node 9" in result.err
     assert (
@@ -237,7 +237,7 @@ def test_replacement_with_the_same_fqdn_keeps_the_level(fqdn_scenario: Scenario)
         astute_text.replace("uid: '3'", "uid: '8'")
     )
     fqdn_scenario.sync()
-    fqdn_scenario.forget("--from", fqdn_scenario.nodes_dir, "--remove", "--remove-overrides")
+    fqdn_scenario.forget("--from", fqdn_scenario.nodes_dir, "--delete", "--remove-overrides")
     assert fqdn_scenario("config", "get", *KEY_OPTIONS, *fqdn_scenario.get_level_option("8")).out == "true\n"
     assert fqdn_scenario.plan()["uploads"] == 0
 

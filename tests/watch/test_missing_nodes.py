@@ -43,7 +43,7 @@ def test_removed_node_is_flagged_until_it_is_forgotten(
         "new": ("synced (1); missing (2)", False),
     }
     assert "node-failed: node 2" in synced_cli("watch").out
-    synced_cli("node", "forget", "--remove", "--remove-overrides")
+    synced_cli("node", "forget", "--delete", "--remove-overrides")
     assert synced_cli("sync").out.endswith("all in sync.\n")
     assert synced_cli("watch").code == ExitCode.OK
 

@@ -14,23 +14,23 @@ from configdb_sync.cli.admin.services import (
     show_kept_services,
     show_updates,
 )
-from configdb_sync.cli.help import command
+from configdb_sync.cli.help import DocumentedCommand
 from configdb_sync.cli.output import show_error, show_message
 from configdb_sync.common.exit_codes import ExitCode
 
 
-@command("api", example="configdb-sync admin api")
+@click.command("api", cls=DocumentedCommand, example="configdb-sync admin api", renamed_flags={"--remove": "--disable"})
 @listen_option("the API", DEFAULT_PORT)
-@click.option("--remove", is_flag=True, help="Turn the API off, and remove it from the catalog.")
-def api(*, listen: str | None, remove: bool) -> ExitCode:
+@click.option("--disable", is_flag=True, help="Turn the API off, and remove it from the catalog.")
+def api(*, listen: str | None, disable: bool) -> ExitCode:
     """Turn on the ConfigDB API for other tools on a Fuel master.
 
     Creates a TLS certificate, serves the built-in ConfigDB to Fuel's administrators, and registers it in Keystone's
     catalog. Options in the "services" section of the settings file take precedence.
     """
-    if remove and listen is not None:
-        raise click.UsageError("--listen cannot be combined with --remove.")
-    setup = disable_api(SERVICE_DEFINITIONS) if remove else enable_api(SERVICE_DEFINITIONS, listen)
+    if disable and listen is not None:
+        raise click.UsageError("--listen cannot be combined with --disable.")
+    setup = disable_api(SERVICE_DEFINITIONS) if disable else enable_api(SERVICE_DEFINITIONS, listen)
     if setup.url is not None:
         _show_access(setup)
     exit_code = show_updates([setup.update])
@@ -38,7 +38,7 @@ def api(*, listen: str | None, remove: bool) -> ExitCode:
         show_error(f"Keystone's catalog was not updated: {setup.catalog_error}")
         exit_code = ExitCode.PARTIAL
     show_firewall_command("the API", setup.firewall_command)
-    if remove:
+    if disable:
         show_kept_services([setup.update])
     return exit_code
 

@@ -86,7 +86,7 @@ def show_firewall_command(subject: str, firewall_command: str | None) -> None:
 
 
 def show_kept_services(updates: Iterable[ServiceUpdate]) -> None:
-    """Print which services ``--remove`` has left running."""
+    """Print which services ``--disable`` has left running."""
     if names := [update.name for update in updates if update.is_enabled]:
         show_message(f"The settings file keeps {' and '.join(names)} turned on.")
 

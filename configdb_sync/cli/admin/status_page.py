@@ -6,27 +6,32 @@ import click
 
 from configdb_sync.api.status_page import DEFAULT_PORT, PageSetup, disable_status_page, enable_status_page
 from configdb_sync.cli.admin.services import SERVICE_DEFINITIONS, listen_option, show_kept_services, show_setup
-from configdb_sync.cli.help import command
+from configdb_sync.cli.help import DocumentedCommand
 from configdb_sync.cli.output import show_message
 from configdb_sync.common.exit_codes import ExitCode
 
 
-@command("status-page", example="configdb-sync admin status-page")
+@click.command(
+    "status-page",
+    cls=DocumentedCommand,
+    example="configdb-sync admin status-page",
+    renamed_flags={"--remove": "--disable"},
+)
 @listen_option("the page", DEFAULT_PORT)
-@click.option("--remove", is_flag=True, help="Turn the page and the watch off, and remove the links.")
-def status_page(*, listen: str | None, remove: bool) -> ExitCode:
+@click.option("--disable", is_flag=True, help="Turn the page and the watch off, and remove the links.")
+def status_page(*, listen: str | None, disable: bool) -> ExitCode:
     """Turn on the status page and the watch on a Fuel master.
 
     Serves the page to Fuel's users with the certificate of the Fuel UI, checks for drift every 15 minutes, and adds a
     link to each environment's dashboard. Options in the "services" section of the settings file take precedence.
     """
-    if remove and listen is not None:
-        raise click.UsageError("--listen cannot be combined with --remove.")
-    setup = disable_status_page(SERVICE_DEFINITIONS) if remove else enable_status_page(SERVICE_DEFINITIONS, listen)
+    if disable and listen is not None:
+        raise click.UsageError("--listen cannot be combined with --disable.")
+    setup = disable_status_page(SERVICE_DEFINITIONS) if disable else enable_status_page(SERVICE_DEFINITIONS, listen)
     if setup.url is not None:
         _show_access(setup)
     exit_code = show_setup(setup)
-    if remove:
+    if disable:
         show_kept_services(setup.updates)
     return exit_code
 
