@@ -9,31 +9,27 @@ import sys
 import tempfile
 from pathlib import Path
 
+from configdb_sync.common.package import __version__
 from tests.formats.frozen import GENERATIONS_DIRECTORY, list_generations
 from tests.formats.scenario import build_generation
 from tests.formats.shapes import describe_formats, find_unversioned_changes, read_frozen_formats
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(prog="script/freeze-state", description="Add a generation of the frozen state.")
-    parser.add_argument("--replace", action="store_true", help="rewrite the newest generation, which was not released")
-    is_replacing = parser.parse_args().replace
-    newest = list_generations()[-1]
-    if is_replacing and (newest / "RELEASED").exists():
-        parser.error(f"generation {newest.name} was released; raise the format's version, and omit --replace")
-    target = newest if is_replacing else GENERATIONS_DIRECTORY / str(int(newest.name) + 1)
+    parser = argparse.ArgumentParser(prog="script/freeze-state", description="Freeze the state of a new release.")
+    parser.parse_args()
+    target = GENERATIONS_DIRECTORY / __version__
+    if target.exists():
+        parser.error(f"release {__version__} has its state; raise the version first, if this is a new release")
     with tempfile.TemporaryDirectory() as directory:
         scratch = Path(directory)
         generation = scratch / "generation"
         build_generation(generation, scratch)
         descriptions = describe_formats(generation, scratch)
-        earlier = [path for path in list_generations() if path != target]
-        if earlier and (changes := find_unversioned_changes(read_frozen_formats(earlier[-1]), descriptions)):
+        if changes := find_unversioned_changes(read_frozen_formats(list_generations()[-1]), descriptions):
             print(*changes, sep="\n", file=sys.stderr)
             return 1
         (generation / "formats.json").write_text(json.dumps(descriptions, indent=1) + "\n")
-        if is_replacing:
-            shutil.rmtree(target)
         shutil.copytree(generation, target)
     print(f"wrote {target}")
     return 0

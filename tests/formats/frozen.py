@@ -1,7 +1,7 @@
 """Frozen states, which every later version must open (R8).
 
-A generation is a directory below ``generations``. ``script/freeze-state`` adds one, and nothing may edit it afterwards.
-It contains only text, and its keys and passwords protect nothing:
+A generation is the state of one release, in ``generations/VERSION``. ``script/freeze-state`` writes it for the release,
+and nothing may edit it afterwards. It contains only text, and its keys and passwords protect nothing:
 
 - ``state``: the state directory, with SQL dumps instead of the databases.
 - ``encrypted``: the same databases, encrypted with ``encrypted/test.key``.
@@ -29,7 +29,7 @@ _COMPRESSED_LITERAL = re.compile(r"X'(78[0-9A-F]+)'")
 
 def list_generations() -> list[Path]:
     """Return the directories of all generations, oldest first."""
-    return sorted(GENERATIONS_DIRECTORY.glob("[0-9]*"), key=lambda path: int(path.name))
+    return sorted(GENERATIONS_DIRECTORY.glob("[0-9]*"), key=lambda path: tuple(map(int, path.name.split("."))))
 
 
 def dump_database(database: Path) -> str:

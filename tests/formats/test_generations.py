@@ -11,12 +11,13 @@ from pathlib import Path
 
 import pytest
 
+from configdb_sync.common.package import __version__
 from configdb_sync.findings.store import FindingStore
 from configdb_sync.store import schema
 from configdb_sync.store.bootstrap import open_store
 from configdb_sync.store.encryption import EncryptedBytes
 from tests.formats.frozen import attach_nodes, hash_files, list_generations, thaw
-from tests.formats.scenario import DAY_SECONDS, SECRET, Master, build_generation
+from tests.formats.scenario import DAY_SECONDS, SECRET, Master
 from tests.formats.shapes import ALL_FORMATS, describe_formats, find_unversioned_changes, read_frozen_formats
 from tests.support.clocks import ManualClock
 
@@ -56,9 +57,9 @@ def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Master:
     return master
 
 
-@pytest.fixture(params=GENERATIONS, ids=lambda path: path.name)
+@pytest.fixture(params=[*GENERATIONS, None], ids=lambda path: path.name if path else "current")
 def generation(request: pytest.FixtureRequest) -> Path:
-    return Path(request.param)
+    return Path(request.param or request.getfixturevalue("current_generation"))
 
 
 def sync_without_changes(run: Master, nodes: Path) -> None:
@@ -132,14 +133,13 @@ def test_dump_loads_over_data_sources_that_have_moved_since(run: Master, tmp_pat
 
 
 @pytest.mark.slow
-def test_no_format_changes_without_a_new_version_and_generation(tmp_path: Path) -> None:
-    build_generation(tmp_path / "generation", tmp_path)
-    current, frozen = describe_formats(tmp_path / "generation", tmp_path), read_frozen_formats(GENERATIONS[-1])
+def test_no_released_format_changes_without_a_new_version(current_generation: Path, tmp_path: Path) -> None:
+    assert GENERATIONS[-1].name == __version__, "run script/freeze-state for the new release"
+    current, frozen = describe_formats(current_generation, tmp_path), read_frozen_formats(GENERATIONS[-1])
     assert find_unversioned_changes(frozen, current) == []
-    assert current == frozen, "run script/freeze-state to add a generation with the new formats"
 
     # The scenario backs up and encrypts its state, which proves nothing about an empty table.
-    statements = (tmp_path / "generation/state/configdb-sync.sql").read_text()
+    statements = (current_generation / "state/configdb-sync.sql").read_text()
     empty_tables = {
         name
         for name, table in schema.metadata.tables.items()
