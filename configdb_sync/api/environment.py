@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from configdb_sync.api.runs import SyncJob
     from configdb_sync.deploy.planning import RolloutPlan
     from configdb_sync.deploy.report import RolloutReport
-    from configdb_sync.deploy.runner import RolloutListener
+    from configdb_sync.deploy.rollout import RolloutListener
     from configdb_sync.sync.plan import Plan
     from configdb_sync.sync.report import ProgressListener, Report
     from configdb_sync.sync.run_options import Stage
@@ -245,7 +245,7 @@ class Environment:
         instead: check ``RolloutReport.exit_code``.
         """
         from configdb_sync.api import rollout
-        from configdb_sync.deploy.runner import RolloutListener
+        from configdb_sync.deploy.rollout import RolloutListener
 
         options = rollout.parse_options(
             quick=quick, task=task, batch=batch, noop=noop, together=together, redeploy=redeploy

@@ -20,7 +20,7 @@ from configdb_sync.deploy.report import (
     TaskResult,
     TransactionResult,
 )
-from configdb_sync.deploy.runner import RolloutListener
+from configdb_sync.deploy.rollout import RolloutListener
 from configdb_sync.deploy.transactions import UndeployedChangesError
 from configdb_sync.errors import (
     BusyError,

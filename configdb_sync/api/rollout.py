@@ -39,7 +39,8 @@ from configdb_sync.deploy.planning import (
 from configdb_sync.deploy.probe import CommandProbe
 from configdb_sync.deploy.quick import PLUGIN_TASKS
 from configdb_sync.deploy.report import RolloutReport
-from configdb_sync.deploy.runner import RolloutListener, RolloutRunner
+from configdb_sync.deploy.rollout import Rollout, RolloutListener
+from configdb_sync.deploy.runner import run_rollout
 from configdb_sync.deploy.services import ServiceSupervisor
 from configdb_sync.deploy.tracker import DeploymentTracker
 from configdb_sync.deploy.transactions import FuelTransactions
@@ -152,7 +153,7 @@ def deploy(
         masker = _load_masker(session, request.environment_id)
         node_services = provider.get_services(session)
         check_option_edits(session, target.finder.tracker, node_services, target.node_ids)
-        return RolloutRunner(
+        rollout = Rollout(
             target=target,
             transactions=target.transactions,
             tracker=target.finder.tracker,
@@ -165,7 +166,8 @@ def deploy(
             confirm=confirm,
             listener=listener,
             check_lock=lease.check,
-        ).run()
+        )
+        return run_rollout(rollout)
 
 
 def find_running_batch(session: Session, environment_id: int) -> list[str] | None:

@@ -18,6 +18,8 @@ PROBE_ITEM = "check:command"
 
 _STANDARD_ERROR = 2
 
+MISSING_PROBE_HINT = f"give `check` again, or go on without it with `allow_stop={PROBE_ITEM}`"
+
 
 @dataclass(frozen=True)
 class CommandProbe:
@@ -62,3 +64,9 @@ class CommandProbe:
                 with suppress(ProcessLookupError):
                     os.killpg(process.pid, signal.SIGKILL)
                 raise
+
+
+def describe_missing_probe(node_ids: Collection[str]) -> str:
+    """Return why nodes cannot pass without the command, which is never stored because it may hold a secret."""
+    nodes = format_node_ids(sorted(node_ids, key=natural_sort_key))
+    return f"the command of an earlier `check` has not succeeded for {nodes}"
