@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from configdb_sync.api.nodes import EnvironmentNodes
     from configdb_sync.api.overrides import Overrides
     from configdb_sync.api.runs import SyncJob
-    from configdb_sync.deploy.planning import RolloutPlan
+    from configdb_sync.deploy.plan import RolloutPlan
     from configdb_sync.deploy.report import RolloutReport
     from configdb_sync.deploy.rollout import RolloutListener
     from configdb_sync.sync.plan import Plan

@@ -10,7 +10,7 @@ from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.jsonvalues import ABSENT
 from configdb_sync.configdb.edits import NoSuchKeyError, NotOverriddenError
 from configdb_sync.deploy.noop import PropertyChange
-from configdb_sync.deploy.planning import Batch, ChangedKey, RolloutPlan
+from configdb_sync.deploy.plan import Batch, ChangedKey, RolloutPlan
 from configdb_sync.deploy.quick import UnknownTaskError
 from configdb_sync.deploy.report import (
     DegradedClusterError,

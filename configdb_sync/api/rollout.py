@@ -27,15 +27,8 @@ from configdb_sync.deploy.health import SETTLE_SECONDS, HealthMonitor
 from configdb_sync.deploy.journal import RolloutJournal
 from configdb_sync.deploy.new_nodes import NewNodeFinisher
 from configdb_sync.deploy.option_check import PlanOptionCheck
-from configdb_sync.deploy.planning import (
-    Batch,
-    BatchSize,
-    NodeChanges,
-    NodeCondition,
-    PlanOptions,
-    RolloutPlan,
-    build_plan,
-)
+from configdb_sync.deploy.plan import Batch, BatchSize, NodeChanges, NodeCondition, PlanOptions, RolloutPlan
+from configdb_sync.deploy.planning import build_plan
 from configdb_sync.deploy.probe import CommandProbe
 from configdb_sync.deploy.quick import PLUGIN_TASKS
 from configdb_sync.deploy.report import RolloutReport

@@ -10,7 +10,7 @@ from configdb_sync.common.jsonvalues import ABSENT, Json, find_changed_paths
 from configdb_sync.common.masking import Masker, contains_mask
 from configdb_sync.common.names import CONFIGURATION_KEY
 from configdb_sync.deploy import direct
-from configdb_sync.deploy.planning import ChangedKey, NodeChanges, NodeCondition, SecretDigests
+from configdb_sync.deploy.plan import ChangedKey, NodeChanges, NodeCondition, SecretDigests
 from configdb_sync.deploy.tracker import DeploymentTracker
 from configdb_sync.deploy.tracking import NodeKeys, add_sync
 from configdb_sync.hiera.keys import KeyPath, format_key

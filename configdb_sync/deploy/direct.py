@@ -11,7 +11,7 @@ from collections.abc import Collection, Mapping
 
 from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import CONFIGURATION_KEY, format_names
-from configdb_sync.deploy.planning import ChangedKey
+from configdb_sync.deploy.plan import ChangedKey
 from configdb_sync.hiera.keys import OPTION_PARAMETERS, KeyPath, format_key
 from configdb_sync.hiera.option_files import OPTION_FILES
 from configdb_sync.overrides.node_data import Documents

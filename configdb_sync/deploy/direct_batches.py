@@ -26,7 +26,7 @@ from configdb_sync.deploy.inspection import (
     run_probe,
 )
 from configdb_sync.deploy.journal import OpenBatch
-from configdb_sync.deploy.planning import Batch
+from configdb_sync.deploy.plan import Batch
 from configdb_sync.deploy.probe import MISSING_PROBE_HINT, PROBE_ITEM, describe_missing_probe
 from configdb_sync.deploy.report import (
     RolloutFailedError,

@@ -17,7 +17,7 @@ from configdb_sync.common.names import format_names
 from configdb_sync.common.wording import format_node_ids, group_by_line
 from configdb_sync.deploy.clusters import CONTROL_PLANE, find_weak_items, list_peers
 from configdb_sync.deploy.journal import RolloutJournal
-from configdb_sync.deploy.planning import Batch, NodeCondition
+from configdb_sync.deploy.plan import Batch, NodeCondition
 from configdb_sync.deploy.report import (
     DegradedClusterError,
     RolloutFailedError,

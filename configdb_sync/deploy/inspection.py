@@ -16,7 +16,7 @@ from configdb_sync.common.wording import group_by_line
 from configdb_sync.deploy.clusters import CONTROL_PLANE
 from configdb_sync.deploy.health import describe_stopped
 from configdb_sync.deploy.journal import OpenBatch
-from configdb_sync.deploy.planning import Batch, NodeChanges
+from configdb_sync.deploy.plan import Batch, NodeChanges
 from configdb_sync.deploy.probe import MISSING_PROBE_HINT, PROBE_ITEM, describe_missing_probe
 from configdb_sync.deploy.report import (
     RETRY_HINT,

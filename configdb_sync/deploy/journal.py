@@ -9,7 +9,7 @@ from typing import Any
 import msgspec
 import sqlalchemy as sa
 
-from configdb_sync.deploy.planning import Batch
+from configdb_sync.deploy.plan import Batch
 from configdb_sync.errors import DamagedStateError
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.overrides.service_options import ServiceOption

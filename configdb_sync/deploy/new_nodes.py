@@ -16,7 +16,7 @@ from configdb_sync.deploy.clusters import CONTROL_PLANE
 from configdb_sync.deploy.direct import find_key_obstacle
 from configdb_sync.deploy.health import HealthMonitor, describe_stopped
 from configdb_sync.deploy.journal import RolloutJournal
-from configdb_sync.deploy.planning import Batch, NodeChanges
+from configdb_sync.deploy.plan import Batch, NodeChanges
 from configdb_sync.deploy.report import RolloutFailedError
 from configdb_sync.deploy.services import ServiceSupervisor
 from configdb_sync.deploy.tracker import DeploymentTracker

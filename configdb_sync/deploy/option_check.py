@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from configdb_sync.common.masking import Masker
 from configdb_sync.common.wording import group_by_line
-from configdb_sync.deploy.planning import NodeChanges, RolloutPlan
+from configdb_sync.deploy.plan import NodeChanges, RolloutPlan
 from configdb_sync.nodes.option_descriptions import OptionQuestion
 from configdb_sync.nodes.option_survey import OptionFacts, OptionQuestions, Survey
 from configdb_sync.overrides.option_cache import update_name_problems

@@ -12,7 +12,7 @@ from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import natural_sort_key
 from configdb_sync.common.wording import format_count, format_node_ids
 from configdb_sync.deploy.noop import PropertyChange, extract_changes
-from configdb_sync.deploy.planning import Batch, RolloutPlan
+from configdb_sync.deploy.plan import Batch, RolloutPlan
 from configdb_sync.errors import ConfigDBSyncError, NodeError, UnsafeError
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.nailgun.model import MASTER_UID

@@ -10,7 +10,7 @@ from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import natural_sort_key
 from configdb_sync.deploy.health import HealthMonitor
 from configdb_sync.deploy.journal import OpenBatch
-from configdb_sync.deploy.planning import Batch, ChangedKey, NodeChanges, RolloutPlan
+from configdb_sync.deploy.plan import Batch, ChangedKey, NodeChanges, RolloutPlan
 from configdb_sync.deploy.probe import PROBE_ITEM, CommandProbe
 from configdb_sync.deploy.report import (
     RolloutReport,

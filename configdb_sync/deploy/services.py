@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 
 from configdb_sync.common.names import format_names
 from configdb_sync.deploy.hazards import ROUTING_AGENTS
-from configdb_sync.deploy.planning import Batch, NodeChanges
+from configdb_sync.deploy.plan import Batch, NodeChanges
 from configdb_sync.deploy.report import RETRY_HINT, RolloutFailedError, build_node_error, unwrap_results
 from configdb_sync.errors import BusError, NodeError, SettingsError, UnsafeError
 from configdb_sync.hiera.option_files import OPTION_FILES

@@ -12,7 +12,7 @@ from configdb_sync.deploy.inspection import (
     report_outcome,
 )
 from configdb_sync.deploy.journal import OpenBatch
-from configdb_sync.deploy.planning import Batch
+from configdb_sync.deploy.plan import Batch
 from configdb_sync.deploy.report import (
     RETRY_HINT,
     RolloutFailedError,

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.names import Note, format_names, natural_sort_key, sanitize_line
 from configdb_sync.common.wording import append_node_ids, format_count, format_node_ids, format_problems, group_by_line
-from configdb_sync.deploy.planning import Batch, ChangedKey, RolloutPlan
+from configdb_sync.deploy.plan import Batch, ChangedKey, RolloutPlan
 from configdb_sync.deploy.report import RolloutReport, TaskResult, TransactionResult
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.nailgun.model import MASTER_UID

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from configdb_sync.common.interning import intern_value
 from configdb_sync.deploy import tracking
 from configdb_sync.deploy.journal import RolloutJournal
-from configdb_sync.deploy.planning import Batch
+from configdb_sync.deploy.plan import Batch
 from configdb_sync.deploy.tracking import NodeHistory, NodeKeys
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.nailgun.model import MASTER_UID

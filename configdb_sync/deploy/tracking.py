@@ -12,7 +12,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from configdb_sync.common.names import CONFIGURATION_KEY
-from configdb_sync.deploy.planning import ChangedKey
+from configdb_sync.deploy.plan import ChangedKey
 from configdb_sync.hiera.layers import BASE_SOURCES
 from configdb_sync.overrides.states import NOT_WRITTEN, DeploymentState, KeyDeployment, OriginalLines
 from configdb_sync.sync.observations import KeyObservation, NodeObservation

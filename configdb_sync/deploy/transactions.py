@@ -13,7 +13,7 @@ from configdb_sync.common.clock import Clock
 from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import format_names
 from configdb_sync.deploy.journal import OpenBatch, RolloutJournal
-from configdb_sync.deploy.planning import Batch, NodeCondition
+from configdb_sync.deploy.plan import Batch, NodeCondition
 from configdb_sync.deploy.quick import PLUGIN_TASKS
 from configdb_sync.deploy.report import (
     RETRY_HINT,

@@ -10,7 +10,7 @@ from configdb_sync.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.common.hints import shorten_message
 from configdb_sync.common.names import natural_sort_key, sanitize_line
 from configdb_sync.common.wording import format_node_ids
-from configdb_sync.deploy.planning import describe_outage
+from configdb_sync.deploy.plan_warnings import describe_outage
 from configdb_sync.errors import (
     AccessError,
     BusError,

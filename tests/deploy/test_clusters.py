@@ -7,15 +7,8 @@ from dataclasses import replace
 import pytest
 
 from configdb_sync.deploy.clusters import find_weak_items, parse_clusters
-from configdb_sync.deploy.planning import (
-    BatchSize,
-    ChangedKey,
-    NodeChanges,
-    NodeCondition,
-    PlanOptions,
-    RolloutPlan,
-    build_plan,
-)
+from configdb_sync.deploy.plan import BatchSize, ChangedKey, NodeChanges, NodeCondition, PlanOptions, RolloutPlan
+from configdb_sync.deploy.planning import build_plan
 from configdb_sync.errors import SettingsError
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.nodes.health import HealthSample

@@ -7,7 +7,8 @@ import pytest
 from configdb_sync.common.masking import Masker
 from configdb_sync.deploy.clusters import CONTROL_PLANE
 from configdb_sync.deploy.noop import extract_changes
-from configdb_sync.deploy.planning import BatchSize, ChangedKey, NodeChanges, PlanOptions, build_plan
+from configdb_sync.deploy.plan import BatchSize, ChangedKey, NodeChanges, PlanOptions
+from configdb_sync.deploy.planning import build_plan
 from configdb_sync.deploy.text import render_rollout_plan
 from configdb_sync.errors import SettingsError
 from configdb_sync.inventory.nodes import Node

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from configdb_sync.common.masking import Masker
-from configdb_sync.deploy.planning import Batch
+from configdb_sync.deploy.plan import Batch
 from configdb_sync.deploy.report import TransactionResult, build_task_results, mask_message
 from configdb_sync.nailgun.transactions import TaskRun, TaskSummary
 

@@ -10,7 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from configdb_sync.deploy import tracking
-from configdb_sync.deploy.planning import ChangedKey
+from configdb_sync.deploy.plan import ChangedKey
 from configdb_sync.deploy.tracking import NodeHistory, NodeKeys
 from configdb_sync.overrides.states import NO_OVERRIDE
 from configdb_sync.sync.observations import KeyObservation, NodeObservation

@@ -18,7 +18,7 @@ import pytest
 from configdb_sync.api import session
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.deploy.journal import JournalEntry, OpenBatch, RolloutJournal
-from configdb_sync.deploy.planning import Batch, ChangedKey
+from configdb_sync.deploy.plan import Batch, ChangedKey
 from configdb_sync.http.transport import HttpResponse
 from configdb_sync.overrides.service_options import ServiceOption
 from configdb_sync.store.bootstrap import open_store
