@@ -242,52 +242,67 @@ class DeploymentTracker:
         if not stored_nodes:
             return {}
         transactions = nailgun.list_transactions(self.environment_id)
-        deployment_ids, next_id = [tx.id for tx in transactions if tx.is_real_deployment], get_next_id(transactions)
-        nodes = {
-            node_id: tracking.discard_after_restore(node.keys, deployment_ids, next_id)
-            if node.is_restored
-            else node.keys
-            for node_id, node in stored_nodes.items()
-        }
+        next_id = get_next_id(transactions)
+        deployment_ids = [transaction.id for transaction in transactions if transaction.is_real_deployment]
+        nodes = {node_id: node.keys for node_id, node in stored_nodes.items()}
+        for node_id, node in stored_nodes.items():
+            if node.is_restored:
+                nodes[node_id] = tracking.discard_after_restore(node.keys, deployment_ids, next_id)
         # The list of nodes is large, and no node is removed or reinstalled without a transaction.
         if any(entry.since != next_id for node in stored_nodes.values() for entry in node.keys):
             statuses = {node.uid: node.status for node in nailgun.list_nodes(self.environment_id)}
-            nodes = {
-                node_id: tuple(
-                    entry if entry.state.is_outstanding else tracking.reset_key(entry, next_id) for entry in keys
-                )
-                if statuses[node_id] in UNDEPLOYED_STATUSES
-                else keys
-                for node_id, keys in nodes.items()
-                if node_id in statuses
-            }
+            nodes = _apply_node_statuses(nodes, statuses, next_id)
         histories = self._fetch_histories(nailgun, transactions, nodes)
         return {node_id: tracking.apply_history(keys, histories[node_id]) for node_id, keys in nodes.items()}
 
     def _fetch_histories(
         self, nailgun: NailgunClient, transactions: Sequence[Transaction], nodes: Deployments
     ) -> dict[str, NodeHistory]:
-        next_id, deployments = get_next_id(transactions), [tx for tx in transactions if tx.is_real_deployment]
-        # What an open batch has deployed is decided by `deploy`, once it has looked at the services.
-        open_batch = RolloutJournal(self.database, self.environment_id).load().open_transaction
-        own = open_batch and next((tx for tx in deployments if tx.id > open_batch.previous_id), None)
-        unsettled_id = min((tx.id for tx in deployments if tx.is_running or tx is own), default=next_id)
-        histories = dict.fromkeys(nodes, NodeHistory(next_id, unsettled_id))
-        first_ids = {
-            node_id: min(entry.since or next_id for entry in open_keys)
-            for node_id, keys in nodes.items()
-            if (open_keys := [entry for entry in keys if entry.state is not DeploymentState.DEPLOYED])
-        }
+        """Return what Fuel's transactions have done on each node since its keys were synced, by node ID.
+
+        Reading a transaction's tasks is slow, so it is done only for nodes with a key that the transaction could have
+        deployed. Suppose that node 4 has a key that was synced between the transactions 11 and 12:
+
+        ===========  =======================================  ==================================
+        transaction  what it is                               in node 4's history
+        ===========  =======================================  ==================================
+        11           anything                                 nothing, and it is not read
+        12           a successful ``fuel2 env redeploy``      ``completed_id``
+        13           Deploy Changes, which skips most tasks   nothing
+        14           a running batch of ``deploy`` on node 4  ``batch_id`` and ``unsettled_id``
+        ===========  =======================================  ==================================
+        """
+        next_id = get_next_id(transactions)
+        deployments = [transaction for transaction in transactions if transaction.is_real_deployment]
+        own, own_node_ids = self._find_own_transaction(deployments)
+        # Even once our own transaction has ended, it is `deploy` that decides, after a look at the services.
+        unsettled_ids = [transaction.id for transaction in deployments if transaction.is_running or transaction is own]
+        histories = dict.fromkeys(nodes, NodeHistory(next_id, min(unsettled_ids, default=next_id)))
+
+        first_ids = _find_first_unexamined_ids(nodes, next_id)
         for transaction in deployments:
             node_ids = {node_id for node_id, first_id in first_ids.items() if first_id <= transaction.id}
-            if open_batch and transaction is own:
-                for node_id in node_ids.intersection(open_batch.batch.node_ids) if transaction.is_running else ():
+            if not node_ids or (transaction is own and not transaction.is_running):
+                continue
+            if transaction is own:
+                for node_id in node_ids.intersection(own_node_ids):
                     histories[node_id] = histories[node_id]._replace(batch_id=transaction.id)
-            elif node_ids and (transaction.is_running or transaction.has_succeeded):
-                field = "running_id" if transaction.is_running else "completed_id"
+            elif transaction.is_running:
                 for node_id in _find_completely_deployed(nailgun, transaction, node_ids):
-                    histories[node_id] = histories[node_id]._replace(**{field: transaction.id})
+                    histories[node_id] = histories[node_id]._replace(running_id=transaction.id)
+            elif transaction.has_succeeded:
+                for node_id in _find_completely_deployed(nailgun, transaction, node_ids):
+                    histories[node_id] = histories[node_id]._replace(completed_id=transaction.id)
         return histories
+
+    def _find_own_transaction(self, deployments: Sequence[Transaction]) -> tuple[Transaction | None, list[str]]:
+        """Return the transaction of the open batch of ``deploy``, if there is one, and that batch's nodes."""
+        request = RolloutJournal(self.database, self.environment_id).load().open_transaction
+        if request is None:
+            return None, []
+        # The journal's own ID will not do. It may be missing, and from Fuel 9.1 on it is that of a parent.
+        later = (transaction for transaction in deployments if transaction.id > request.previous_id)
+        return next(later, None), request.batch.node_ids
 
     def _update(self, node_ids: Collection[str], update: Callable[[str, NodeKeys], NodeKeys]) -> None:
         self._update_nodes(node_ids, lambda node_id, node: replace(node, keys=update(node_id, node.keys)))
@@ -317,6 +332,27 @@ def find_first_usable_id(transactions: Sequence[Transaction], stage: Stage | Non
     # The later graphs of a transaction wait as "pending". Fuel 9.0 may also call the one that runs so.
     started = [entry for entry in running if entry.status == "running"]
     return (started[-1] if started else running[0]).id
+
+
+def _find_first_unexamined_ids(nodes: Deployments, next_id: int) -> dict[str, int]:
+    """Return the first transaction that could change the state of a key, by ID of the nodes that have such a key."""
+    first_ids = {}
+    for node_id, keys in nodes.items():
+        # The key of a quick rollout counts too, because a complete deployment removes that mark.
+        if open_keys := [entry for entry in keys if entry.state is not DeploymentState.DEPLOYED]:
+            first_ids[node_id] = min(entry.since or next_id for entry in open_keys)
+    return first_ids
+
+
+def _apply_node_statuses(nodes: Deployments, statuses: Mapping[str, str], next_id: int) -> dict[str, NodeKeys]:
+    """Drop the nodes that Nailgun no longer has. On one that is being installed again, no key is deployed."""
+    remaining = {node_id: keys for node_id, keys in nodes.items() if node_id in statuses}
+    for node_id, keys in remaining.items():
+        if statuses[node_id] in UNDEPLOYED_STATUSES:
+            remaining[node_id] = tuple(
+                entry if entry.state.is_outstanding else tracking.reset_key(entry, next_id) for entry in keys
+            )
+    return remaining
 
 
 def _find_completely_deployed(nailgun: NailgunClient, transaction: Transaction, node_ids: set[str]) -> Iterator[str]:

@@ -49,18 +49,32 @@ def add_sync(keys: NodeKeys, observation: NodeObservation, stage: Stage | None, 
         if old is not None and _was_removed_by_task(old, observed):
             old = replace(old, digest=observed.digest)
         if old is None or old.digest != observed.digest or observation.is_new or _was_lost(observed, stage):
-            former_options = observed.former_options.union(*((old.options, old.dropped_options) if old else ()))
-            entry = KeyDeployment(observed.key, observed.digest, observed.is_removed, options=observed.options)
-            # Fuel rewrites files throughout a first deployment, so the same override may be written several times.
-            was_initial = old is not None and old.is_initial and old.digest in {observed.digest, NOT_WRITTEN}
-            entry = replace(entry, is_initial=bool(observed.options) and (observation.is_new or was_initial))
-            entry = reset_key(replace(entry, dropped_options=former_options - observed.options), since)
+            entry = reset_key(_build_entry(old, observed, is_new_node=observation.is_new), since)
             new_keys.append(entry if stage else _follow_original_lines(old, entry, observed))
         elif stage is Stage.PRE and since is not None and old.state.is_outstanding:
+            # The stage has seen the override in place, so the transaction that runs the stage can deploy it.
             new_keys.append(reset_key(old, min(since, old.since or since)))
         else:
             new_keys.append(old)
     return tuple(new_keys)
+
+
+def _build_entry(old: KeyDeployment | None, observed: KeyObservation, *, is_new_node: bool) -> KeyDeployment:
+    """Return the entry for a key that has changed in the files. ``old`` is its previous one, if any."""
+    former_options, is_initial = observed.former_options, is_new_node
+    if old is not None:
+        # An option stays in the service's file until a rollout removes it, however often the key changes before.
+        former_options |= old.options | old.dropped_options
+        # Fuel rewrites files throughout a first deployment, so the same override may be written several times.
+        is_initial |= old.is_initial and old.digest in {observed.digest, NOT_WRITTEN}
+    return KeyDeployment(
+        observed.key,
+        observed.digest,
+        observed.is_removed,
+        options=observed.options,
+        dropped_options=former_options - observed.options,
+        is_initial=is_initial and bool(observed.options),
+    )
 
 
 def _follow_original_lines(old: KeyDeployment | None, entry: KeyDeployment, observed: KeyObservation) -> KeyDeployment:
@@ -102,6 +116,7 @@ def apply_history(keys: NodeKeys, history: NodeHistory) -> NodeKeys:
 
 
 def _apply_history_to_key(entry: KeyDeployment, history: NodeHistory) -> KeyDeployment:
+    # Any transaction may have written the override to a service's file, even one that has failed.
     if entry.since != history.next_id:
         entry = replace(entry, original_lines=None)
     # A restored master has lost transactions, and uses their IDs again.
