@@ -7,7 +7,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
 
 from configdb_sync.api.arguments import Key, Level, Names, parse_level, parse_names
-from configdb_sync.api.override_manager import open_manager
+from configdb_sync.api.override_access import open_editor, open_view
 from configdb_sync.api.session import Session
 from configdb_sync.common.jsonvalues import ABSENT, Document, Json
 from configdb_sync.common.names import BOOKKEEPING_DATA_SOURCE, LevelPath
@@ -18,11 +18,11 @@ from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory.keys import parse_key
 from configdb_sync.inventory.nodes import UnknownNodeError
 from configdb_sync.overrides import raw_edits
-from configdb_sync.overrides.manager import OverrideManager
-from configdb_sync.overrides.raw_documents import RawDocuments, RawResult
+from configdb_sync.overrides.raw_documents import RawDocuments, RawEditor, RawResult
 from configdb_sync.overrides.rules import NO_RULES, DamagedRulesError
 from configdb_sync.overrides.secrets import mask_bookkeeping
 from configdb_sync.overrides.validation import Secret, check_value, unwrap_value
+from configdb_sync.overrides.view import OverrideView
 
 _DOCUMENT_KINDS = (VALUES, OVERRIDES)
 
@@ -56,7 +56,7 @@ class Config:
         path = () if key is None else parse_key(key)
         _check_document_kind(kind)
         with self._open_documents() as documents:
-            client = documents.manager.storage.client
+            client = documents.view.storage.client
             address = documents.locate(documents.resolve_levels(parse_level(level), allow_new=True), data_source)
             document = (
                 changes.read_document(client, address, kind)
@@ -68,7 +68,7 @@ class Config:
             except edits.NoSuchKeyError as error:
                 documents.resolve_levels(parse_level(level))  # If the node does not exist, raise that error instead.
                 raise changes.add_location_to_error(error, address) from None
-            return value if show_secrets else _mask_value(documents.manager, address, document, path)
+            return value if show_secrets else _mask_value(documents.view, address, document, path)
 
     def get_with_levels(
         self, data_source: str, key: Key | None = None, *, level: Level = None, show_secrets: bool = True
@@ -77,13 +77,11 @@ class Config:
         path = () if key is None else parse_key(key)
         with self._open_documents() as documents:
             address = documents.locate(documents.resolve_levels(parse_level(level), allow_new=True), data_source)
-            values_and_origins = documents.manager.storage.client.lookup(
-                address.env, address.levels, address.definition
-            )
+            values_and_origins = documents.view.storage.client.lookup(address.env, address.levels, address.definition)
             document = {name: value for name, (value, _) in values_and_origins.items()}
             value = edits.get_value(document, path)
             if not show_secrets:
-                value = _mask_value(documents.manager, address, document, path)
+                value = _mask_value(documents.view, address, document, path)
         if path:
             return {format_key(path): (value, values_and_origins[path[0]][1])}
         origins = [origin for _, origin in values_and_origins.values()]
@@ -108,7 +106,7 @@ class Config:
         dry_run: bool = False,
     ) -> RawResult:
         """Set one of a level's values, or all of them if ``key`` is None. See ``override`` for the options."""
-        with self._open_documents(lock=not dry_run) as documents, _add_new_node_hint():
+        with self._edit_documents(dry_run=dry_run) as documents, _add_new_node_hint():
             level_paths = _resolve_target_levels(documents, level, new_node=new_node)
             return _write_assignments(
                 documents,
@@ -119,7 +117,6 @@ class Config:
                 reason=reason,
                 new_key=new_key,
                 change_type=change_type,
-                dry_run=dry_run,
             )
 
     def delete(
@@ -135,11 +132,9 @@ class Config:
         """Delete one of a level's values, or all of them."""
         _require_key_or_all_keys(VALUES, has_key=key is not None, all_keys=all_keys)
         path = None if key is None else parse_key(key)
-        with self._open_documents(lock=not dry_run) as documents:
+        with self._edit_documents(dry_run=dry_run) as documents:
             (levels,) = _resolve_target_levels(documents, level, new_node=not documents.can_list_levels)
-            return raw_edits.delete_value(
-                documents, documents.locate(levels, data_source), path, reason=reason, dry_run=dry_run
-            )
+            return raw_edits.delete_value(documents, documents.locate(levels, data_source), path, reason=reason)
 
     def override(
         self,
@@ -167,7 +162,7 @@ class Config:
             dry_run: Validate and return the result, but change nothing.
         """
         pairs = list(values.items()) if isinstance(values, Mapping) else values
-        with self._open_documents(lock=not dry_run) as documents, _add_new_node_hint():
+        with self._edit_documents(dry_run=dry_run) as documents, _add_new_node_hint():
             level_paths = _resolve_target_levels(documents, level, node, role, new_node=new_node)
             return _write_assignments(
                 documents,
@@ -178,7 +173,6 @@ class Config:
                 reason=reason,
                 new_key=new_key,
                 change_type=change_type,
-                dry_run=dry_run,
             )
 
     def remove_override(
@@ -197,17 +191,19 @@ class Config:
         if all_keys:
             _require_data_source(data_source)
         key_paths = [parse_key(key) for key in keys] or [()]
-        with self._open_documents(lock=not dry_run) as documents:
+        with self._edit_documents(dry_run=dry_run) as documents:
             level_paths = _resolve_target_levels(documents, level, node, role, new_node=not documents.can_list_levels)
-            return raw_edits.remove_overrides(
-                documents, level_paths, data_source, key_paths, reason=reason, dry_run=dry_run
-            )
+            return raw_edits.remove_overrides(documents, level_paths, data_source, key_paths, reason=reason)
 
     @contextmanager
-    def _open_documents(self, *, lock: bool = False) -> Iterator[RawDocuments]:
-        """Yield the environment's raw documents. ``lock`` holds the environment's lock meanwhile, for writing."""
-        with open_manager(self.session, self.environment_id, lock=lock) as manager:
-            yield RawDocuments(manager)
+    def _open_documents(self) -> Iterator[RawDocuments]:
+        with open_view(self.session, self.environment_id) as view:
+            yield RawDocuments(view)
+
+    @contextmanager
+    def _edit_documents(self, *, dry_run: bool) -> Iterator[RawEditor]:
+        with open_editor(self.session, self.environment_id, dry_run=dry_run) as editor:
+            yield RawEditor(editor)
 
 
 def _require_data_source(data_source: str | None) -> str:
@@ -238,22 +234,22 @@ def _require_key_or_all_keys(kind: str, *, has_key: bool, all_keys: bool) -> Non
         raise SettingsError("give either `key` or `all_keys`", hint=f"`all_keys` selects all {kind} of this level")
 
 
-def _mask_value(manager: OverrideManager, address: DocumentAddress, document: Document, path: KeyPath) -> Json:
+def _mask_value(view: OverrideView, address: DocumentAddress, document: Document, path: KeyPath) -> Json:
     """Return the value at ``path`` with secrets masked. Raises ``DamagedRulesError``: any value might be sensitive."""
     if address.data_source != BOOKKEEPING_DATA_SOURCE:
-        masker = manager.load_masker(manager.storage.read_rules_for_levels([address.levels]), address.levels)
+        masker = view.load_masker(view.storage.read_rules_for_levels([address.levels]), address.levels)
         return masker.with_secrets_in([document]).mask(path, edits.get_value(document, path))
     rule_set = NO_RULES
     with suppress(DamagedRulesError):  # Damaged rules must stay readable, so that they can be repaired.
-        rule_set = manager.storage.read_rules()
-    return edits.get_value(mask_bookkeeping(document, manager.load_masker(rule_set, address.levels)), path)
+        rule_set = view.storage.read_rules()
+    return edits.get_value(mask_bookkeeping(document, view.load_masker(rule_set, address.levels)), path)
 
 
 def _resolve_target_levels(
     documents: RawDocuments, level: Level, node: Names | None = None, role: Names | None = None, *, new_node: bool
 ) -> list[LevelPath]:
     """Return the path of ``level``, or the paths of the selected nodes. ``new_node`` accepts unknown nodes."""
-    inventory = documents.manager.inventory
+    inventory = documents.view.inventory
     names, roles = parse_names(node, "node"), parse_names(role, "role")
     if not names and not roles:
         return [documents.resolve_levels(parse_level(level), allow_new=new_node)]
@@ -265,7 +261,7 @@ def _resolve_target_levels(
 
 
 def _write_assignments(
-    documents: RawDocuments,
+    documents: RawEditor,
     level_paths: Sequence[LevelPath],
     data_source: str | None,
     kind: str,
@@ -274,7 +270,6 @@ def _write_assignments(
     reason: str | None,
     new_key: bool,
     change_type: bool,
-    dry_run: bool,
 ) -> RawResult:
     """Write ``(key, value)`` pairs to the values or overrides (``kind``) at each of the levels."""
     if not pairs:
@@ -290,9 +285,7 @@ def _write_assignments(
                 raise SettingsError("a whole data source cannot be combined with keys", hint="give only one of them")
             source = _require_data_source(data_source)
             check_value((source,), value)
-            return raw_edits.replace_documents(
-                documents, level_paths, source, kind, value, reason=reason, dry_run=dry_run
-            )
+            return raw_edits.replace_documents(documents, level_paths, source, kind, value, reason=reason)
         path = parse_key(key)
         assignments.append(raw_edits.Assignment(path, *unwrap_value(path, value)))
     return raw_edits.set_keys(
@@ -304,5 +297,4 @@ def _write_assignments(
         new_key=new_key,
         change_type=change_type,
         reason=reason,
-        dry_run=dry_run,
     )

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field, replace
 from datetime import timedelta
 
 from configdb_sync.api.arguments import Level, parse_level
-from configdb_sync.api.override_manager import build_manager, open_manager
+from configdb_sync.api.override_access import build_view, open_editor, open_view
 from configdb_sync.api.session import Session
 from configdb_sync.common.names import MAX_NAME_LENGTH
 from configdb_sync.configdb.model import OVERRIDES, VALUES, DocumentAddress, DocumentVersion
@@ -27,7 +27,7 @@ from configdb_sync.history.undo import NoSuchEntryError, find_change, undo_chang
 from configdb_sync.history.versions import DocumentVersions, VersionDiff
 from configdb_sync.http.session import NO_RETRIES
 from configdb_sync.overrides.expiry import parse_duration
-from configdb_sync.overrides.raw_documents import RawDocuments, RawResult, check_not_bookkeeping
+from configdb_sync.overrides.raw_documents import RawDocuments, RawEditor, RawResult, check_not_bookkeeping
 from configdb_sync.store.runs import RunStore
 
 LAST = "last"
@@ -117,8 +117,8 @@ class History:
         revision = _parse_number_or_last(entry_id, "change", f"{hint}; see `configdb-sync history list`")
         environment_id = self.get_default_environment_id()
         session = self.session.for_environment(environment_id)
-        with open_manager(session, environment_id, lock=not dry_run) as manager:
-            return undo_change(RawDocuments(manager), revision, reason=reason, dry_run=dry_run)
+        with open_editor(session, environment_id, dry_run=dry_run) as editor:
+            return undo_change(RawEditor(editor), revision, reason=reason)
 
     def document(self, data_source: str, *, level: Level = None, values: bool = False) -> DocumentHistory:
         """Return the versions of a data source's overrides, or of its values. They include other tools' writes."""
@@ -140,11 +140,11 @@ class History:
         """Return an environment's changes with secrets masked, the newest first."""
         session = self.session.for_environment(environment_id)
         with session.open_client(policy=NO_RETRIES) as client:
-            manager = build_manager(session, client, environment_id)
-            rule_set = manager.read_rules()
+            view = build_view(session, client, environment_id)
+            rule_set = view.read_rules()
             if not rule_set.history:
                 return []
-            masker = manager.load_masker(rule_set)
+            masker = view.load_masker(rule_set)
         return [ChangeEntry.from_change(environment_id, change, masker) for change in reversed(rule_set.history)]
 
     def _read_run_details(self, run_id: str) -> RunDetails:
@@ -159,10 +159,10 @@ class History:
 
     def _read_change_details(self, environment_id: int, revision: int) -> ChangeDetails:
         session = self.session.for_environment(environment_id)
-        with open_manager(session, environment_id) as manager:
-            rule_set = manager.read_rules()
-            change, masker = find_change(rule_set, revision), manager.load_masker(rule_set)
-            return read_change_details(RawDocuments(manager), change, masker)
+        with open_view(session, environment_id) as view:
+            rule_set = view.read_rules()
+            change, masker = find_change(rule_set, revision), view.load_masker(rule_set)
+            return read_change_details(RawDocuments(view), change, masker)
 
 
 @dataclass(frozen=True)
@@ -192,13 +192,13 @@ class DocumentHistory:
     @contextmanager
     def _open_versions(self, *, show_secrets: bool = False) -> Iterator[DocumentVersions]:
         session = replace(self.session, show_secrets=show_secrets)
-        with open_manager(session, self.environment_id) as manager:
-            documents = RawDocuments(manager)
+        with open_view(session, self.environment_id) as view:
+            documents = RawDocuments(view)
             # A node that has been forgotten still has versions.
             address = documents.locate(
                 documents.resolve_levels(parse_level(self.level), allow_new=True), self.data_source
             )
-            yield DocumentVersions(manager, address, self.kind)
+            yield DocumentVersions(view, address, self.kind)
 
 
 def _parse_number_or_last(entry_id: str | int, noun: str, hint: str = "give a number, or `last`") -> int | None:

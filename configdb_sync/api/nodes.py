@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from configdb_sync.api.arguments import Names, parse_names, parse_selection
-from configdb_sync.api.override_manager import open_manager
+from configdb_sync.api.override_access import open_editor, open_view
 from configdb_sync.api.session import Session
 from configdb_sync.api.sources import find_last_source, get_provider, list_nailgun_nodes
 from configdb_sync.api.tracking import is_deleted_in_fuel
@@ -19,10 +19,11 @@ from configdb_sync.findings.store import FindingStore
 from configdb_sync.inventory.discovery import iter_environment_ids
 from configdb_sync.inventory.nodes import Inventory, Node, UnknownNodeError
 from configdb_sync.overrides import edits
-from configdb_sync.overrides.manager import ChangeRequest, OverrideManager
+from configdb_sync.overrides.editor import ChangeRequest
 from configdb_sync.overrides.node_data import RawAddress
 from configdb_sync.overrides.results import ChangeResult, OverrideStatus
 from configdb_sync.overrides.rules import Scope
+from configdb_sync.overrides.view import OverrideView
 from configdb_sync.sync.forget import ExistingNodes, ForgetResult, RemovedNodeCleaner
 
 
@@ -81,10 +82,10 @@ class EnvironmentNodes:
 
     def show(self, name: str | int, *, show_secrets: bool = False) -> NodeDetails:
         """Return a node with its hierarchy and overrides, whose values are masked unless ``show_secrets`` is set."""
-        with open_manager(replace(self.session, show_secrets=show_secrets), self.environment_id) as manager:
-            node = manager.inventory.resolve(*parse_names(name, "node"))
-            hierarchy = next((data.hierarchy for data in manager.read_nodes([node], keys=())), ())
-            return NodeDetails(_build_known_node(node, manager.inventory), hierarchy, manager.list_overrides([node]))
+        with open_view(replace(self.session, show_secrets=show_secrets), self.environment_id) as view:
+            node = view.inventory.resolve(*parse_names(name, "node"))
+            hierarchy = next((data.hierarchy for data in view.read_nodes([node], keys=())), ())
+            return NodeDetails(_build_known_node(node, view.inventory), hierarchy, view.list_overrides([node]))
 
     def replace(
         self,
@@ -103,17 +104,17 @@ class EnvironmentNodes:
         Raises ``NoSuchRuleError`` if ``old`` has no rules, and ``RuleConflictError`` if ``new`` has a different rule
         on one of their keys.
         """
-        with open_manager(self.session, self.environment_id, lock=not dry_run) as manager:
-            old_id, new_id = (manager.inventory.resolve_id(*parse_names(name, "node")) for name in (old, new))
+        with open_editor(self.session, self.environment_id, dry_run=dry_run) as editor:
+            old_id, new_id = (editor.inventory.resolve_id(*parse_names(name, "node")) for name in (old, new))
             if old_id == new_id:
                 raise SettingsError(f"node {old_id} cannot replace itself", hint="name two different nodes")
-            if not new_node and all(node.id != new_id for node in manager.inventory.nodes):
+            if not new_node and all(node.id != new_id for node in editor.inventory.nodes):
                 raise UnknownNodeError(f"there is no node {new_id}", hint="pass `new_node` if it will be added later")
-            raw_overrides = _list_raw_overrides(manager, old_id)
+            raw_overrides = _list_raw_overrides(editor, old_id)
             scopes = Scope("node", old_id), Scope("node", new_id)
             request = ChangeRequest("replace", lambda rule_set: edits.move_rules(rule_set, *scopes), reason)
             try:
-                return Replacement(manager.change(request, dry_run=dry_run), raw_overrides)
+                return Replacement(editor.change(request), raw_overrides)
             except edits.NoSuchRuleError as error:
                 if raw_overrides:
                     raise replace(error, hint=_format_raw_overrides_warning(raw_overrides)) from None
@@ -133,11 +134,11 @@ class EnvironmentNodes:
         if remove_overrides and not remove:
             raise SettingsError("`remove_overrides` needs `remove`", hint="add `remove`")
         with (
-            open_manager(self.session, self.environment_id, lock=remove) as manager,
+            open_editor(self.session, self.environment_id, dry_run=not remove) as editor,
             closing(self.session.open_database()) as database,
         ):
             # List the existing nodes under the lock, because the previous lock holder may have added some.
-            cleaner = RemovedNodeCleaner(manager, database, self._list_existing_nodes())
+            cleaner = RemovedNodeCleaner(editor, database, self._list_existing_nodes())
             if not remove:
                 return cleaner.find(names)
             result = cleaner.forget(names, remove_overrides=remove_overrides)
@@ -181,13 +182,13 @@ def _build_known_node(node: Node, inventory: Inventory) -> KnownNode:
     return KnownNode(**vars(node), is_missing=node.id in inventory.missing_ids)
 
 
-def _list_raw_overrides(manager: OverrideManager, node_id: str) -> list[RawAddress]:
+def _list_raw_overrides(view: OverrideView, node_id: str) -> list[RawAddress]:
     """Return the addresses of a node's raw overrides, even if the node no longer exists."""
-    inventory, addresses = manager.inventory, manager.inventory.addresses
+    inventory, addresses = view.inventory, view.inventory.addresses
     node_level = addresses.node_level, addresses.get_level_value(node_id, None)
     level_paths = [node.levels for node in inventory.nodes if node.id == node_id]
     level_paths += [path for path in inventory.vacant_levels if path[-1] == node_level]
-    return [override.address for path in level_paths for override in manager.storage.read_raw_overrides(path)]
+    return [override.address for path in level_paths for override in view.storage.read_raw_overrides(path)]
 
 
 def _format_raw_overrides_warning(addresses: Sequence[RawAddress]) -> str:

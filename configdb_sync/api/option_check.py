@@ -94,7 +94,7 @@ class OptionChecker:
     def check_and_change(self, change: Callable[..., ResultT], *, dry_run: bool) -> ResultT:
         """Call ``change(dry_run=...)``, and add the warnings about its options and their old values to the result.
 
-        Once the nodes have replied, ``change`` also gets the ``secret_options`` for its ``OverrideManager``.
+        Once the nodes have replied, ``change`` also gets the ``secret_options`` for its ``OverrideEditor``.
         Raises ``InvalidRuleError``, before anything is stored, if a service rejects a new value.
         """
         # The nodes are asked about a dry run, because a stage would have to wait for the lock of the real change.

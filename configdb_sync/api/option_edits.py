@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from configdb_sync.api.override_manager import open_manager
+from configdb_sync.api.override_access import open_view
 from configdb_sync.api.session import Session
 from configdb_sync.deploy.changes import ChangeFinder
 from configdb_sync.deploy.journal import RolloutJournal
@@ -32,10 +32,10 @@ def check_option_edits(
     if not options or not (nailgun := session.connect_nailgun(fail_fast=True)):
         return
     environment_id, database = tracker.environment_id, tracker.database
-    with nailgun, open_manager(session, environment_id) as manager:
+    with nailgun, open_view(session, environment_id) as view:
         journal = RolloutJournal(database, environment_id)
         transactions = FuelTransactions(nailgun, environment_id, journal, session.clock)
-        finder = OptionEditFinder(ChangeFinder(tracker, None, nailgun), manager, transactions, services)
+        finder = OptionEditFinder(ChangeFinder(tracker, None, nailgun), view, transactions, services)
         edits = finder.find(tracked, options)
     if edits:
         tracker.mark_undeployed({(edit.node_id, edit.entry.key, edit.entry.digest) for edit in edits})

@@ -19,6 +19,7 @@ from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.inventory.keys import parse_key
 from configdb_sync.inventory.nodes import AmbiguousNodeError, UnknownNodeError
 from configdb_sync.overrides import export
+from configdb_sync.overrides.editor import ChangeRequest, OverrideEditor
 from configdb_sync.overrides.expiry import parse_expiry
 from configdb_sync.overrides.file import (
     Entry,
@@ -33,7 +34,6 @@ from configdb_sync.overrides.file import (
     parse_file,
 )
 from configdb_sync.overrides.file_edit import FileEdit
-from configdb_sync.overrides.manager import ChangeRequest, OverrideManager
 from configdb_sync.overrides.node_data import RawOverride
 from configdb_sync.overrides.openstack_config import list_superseded_keys
 from configdb_sync.overrides.rendering import render
@@ -41,6 +41,7 @@ from configdb_sync.overrides.results import ApplyResult, ExportResult
 from configdb_sync.overrides.rules import NO_RULES, Rule, RuleSet, Scope
 from configdb_sync.overrides.service_options import restore_spelling
 from configdb_sync.overrides.validation import InvalidRuleError, Proposal, check_reason, check_target, check_value
+from configdb_sync.overrides.view import OverrideView
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -89,33 +90,33 @@ def check_overrides_file(file: OverridesFile) -> None:
                 )
 
 
-def export_overrides_file(manager: OverrideManager, name: str | None) -> ExportResult:
+def export_overrides_file(view: OverrideView, name: str | None) -> ExportResult:
     """Return all rules as an overrides file; see ``Overrides.export``."""
     name = f"export-{generate_run_id()[-12:]}" if name is None else name
     check_name(name)
-    rule_set = manager.read_rules()
+    rule_set = view.read_rules()
     rules = rule_set.rules
-    nodes = list(manager.read_nodes(manager.inventory.nodes, {rule.key[0] for rule in rules}))
+    nodes = list(view.read_nodes(view.inventory.nodes, {rule.key[0] for rule in rules}))
     # A value's label may be in another rule, or on any node.
-    documents = (document for data in nodes for document in render(data, rules, manager.now).effective.values())
-    variables_by_rule = export.assign_secret_variables(rules, manager.load_masker(rule_set).with_secrets_in(documents))
-    proposals = [export.build_proposal_to_recreate(rule, rules, nodes, manager.now) for rule in rules]
+    documents = (document for data in nodes for document in render(data, rules, view.now).effective.values())
+    variables_by_rule = export.assign_secret_variables(rules, view.load_masker(rule_set).with_secrets_in(documents))
+    proposals = [export.build_proposal_to_recreate(rule, rules, nodes, view.now) for rule in rules]
     entries = tuple(export.build_entry(proposal, variables_by_rule.get(proposal.rule)) for proposal in proposals)
     content = FileContent(
-        version=1, name=name, environment=manager.storage.environment_id, complete=True, overrides=entries
+        version=1, name=name, environment=view.storage.environment_id, complete=True, overrides=entries
     )
-    overrides = [status.override for status in manager.list_overrides()]
+    overrides = [status.override for status in view.list_overrides()]
     return ExportResult(
         text=format_file(content),
         rules=rules,
-        variables={variable: rule for rule, variable in variables_by_rule.items() if not rule.is_expired(manager.now)},
+        variables={variable: rule for rule, variable in variables_by_rule.items() if not rule.is_expired(view.now)},
         omitted=tuple(override.address for override in overrides if isinstance(override, RawOverride)),
     )
 
 
-def apply_overrides_file(manager: OverrideManager, file: OverridesFile, options: ApplyOptions) -> ApplyResult:
+def apply_overrides_file(editor: OverrideEditor, file: OverridesFile, options: ApplyOptions) -> ApplyResult:
     """Set the rules of a file in one change; see ``Overrides.apply``."""
-    file_edit, expired_keys = _build_file_edit(manager, file, options)
+    file_edit, expired_keys = _build_file_edit(editor, file, options)
     old_rule_set = NO_RULES
 
     def apply_to_rules(rule_set: RuleSet) -> list[Rule | Proposal]:
@@ -123,16 +124,16 @@ def apply_overrides_file(manager: OverrideManager, file: OverridesFile, options:
         old_rule_set = rule_set
         return file_edit.apply(rule_set, prune=options.prune)
 
-    raw_addresses = manager.storage.list_raw_addresses(manager.inventory) if file.content.complete else ()
+    raw_addresses = editor.storage.list_raw_addresses(editor.inventory) if file.content.complete else ()
     request = ChangeRequest("apply", apply_to_rules, options.reason, replace_damaged=options.force)
     if not options.force:
         request = replace(request, check=file_edit.check_takeovers)
-    result = manager.change(request, dry_run=options.dry_run)
+    result = editor.change(request)
     undeclared_rules = () if options.prune else file_edit.find_undeclared(old_rule_set)
     unmanaged_rules = file_edit.find_unmanaged(old_rule_set)
     if file.is_openstack_config:
         undeclared_rules, unmanaged_rules = (), ()  # Such files add up, so none of them lacks a rule.
-    has_other_rules = any(not rule.is_expired(manager.now) for rule in (*undeclared_rules, *unmanaged_rules))
+    has_other_rules = any(not rule.is_expired(editor.now) for rule in (*undeclared_rules, *unmanaged_rules))
     is_changed = result.replaced_damaged or (result.change is not None and file_edit.is_difference(result.change))
     return ApplyResult(
         **vars(result),
@@ -147,33 +148,33 @@ def apply_overrides_file(manager: OverrideManager, file: OverridesFile, options:
 
 
 def _build_file_edit(
-    manager: OverrideManager, file: OverridesFile, options: ApplyOptions
+    editor: OverrideEditor, file: OverridesFile, options: ApplyOptions
 ) -> tuple[FileEdit, tuple[KeyPath, ...]]:
     """Resolve node names and references. Return the edit, and the keys of the entries that have expired."""
-    scopes = _resolve_file_scopes(manager, file, options)
+    scopes = _resolve_file_scopes(editor, file, options)
     proposals, expiry_by_rule_id, expired_keys = [], {}, []
     for index, entry in enumerate(file.content.overrides):
         with add_location_to_errors(file.path, index):
             key = parse_key(entry.key)
             expires_at = None if entry.until is None else parse_expiry(entry.until)
-            if expires_at and expires_at <= manager.now:
+            if expires_at and expires_at <= editor.now:
                 expired_keys.append(key)
                 # The node and the secret of an expired entry may be long gone.
                 with suppress(UnknownNodeError, AmbiguousNodeError):
                     is_temporary = True
-                    expiry_by_rule_id[_resolve_scope(manager, entry), key, is_temporary] = expires_at
+                    expiry_by_rule_id[_resolve_scope(editor, entry), key, is_temporary] = expires_at
                 continue
             if index not in options.resolved_values:
                 directory = file.path.parent if file.path else Path()
                 options.resolved_values[index] = _resolve_value(entry, key, file.spellings.get(index), directory)
             value, sensitive = options.resolved_values[index]
             rule = Rule(
-                scope=_resolve_scope(manager, entry),
+                scope=_resolve_scope(editor, entry),
                 key=key,
                 value=value,
                 remove=entry.remove,
-                author=manager.author,
-                created_at=manager.now,
+                author=editor.author,
+                created_at=editor.now,
                 expires_at=expires_at,
                 manager=file.content.name,
                 sensitive=sensitive,
@@ -194,10 +195,10 @@ def _build_file_edit(
         superseded_ids = {
             replace(item.rule, key=key).id for item in proposals for key in list_superseded_keys(item.rule.key)
         }
-    return FileEdit(file.content.name, proposals, expiry_by_rule_id, manager.now, superseded_ids), tuple(expired_keys)
+    return FileEdit(file.content.name, proposals, expiry_by_rule_id, editor.now, superseded_ids), tuple(expired_keys)
 
 
-def _resolve_file_scopes(manager: OverrideManager, file: OverridesFile, options: ApplyOptions) -> list[Scope]:
+def _resolve_file_scopes(view: OverrideView, file: OverridesFile, options: ApplyOptions) -> list[Scope]:
     """Return the scopes for an openstack-config file, and none for an overrides file. Raises ``SettingsError``."""
     has_scope = options.all_nodes or options.node is not None or options.role is not None
     if not file.is_openstack_config:
@@ -216,11 +217,11 @@ def _resolve_file_scopes(manager: OverrideManager, file: OverridesFile, options:
             "an openstack-config file has no unique name, so `prune` could remove the rules of another file",
             hint="leave out `prune`, and unset the rules that you no longer want",
         )
-    return resolve_scopes(manager.inventory, options.node, options.role, all_nodes=options.all_nodes)
+    return resolve_scopes(view.inventory, options.node, options.role, all_nodes=options.all_nodes)
 
 
-def _resolve_scope(manager: OverrideManager, entry: Entry) -> Scope:
-    (scope,) = resolve_scopes(manager.inventory, entry.node, entry.role, all_nodes=entry.all)
+def _resolve_scope(view: OverrideView, entry: Entry) -> Scope:
+    (scope,) = resolve_scopes(view.inventory, entry.node, entry.role, all_nodes=entry.all)
     return scope
 
 

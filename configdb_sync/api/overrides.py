@@ -11,13 +11,13 @@ from typing import TypedDict, Unpack
 
 from configdb_sync.api.arguments import Key, Names, parse_names, resolve_scopes
 from configdb_sync.api.option_check import OptionChecker, ResultT
+from configdb_sync.api.override_access import open_editor, open_view
 from configdb_sync.api.override_file import (
     ApplyOptions,
     apply_overrides_file,
     export_overrides_file,
     read_overrides_file,
 )
-from configdb_sync.api.override_manager import open_manager
 from configdb_sync.api.session import Session
 from configdb_sync.api.tracking import refresh_deployments
 from configdb_sync.common.jsonvalues import ABSENT, Json
@@ -28,9 +28,9 @@ from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.inventory.keys import parse_key
 from configdb_sync.overrides import edits
+from configdb_sync.overrides.editor import ChangeRequest, OverrideEditor
 from configdb_sync.overrides.expiry import format_time, parse_duration, parse_expiry
 from configdb_sync.overrides.file import OverridesFile
-from configdb_sync.overrides.manager import ChangeRequest, OverrideManager
 from configdb_sync.overrides.node_data import RawOverride
 from configdb_sync.overrides.raw_documents import RawDocuments
 from configdb_sync.overrides.results import ApplyResult, ChangeResult, ExportResult, OverrideStatus
@@ -109,9 +109,9 @@ class Overrides:
         if not assignments:
             raise SettingsError("no key was given", hint="give at least one key and its value")
 
-        def change(manager: OverrideManager, *, dry_run: bool) -> ChangeResult:
-            expires_at = _compute_expiry(until, duration, manager.now)
-            scopes = resolve_scopes(manager.inventory, node, role, all_nodes=all_nodes)
+        def change(editor: OverrideEditor) -> ChangeResult:
+            expires_at = _compute_expiry(until, duration, editor.now)
+            scopes = resolve_scopes(editor.inventory, node, role, all_nodes=all_nodes)
             proposals = []
             for key, wrapped_value in assignments:
                 key_path = parse_key(key)
@@ -124,24 +124,26 @@ class Overrides:
                         remove=value is REMOVE,
                         data_source=data_source,
                         reason=reason,
-                        author=manager.author,
-                        created_at=manager.now,
+                        author=editor.author,
+                        created_at=editor.now,
                         expires_at=expires_at,
                         sensitive=isinstance(wrapped_value, Secret),
                     )
                     proposals.append(Proposal(rule, spelling, new_key, new_node, change_type))
             request = ChangeRequest("set", lambda rule_set: edits.set_rules(rule_set, proposals), reason)
-            return manager.change(request, dry_run=dry_run)
+            return editor.change(request)
 
         has_options = any(parse_key(key)[0] == CONFIGURATION_KEY for key, _ in assignments)
         return self._change(change, dry_run=dry_run, check_options=has_options)
 
-    def _change(self, change: Callable[..., ResultT], *, dry_run: bool, check_options: bool = True) -> ResultT:
-        """Call ``change(manager, dry_run=...)``. To check its service options, it is first called as a dry run."""
+    def _change(
+        self, change: Callable[[OverrideEditor], ResultT], *, dry_run: bool, check_options: bool = True
+    ) -> ResultT:
+        """Call ``change(editor)``. To check its service options, it is first called as a dry run."""
 
         def run(*, dry_run: bool, secret_options: Collection[KeyPath] = ()) -> ResultT:
-            with open_manager(self.session, self.environment_id, lock=not dry_run, with_readers=True) as manager:
-                return change(replace(manager, secret_options=secret_options), dry_run=dry_run)
+            with open_editor(self.session, self.environment_id, dry_run=dry_run, with_readers=True) as editor:
+                return change(replace(editor, secret_options=secret_options))
 
         if not check_options:
             return run(dry_run=dry_run)
@@ -166,10 +168,10 @@ class Overrides:
         key_paths = [parse_key(key) for key in keys]
         if not key_paths:
             raise SettingsError("no key was given", hint="give at least one key")
-        with open_manager(self.session, self.environment_id, lock=not dry_run, with_readers=True) as manager:
-            scopes = resolve_scopes(manager.inventory, node, role, all_nodes=all_nodes)
+        with open_editor(self.session, self.environment_id, dry_run=dry_run, with_readers=True) as editor:
+            scopes = resolve_scopes(editor.inventory, node, role, all_nodes=all_nodes)
             request = ChangeRequest("unset", lambda rule_set: edits.unset_rules(rule_set, scopes, key_paths), reason)
-            return manager.change(request, dry_run=dry_run)
+            return editor.change(request)
 
     def export(self, *, name: str | None = None, show_secrets: bool = False) -> ExportResult:
         """Return all rules as the text of an overrides file (U28). Raw overrides are left out.
@@ -178,8 +180,8 @@ class Overrides:
             name: The file's ``name``. The default is random, so that two exports never prune each other's rules.
             show_secrets: Write secrets in clear text, instead of references to environment variables.
         """
-        with open_manager(replace(self.session, show_secrets=show_secrets), self.environment_id) as manager:
-            return export_overrides_file(manager, name)
+        with open_view(replace(self.session, show_secrets=show_secrets), self.environment_id) as view:
+            return export_overrides_file(view, name)
 
     def apply(
         self,
@@ -222,8 +224,8 @@ class Overrides:
             dry_run=dry_run,
         )
 
-        def change(manager: OverrideManager, *, dry_run: bool) -> ApplyResult:
-            return apply_overrides_file(manager, overrides_file, replace(options, dry_run=dry_run))
+        def change(editor: OverrideEditor) -> ApplyResult:
+            return apply_overrides_file(editor, overrides_file, replace(options, dry_run=editor.is_dry_run))
 
         return self._change(change, dry_run=dry_run)
 
@@ -252,13 +254,13 @@ class Overrides:
         if refresh:
             refresh_deployments(self.session, self.environment_id)
         session = replace(self.session, show_secrets=show_secrets)
-        with open_manager(session, self.environment_id) as manager:
-            expiry_cutoff = _compute_expiry(None, expiring, manager.now)
-            nodes = manager.inventory.select(names, roles) if names or roles else None
-            statuses = manager.list_overrides(nodes, include_removed=include_removed)
+        with open_view(session, self.environment_id) as view:
+            expiry_cutoff = _compute_expiry(None, expiring, view.now)
+            nodes = view.inventory.select(names, roles) if names or roles else None
+            statuses = view.list_overrides(nodes, include_removed=include_removed)
             statuses = self._build_option_checker().add_last_warnings(statuses)
             if expiry_cutoff is None:
-                return _add_last_write_to_raw_overrides(statuses, RawDocuments(manager))
+                return _add_last_write_to_raw_overrides(statuses, RawDocuments(view))
         return [
             status
             for status in statuses
@@ -270,7 +272,7 @@ def _add_last_write_to_raw_overrides(
     statuses: Sequence[OverrideStatus], documents: RawDocuments
 ) -> list[OverrideStatus]:
     """Add who last wrote the document of each raw override, which has no author or reason of its own (U27)."""
-    client = documents.manager.storage.client
+    client = documents.view.storage.client
     if not client.keeps_versions:
         return list(statuses)
 

@@ -15,7 +15,7 @@ import msgspec
 from configdb_sync.api.arguments import Names, Selection, parse_names
 from configdb_sync.api.option_check import OptionChecker
 from configdb_sync.api.option_edits import check_option_edits
-from configdb_sync.api.override_manager import open_manager
+from configdb_sync.api.override_access import open_view
 from configdb_sync.api.readers import load_reader_map
 from configdb_sync.api.session import Session
 from configdb_sync.api.sources import get_provider
@@ -198,8 +198,8 @@ def finish_new_nodes(
             services = get_provider(source).get_services(session)
             if services is None or find_running_batch(session, environment_id):
                 return
-            with open_manager(session, environment_id) as manager:
-                nodes = ChangeFinder(tracker, None, None).find(manager, dict.fromkeys(node_ids, NodeCondition()))
+            with open_view(session, environment_id) as view:
+                nodes = ChangeFinder(tracker, None, None).find(view, dict.fromkeys(node_ids, NodeCondition()))
             services = _limit_time(services, deadline)
             health = HealthMonitor(services, session.clock)
             try:
@@ -255,22 +255,22 @@ class _Target:
         return build_plan(request.environment_id, list(nodes.values()), self.node_ids, request.options, reader_map)
 
     def find_changes(self, node_ids: Collection[str] | None) -> Mapping[str, NodeChanges]:
-        with open_manager(self.session, self.request.environment_id) as manager:
+        with open_view(self.session, self.request.environment_id) as view:
             if self.transactions is None:
-                inventory = manager.inventory
+                inventory = view.inventory
                 found_ids = [node.id for node in inventory.nodes if node.id not in inventory.missing_ids]
                 conditions = dict.fromkeys(found_ids, NodeCondition())
             else:
                 conditions = self.transactions.find_conditions()
             if node_ids is not None:
                 conditions = {node_id: conditions[node_id] for node_id in node_ids if node_id in conditions}
-            return {changes.node.id: changes for changes in self.finder.find(manager, conditions)}
+            return {changes.node.id: changes for changes in self.finder.find(view, conditions)}
 
     def find_causes(self, keys: Collection[tuple[str, KeyPath]]) -> list[Change]:
-        with open_manager(self.session, self.request.environment_id) as manager:
-            nodes = {node.id: node for node in manager.inventory.nodes}
+        with open_view(self.session, self.request.environment_id) as view:
+            nodes = {node.id: node for node in view.inventory.nodes}
             node_keys = [(nodes[node_id], key) for node_id, key in keys if node_id in nodes]
-            return find_causes(manager.read_rules().history, node_keys, manager.now)
+            return find_causes(view.read_rules().history, node_keys, view.now)
 
     def refresh(self) -> None:
         tracker, nailgun = self.finder.tracker, self.finder.nailgun
@@ -313,8 +313,8 @@ def _open_target(
 
 
 def _load_masker(session: Session, environment_id: int) -> Masker:
-    with open_manager(session, environment_id) as manager:
-        return manager.load_masker(manager.read_rules())
+    with open_view(session, environment_id) as view:
+        return view.load_masker(view.read_rules())
 
 
 def _check_for_quick(reader_map: ReaderMap | None, nailgun: NailgunClient | None, environment_id: int) -> ReaderMap:

@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 
 from configdb_sync.api.arguments import Selection
 from configdb_sync.api.environment import Environment
-from configdb_sync.api.override_manager import open_manager
+from configdb_sync.api.override_access import open_editor, open_view
 from configdb_sync.api.queries import Queries
 from configdb_sync.api.session import Session
 from configdb_sync.common.jsonvalues import ABSENT, Document, Json, is_json_equal
@@ -21,7 +21,7 @@ from configdb_sync.errors import SettingsError, UnknownNameError
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.inventory.nodes import Inventory
 from configdb_sync.overrides.progress import KeyState
-from configdb_sync.overrides.raw_documents import RawDocuments, RawEdit, build_history_only_request
+from configdb_sync.overrides.raw_documents import RawDocuments, RawEdit, RawEditor, build_history_only_request
 from configdb_sync.overrides.results import OverrideStatus
 from configdb_sync.overrides.storage import OverrideStorage
 from configdb_sync.queries.explanation import Explanation
@@ -54,12 +54,12 @@ class ServiceApi:
         """Resolve the node name in an address. Raises ``SettingsError`` if it is unknown or ambiguous."""
         if not address.levels:
             return address
-        with open_manager(self.environment(address.env).session, address.env) as manager:
+        with open_view(self.environment(address.env).session, address.env) as view:
             if not dict(address.levels).keys() <= set(
                 changes.require_environment(self.get_client(), address.env).levels
             ):
                 raise UnknownNameError(f"environment {address.env} has no such level")
-            documents = RawDocuments(manager)
+            documents = RawDocuments(view)
             return replace(address, levels=documents.resolve_levels(address.levels))
 
     def load_masker(self, environment_id: int, levels: LevelPath) -> Masker:
@@ -79,8 +79,8 @@ class ServiceApi:
 
     def list_key_states(self, environment_id: int) -> Sequence[KeyState]:
         """Return the state of each key that is or was overridden, on each node."""
-        with open_manager(self.environment(environment_id).session, environment_id) as manager:
-            return manager.list_key_states()
+        with open_view(self.environment(environment_id).session, environment_id) as view:
+            return view.list_key_states()
 
     def load_inventory(self, environment_id: int) -> Inventory:
         """Return an environment's nodes."""
@@ -117,11 +117,11 @@ class ServiceApi:
         """
         settings = replace(self.session.settings, wait=min(self.session.settings.wait, _MAX_LOCK_WAIT_SECONDS))
         session = replace(self.session, settings=settings, author=author, run_id=run)
-        with open_manager(session, address.env, lock=True) as manager:
-            documents = RawDocuments(manager)
-            if overrides and not manager.storage.client.get_values(address.env, address.levels, address.definition):
+        with open_editor(session, address.env) as editor:
+            documents = RawEditor(editor)
+            if overrides and not editor.storage.client.get_values(address.env, address.levels, address.definition):
                 # A level without a node, such as one left by a typing error, may only be emptied.
-                manager.inventory.resolve_levels(address.levels)
+                editor.inventory.resolve_levels(address.levels)
 
             def build_raw_overrides(_: Document) -> dict[str, Json]:
                 effective, masked_document = self._read_plain_and_masked(address)

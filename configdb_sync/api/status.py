@@ -6,7 +6,7 @@ from collections import Counter
 from contextlib import closing, suppress
 from dataclasses import replace
 
-from configdb_sync.api.override_manager import build_manager
+from configdb_sync.api.override_access import build_view
 from configdb_sync.api.service import ServiceApi
 from configdb_sync.api.session import Session
 from configdb_sync.api.tracking import is_deleted_in_fuel, log_tracking_errors, refresh_deployments
@@ -70,15 +70,15 @@ def _recount_keys(
     """Compute the states of all keys and count them. Store the result for the next reader, if it is still true."""
     environment_id = tracker.environment_id
     revision, tracker_stamp = stamp.client.get_revision(environment_id), tracker.store.read_stamp()
-    manager = build_manager(session, stamp.client, environment_id)
-    states = manager.list_key_states()
+    view = build_view(session, stamp.client, environment_id)
+    states = view.list_key_states()
     counts = Counter(entry.state for entry in states)
     is_unknown = unknown_reason or any(entry.deployment is DeploymentState.UNKNOWN for entry in states)
     progress = KeyProgress(counts[State.PENDING], counts[State.SYNCED], None if is_unknown else counts[State.DEPLOYED])
     # No lock is held, so a sync may have stored newer states meanwhile.
     if revision is not None and tracker.store.read_stamp() == tracker_stamp:
         with log_tracking_errors():
-            tracker.record_states(states, manager.inventory.missing_ids)
+            tracker.record_states(states, view.inventory.missing_ids)
             if tracker.summarize(unknown_reason).progress == progress:
-                stamp.save(revision, manager.now)
+                stamp.save(revision, view.now)
     return progress

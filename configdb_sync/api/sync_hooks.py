@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 
-from configdb_sync.api.override_manager import open_manager
+from configdb_sync.api.override_access import open_editor
 from configdb_sync.api.session import Session
 from configdb_sync.common.clock import generate_run_id
 from configdb_sync.common.names import LevelPath
@@ -20,7 +20,7 @@ from configdb_sync.errors import BusyError, ConfigDBSyncError, StateError, Unava
 from configdb_sync.http.session import NO_RETRIES
 from configdb_sync.http.transport import InProcessTransport, WSGIApplication
 from configdb_sync.inventory.nodes import UnknownNodeError, is_node_id
-from configdb_sync.overrides.raw_documents import RawDocuments, build_history_only_request
+from configdb_sync.overrides.raw_documents import RawEditor, build_history_only_request
 from configdb_sync.overrides.validation import check_reason
 from configdb_sync.web.errors import HTTPError
 
@@ -54,15 +54,15 @@ class SessionHooks:
         The lock keeps the write from failing a stage that is rendering the same node. Raises ``RequestError``.
         """
         with _translate_errors(), self._lock_documents(location.environment_id, authorship) as documents:
-            manager = documents.manager
-            names_by_id = {definition_id: name for name, definition_id in manager.storage.definitions.items()}
+            editor = documents.editor
+            names_by_id = {definition_id: name for name, definition_id in editor.storage.definitions.items()}
             # The server ignores the values of outer levels, so the URL may have other ones than the node.
-            node_paths = (node.levels for node in manager.inventory.nodes if node.levels[-1] == location.last_level)
+            node_paths = (node.levels for node in editor.inventory.nodes if node.levels[-1] == location.last_level)
             address = documents.locate(next(node_paths, location.levels), names_by_id[location.definition_id])
             # Whatever would prevent the history entry must refuse the write before it happens.
             check_reason(authorship.comment)
-            manager.check_writable(address.data_source)
-            manager.read_rules()
+            editor.check_writable(address.data_source)
+            editor.read_rules()
             before, _ = documents.read(address, kind)
             yield
             try:
@@ -78,13 +78,13 @@ class SessionHooks:
                 )
 
     @contextmanager
-    def _lock_documents(self, environment_id: int, authorship: Authorship) -> Iterator[RawDocuments]:
+    def _lock_documents(self, environment_id: int, authorship: Authorship) -> Iterator[RawEditor]:
         settings = replace(self.session.settings, wait=min(self.session.settings.wait, _MAX_LOCK_WAIT_SECONDS))
         author = ChangeAuthor(run=authorship.run or generate_run_id(), author=authorship.author)
         with self._open_client(author) as client:
             session = replace(self.session, settings=settings, author=authorship.author, shared_client=client)
-            with open_manager(session, environment_id, lock=True) as manager:
-                yield RawDocuments(manager)
+            with open_editor(session, environment_id) as editor:
+                yield RawEditor(editor)
 
     def _open_client(self, author: ChangeAuthor | None = None) -> ConfigDBClient:
         return open_client(InProcessTransport(self.application), author=author, policy=NO_RETRIES)

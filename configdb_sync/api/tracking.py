@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import closing, contextmanager, suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
 from configdb_sync.api.session import Session
 from configdb_sync.configdb.client import ConfigDBClient
@@ -16,8 +16,9 @@ from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.findings.lifecycle import record_deletion, record_deployments, record_existence
 from configdb_sync.findings.store import FindingStore
 from configdb_sync.hiera.keys import KeyPath
-from configdb_sync.overrides.manager import OverrideManager
+from configdb_sync.overrides.editor import WriteAccess
 from configdb_sync.overrides.progress import DeploymentSummary, KeyCheck
+from configdb_sync.overrides.storage import OverrideStorage
 from configdb_sync.plugin.fuel_settings import build_no_nailgun_error
 from configdb_sync.sync.observations import NodeObservation
 from configdb_sync.sync.run_options import Stage
@@ -38,8 +39,10 @@ def load_checks(session: Session, environment_id: int) -> Mapping[str, KeyCheck]
 
 
 @contextmanager
-def track_changes(session: Session, manager: OverrideManager) -> Iterator[OverrideManager]:
-    """Yield a manager whose changes show in the tracker's counts at once. The caller holds the environment's lock."""
+def track_changes(
+    session: Session, storage: OverrideStorage, check_writable: Callable[[str], None]
+) -> Iterator[WriteAccess]:
+    """Yield write access whose changes show in the tracker's counts at once. The caller holds the lock."""
     has_recorded, is_complete = False, True
 
     def record_pending(pending_by_node: Mapping[str, frozenset[KeyPath]], keys: Collection[str] | None) -> None:
@@ -53,10 +56,10 @@ def track_changes(session: Session, manager: OverrideManager) -> Iterator[Overri
         is_complete = False
 
     with closing(session.open_database()) as database:
-        tracker = DeploymentTracker(database, manager.storage.environment_id)
-        stamp = CountStamp(tracker.store, manager.storage.client)
+        tracker = DeploymentTracker(database, storage.environment_id)
+        stamp = CountStamp(tracker.store, storage.client)
         stamp.discard_if_behind()
-        yield replace(manager, record_pending=record_pending, on_untracked_change=mark_incomplete)
+        yield WriteAccess(check_writable, record_pending, on_untracked_change=mark_incomplete)
         if has_recorded and is_complete:
             with log_tracking_errors():
                 stamp.advance(session.run_id)

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from configdb_sync.api.environment import Environment
 from configdb_sync.api.option_edits import check_option_edits
-from configdb_sync.api.override_manager import open_manager
+from configdb_sync.api.override_access import open_view
 from configdb_sync.api.runs import build_run_options, open_run
 from configdb_sync.api.session import Session
 from configdb_sync.api.sources import MCOLLECTIVE, find_last_source, get_provider, read_environment_ids
@@ -29,7 +29,7 @@ from configdb_sync.findings.lifecycle import record_outages
 from configdb_sync.findings.model import Finding, FindingKind
 from configdb_sync.findings.notifications import update_notifications
 from configdb_sync.findings.store import FORGOTTEN, SKIPPED, FindingStore, WatchRound
-from configdb_sync.overrides.manager import OverrideManager
+from configdb_sync.overrides.view import OverrideView
 from configdb_sync.overrides.warnings import WarningKind
 from configdb_sync.plugin.dashboard_link import get_page_url, update_link
 from configdb_sync.status.gauges import render_gauges
@@ -121,7 +121,7 @@ class Watcher:
                 self.session.clock,
                 self.limits,
                 refresh,
-                self._open_manager,
+                self._open_view,
                 partial(self._check_outages, database),
                 partial(self._check_options, database),
             )
@@ -216,8 +216,8 @@ class Watcher:
         with self.create_listener() as listener, open_run(session, source, options, listener) as run:
             yield run
 
-    def _open_manager(self, environment_id: int) -> AbstractContextManager[OverrideManager]:
-        return open_manager(self.session.for_environment(environment_id), environment_id)
+    def _open_view(self, environment_id: int) -> AbstractContextManager[OverrideView]:
+        return open_view(self.session.for_environment(environment_id), environment_id)
 
     def _check_outages(self, database: Database, environment_id: int) -> list[Finding]:
         """Ask the nodes on which a rollout has left something down. If that fails, the findings stay (U37)."""

@@ -20,7 +20,6 @@ from configdb_sync.inventory.nodes import Inventory, Node
 from configdb_sync.nailgun.client import NailgunClient
 from configdb_sync.overrides.derived_values import GLOBALS
 from configdb_sync.overrides.ledger import compute_digest
-from configdb_sync.overrides.manager import OverrideManager
 from configdb_sync.overrides.node_data import Documents
 from configdb_sync.overrides.option_values import OptionTexts, format_option_texts, list_wanted_options
 from configdb_sync.overrides.rendering import Rendering, render
@@ -28,6 +27,7 @@ from configdb_sync.overrides.rule_readers import list_reading_tasks
 from configdb_sync.overrides.rules import RuleSet, select_active_rules
 from configdb_sync.overrides.service_options import ServiceOption, is_file_option, list_options
 from configdb_sync.overrides.states import list_pending_keys
+from configdb_sync.overrides.view import OverrideView
 from configdb_sync.overrides.warnings import find_state_warnings
 from configdb_sync.readers.model import ReaderMap
 from configdb_sync.sync.observations import NodeObservation, observe_keys
@@ -55,18 +55,18 @@ class ChangeFinder:
             if node.uid not in known_ids
         ]
 
-    def find(self, manager: OverrideManager, conditions: Mapping[str, NodeCondition]) -> list[NodeChanges]:
+    def find(self, view: OverrideView, conditions: Mapping[str, NodeCondition]) -> list[NodeChanges]:
         """Return the changes of the nodes in ``conditions``. Raises ``ConfigDBSyncError``.
 
         A node that ConfigDB has no values for is pending: only a sync can tell which overrides it needs, or still has.
         """
-        nodes = [node for node in manager.inventory.nodes if node.id in conditions]
-        rule_set = manager.read_rules()
-        masker = manager.load_masker(rule_set)
+        nodes = [node for node in view.inventory.nodes if node.id in conditions]
+        rule_set = view.read_rules()
+        masker = view.load_masker(rule_set)
         tracked = self.tracker.fetch_current_keys(self.nailgun) if self.nailgun else self.tracker.list_keys()
         changes = {node.id: NodeChanges(node, (), condition=conditions[node.id], is_pending=True) for node in nodes}
         secret_keys: set[KeyPath] = set()
-        for rendering in _render(manager, rule_set, nodes):
+        for rendering in _render(view, rule_set, nodes):
             node = rendering.data.node
             keys = tuple(self._find_changed_keys(rendering, tracked.get(node.id, ()), masker))
             secret_keys.update(
@@ -80,17 +80,17 @@ class ChangeFinder:
             )
             changes[node.id] = self._add_options(changes[node.id], rendering, masker)
         # Nodes are too large to keep in memory, so they are read again if a secret has changed.
-        for rendering in _render(manager, rule_set, nodes if secret_keys else (), {key[0] for key in secret_keys}):
+        for rendering in _render(view, rule_set, nodes if secret_keys else (), {key[0] for key in secret_keys}):
             node_id = rendering.data.node.id
             changes[node_id] = replace(changes[node_id], secrets=self._digest_secrets(rendering, secret_keys, masker))
-        for node in self.list_unknown_nodes(manager.inventory):
+        for node in self.list_unknown_nodes(view.inventory):
             condition = conditions.get(node.id)
             if condition is None:
                 continue
             if condition.has_failed:
                 condition = NodeCondition("its first deployment did not finish", is_online=condition.is_online)
             # One that cannot be synced would be reported every time, so it is pending only if it lacks an override.
-            is_pending = not condition.obstacle or bool(select_active_rules(rule_set.rules, node, manager.now))
+            is_pending = not condition.obstacle or bool(select_active_rules(rule_set.rules, node, view.now))
             changes[node.id] = NodeChanges(node, (), condition=condition, is_pending=is_pending)
         return list(changes.values())
 
@@ -201,6 +201,6 @@ def _digest_values(documents: Documents, key: KeyPath) -> frozenset[str]:
 
 
 def _render(
-    manager: OverrideManager, rule_set: RuleSet, nodes: Sequence[Node], keys: Collection[str] | None = None
+    view: OverrideView, rule_set: RuleSet, nodes: Sequence[Node], keys: Collection[str] | None = None
 ) -> Iterator[Rendering]:
-    return (render(data, rule_set.rules, manager.now) for data in manager.read_nodes(nodes, keys))
+    return (render(data, rule_set.rules, view.now) for data in view.read_nodes(nodes, keys))

@@ -22,11 +22,11 @@ from configdb_sync.hiera.option_files import OPTION_FILES
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.nodes.option_lines import FileOptions
 from configdb_sync.nodes.services import NodeServices
-from configdb_sync.overrides.manager import OverrideManager
 from configdb_sync.overrides.option_values import WantedOption, is_same_option, list_wanted_options
 from configdb_sync.overrides.rendering import Rendering, render
 from configdb_sync.overrides.service_options import ServiceOption, is_file_option
 from configdb_sync.overrides.states import KeyDeployment
+from configdb_sync.overrides.view import OverrideView
 
 _LOG = logging.getLogger(__name__)
 
@@ -55,7 +55,7 @@ class OptionEditFinder:
     """Compares the services' files with the overrides. It needs no lock, and changes nothing."""
 
     finder: ChangeFinder
-    manager: OverrideManager
+    view: OverrideView
     transactions: FuelTransactions
     services: NodeServices
 
@@ -99,7 +99,7 @@ class OptionEditFinder:
         clears all if each of its lines is a wanted one.
         """
         groups = defaultdict(list)
-        for node in self.manager.inventory.nodes:
+        for node in self.view.inventory.nodes:
             if node.id in files:
                 digests = frozenset((entry.key, entry.digest) for entry in tracked[node.id] if entry.options)
                 groups[digests, frozenset(files[node.id].items())].append(node)
@@ -116,7 +116,7 @@ class OptionEditFinder:
         wanted = _list_settled_options(rendering, keys)
         for option in _list_differing_options(wanted, texts):
             # Where only Fuel's tasks write options, a rollout accepts a file that no daemon on the node reads.
-            if self.finder.find_data_obstacle(rendering, self.manager.base_masker):
+            if self.finder.find_data_obstacle(rendering, self.view.base_masker):
                 file = OPTION_FILES[option.resource_type]
                 readers = self.services.check_programs([node_id], file.path, file.programs)[node_id]
                 if not readers or isinstance(readers, NodeError):
@@ -124,8 +124,8 @@ class OptionEditFinder:
             yield OptionEdit(node_id, entries[wanted[option].key], option)
 
     def _render(self, nodes: Iterable[Node], keys: Collection[str] | None = None) -> Iterator[Rendering]:
-        rules = self.manager.read_rules().rules
-        return (render(data, rules, self.manager.now) for data in self.manager.read_nodes(nodes, keys))
+        rules = self.view.read_rules().rules
+        return (render(data, rules, self.view.now) for data in self.view.read_nodes(nodes, keys))
 
 
 def _list_settled_options(rendering: Rendering, keys: NodeKeys) -> dict[ServiceOption, WantedOption]:

@@ -80,7 +80,7 @@ def merge_entries(*logs: Iterable[Entry]) -> list[Entry]:
 
 def read_change_details(documents: RawDocuments, change: Change, masker: Masker) -> ChangeDetails:
     """Return a change with the differences that it made to raw documents. Raises ``ConfigDBError``."""
-    storage = documents.manager.storage
+    storage = documents.view.storage
     differences: dict[BlockChange, Sequence[diff.LeafChange] | None] = dict.fromkeys(change.blocks)
     readable_blocks = [block for block in change.blocks if block.data_source in storage.definitions]
     for (address, kind), blocks in group_blocks_by_document(documents, readable_blocks).items():

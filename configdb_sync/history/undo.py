@@ -13,10 +13,10 @@ from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import DocumentAddress
 from configdb_sync.errors import SettingsError
 from configdb_sync.inventory.keys import replace_value
+from configdb_sync.overrides.editor import ChangeRequest
 from configdb_sync.overrides.expiry import format_time
 from configdb_sync.overrides.ledger import compute_digest
-from configdb_sync.overrides.manager import ChangeRequest
-from configdb_sync.overrides.raw_documents import RawDocuments, RawEdit, RawResult
+from configdb_sync.overrides.raw_documents import RawDocuments, RawEdit, RawEditor, RawResult
 from configdb_sync.overrides.rules import BlockChange, Change, Rule, RuleSet
 
 _LIST_HINT = "`configdb-sync history list` shows the history"
@@ -42,27 +42,27 @@ def find_change(rule_set: RuleSet, revision: int | None) -> Change:
     raise NoSuchEntryError(f"change {revision} {problem}", hint=_LIST_HINT)
 
 
-def undo_change(documents: RawDocuments, revision: int | None, *, reason: str | None, dry_run: bool) -> RawResult:
+def undo_change(documents: RawEditor, revision: int | None, *, reason: str | None) -> RawResult:
     """Reverse change number ``revision``, or the last change if ``revision`` is None.
 
     Restored rules keep their reason, author and expiry. Raises ``NoSuchEntryError``, ``UndoConflictError`` and the
-    errors of ``RawDocuments.write``.
+    errors of ``RawEditor.write``.
     """
-    manager = documents.manager
-    rule_set = manager.read_rules()
+    editor = documents.editor
+    rule_set = editor.read_rules()
     change = find_change(rule_set, revision)
     request = ChangeRequest(f"undo {change.revision}", partial(_reverse_rules, change), reason)
     if change.blocks:
         edits = _build_undo_edits(documents, rule_set, change)
-        result = documents.write(edits, request, dry_run=dry_run)
+        result = documents.write(edits, request)
         if result.change is None:
             raise _build_conflict_error(rule_set, change, change.blocks[0])
     else:
-        result = RawResult(**vars(manager.change(request, dry_run=dry_run)))
+        result = RawResult(**vars(editor.change(request)))
     notes = [
         f"Warning: {rule} expired at {format_time(rule.expires_at)}, so restoring it has no effect."
         for rule in change.removed
-        if rule.expires_at and rule.is_expired(manager.now)
+        if rule.expires_at and rule.is_expired(editor.now)
     ]
     return replace(result, notes=(*result.notes, *notes))
 
@@ -140,7 +140,7 @@ def _build_undo_edits(documents: RawDocuments, rule_set: RuleSet, change: Change
     edits = []
     for (address, kind), blocks in group_blocks_by_document(documents, change.blocks).items():
         original_values = find_blocks_by_digest(
-            documents.manager.storage.client, address, kind, {block.key: block.before for block in blocks}
+            documents.view.storage.client, address, kind, {block.key: block.before for block in blocks}
         )
         for block in blocks:
             if block.key not in original_values:

@@ -9,7 +9,7 @@ from configdb_sync.common.jsonvalues import Json
 from configdb_sync.configdb.changes import list_versions, read_version
 from configdb_sync.configdb.model import DocumentAddress, DocumentVersion
 from configdb_sync.history.undo import NoSuchEntryError
-from configdb_sync.overrides.manager import OverrideManager
+from configdb_sync.overrides.view import OverrideView
 from configdb_sync.sync import diff
 
 
@@ -32,7 +32,7 @@ class DocumentVersions:
     none, and ``ConfigDBError``.
     """
 
-    manager: OverrideManager
+    view: OverrideView
     address: DocumentAddress
     kind: str
     _contents_by_number: dict[int, dict[str, Json]] = field(default_factory=lambda: {0: {}}, repr=False)
@@ -40,14 +40,14 @@ class DocumentVersions:
     @cached_property
     def versions(self) -> list[DocumentVersion]:
         """The versions that are kept, the newest first."""
-        return list_versions(self.manager.storage.client, self.address, self.kind)
+        return list_versions(self.view.storage.client, self.address, self.kind)
 
     def compare(self, old: int | None, new: int | None) -> VersionDiff:
         """Return the differences between two versions. ``old`` defaults to the newest version before ``new``."""
         new = self._find_version(new).number
         if old is None:
             old = next((version.number for version in self.versions if version.number < new), 0)
-        masker = self.manager.load_masker(self.manager.read_rules(), self.address.levels)
+        masker = self.view.load_masker(self.view.read_rules(), self.address.levels)
         masker = masker.with_keys_of_copies(self._read_content(self.versions[0].number))
         changes = diff.diff_documents(self._read_content(old), self._read_content(new), masker)
         return VersionDiff(self.address, self.kind, old, new, changes)
@@ -66,6 +66,6 @@ class DocumentVersions:
     def _read_content(self, number: int) -> dict[str, Json]:
         if number not in self._contents_by_number:
             self._contents_by_number[number] = read_version(
-                self.manager.storage.client, self.address, self.kind, self._find_version(number).number
+                self.view.storage.client, self.address, self.kind, self._find_version(number).number
             )
         return self._contents_by_number[number]

@@ -1,6 +1,6 @@
 """Erase the rules of data sources that are purged with their tenant (T5).
 
-This bypasses ``OverrideManager.change``, whose history entry would keep the removed values for undo.
+This bypasses ``OverrideEditor.change``, whose history entry would keep the removed values for undo.
 """
 
 from __future__ import annotations

@@ -21,12 +21,13 @@ from configdb_sync.configdb.preview import PreviewClient
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.inventory.nodes import Node, UnknownNodeError
 from configdb_sync.overrides import validation
+from configdb_sync.overrides.editor import ChangeRequest, OverrideEditor
 from configdb_sync.overrides.ledger import Ledger, compute_digest
-from configdb_sync.overrides.manager import ChangeRequest, OverrideManager
 from configdb_sync.overrides.node_data import RawAddress, RawOverride
 from configdb_sync.overrides.results import ChangeResult
 from configdb_sync.overrides.rules import BlockChange
 from configdb_sync.overrides.states import State
+from configdb_sync.overrides.view import OverrideView
 
 
 @dataclass(frozen=True)
@@ -59,28 +60,28 @@ class RawResult(ChangeResult):
     notes: tuple[str, ...] = ()
 
 
-@dataclass(frozen=True)
 class RawDocuments:
-    """The raw documents of one environment. Every method may raise ``ConfigDBError``."""
+    """Reads the raw documents of one environment. Every method may raise ``ConfigDBError``."""
 
-    manager: OverrideManager
+    def __init__(self, view: OverrideView) -> None:
+        self.view = view
 
     @cached_property
     def _environment(self) -> StoredEnvironment:
-        return changes.require_environment(self.manager.storage.client, self.manager.storage.environment_id)
+        return changes.require_environment(self.view.storage.client, self.view.storage.environment_id)
 
     @cached_property
     def _definitions(self) -> dict[str, Definition]:
-        return self.manager.storage.client.get_definitions(self._environment)
+        return self.view.storage.client.get_definitions(self._environment)
 
     @property
     def can_list_levels(self) -> bool:
         """Whether the server can list levels, including those that no sync wrote to. tuning-box 0.1.0 cannot."""
-        return self.manager.storage.client.get_capabilities().supports_level_listing
+        return self.view.storage.client.get_capabilities().supports_level_listing
 
     def resolve_levels(self, levels: LevelPath, *, allow_new: bool = False) -> LevelPath:
         """Like ``Inventory.resolve_levels``, but also accept the levels that other tools have created."""
-        inventory, client = self.manager.inventory, self.manager.storage.client
+        inventory, client = self.view.inventory, self.view.storage.client
         try:
             resolved_levels = inventory.resolve_levels(levels)
         except UnknownNodeError:
@@ -103,7 +104,7 @@ class RawDocuments:
     def locate(self, levels: LevelPath, data_source: str) -> DocumentAddress:
         """Return a document's address. Raises ``UnknownNameError`` or ``SettingsError``, listing what exists."""
         return changes.resolve_address_in(
-            self.manager.storage.client, self._environment, self._definitions, levels, data_source
+            self.view.storage.client, self._environment, self._definitions, levels, data_source
         )
 
     def find_nodes(self, level_paths: Iterable[LevelPath]) -> list[Node]:
@@ -111,31 +112,52 @@ class RawDocuments:
         paths = set(level_paths)
         return [
             node
-            for node in self.manager.inventory.nodes
+            for node in self.view.inventory.nodes
             if any(node.levels[:depth] in paths for depth in range(len(node.levels) + 1))
         ]
 
     def read(self, address: DocumentAddress, kind: str) -> tuple[dict[str, Json], dict[str, Json]]:
         """Return the raw blocks and the rendered blocks of a document."""
         return self._split_raw_and_rendered(
-            address, kind, changes.read_document(self.manager.storage.client, address, kind)
+            address, kind, changes.read_document(self.view.storage.client, address, kind)
         )
 
-    def write(self, edits: Sequence[RawEdit], request: ChangeRequest, *, dry_run: bool = False) -> RawResult:
+    def _split_raw_and_rendered(
+        self, address: DocumentAddress, kind: str, document: dict[str, Json]
+    ) -> tuple[dict[str, Json], dict[str, Json]]:
+        """Split a document into its raw blocks and its rendered blocks."""
+        ledger = self._read_ledger(address, kind) if document else Ledger()
+        rendered = {
+            key: block for key, block in document.items() if ledger.is_rendered(address.data_source, key, block)
+        }
+        return {key: block for key, block in document.items() if key not in rendered}, rendered
+
+    def _read_ledger(self, address: DocumentAddress, kind: str) -> Ledger:
+        return self.view.storage.read_ledger(address.levels) if kind == OVERRIDES else Ledger()
+
+
+class RawEditor(RawDocuments):
+    """Changes the raw documents of one environment, or previews that if ``editor`` makes a dry run."""
+
+    def __init__(self, editor: OverrideEditor) -> None:
+        super().__init__(editor)
+        self.editor = editor
+
+    def write(self, edits: Sequence[RawEdit], request: ChangeRequest) -> RawResult:
         """Change documents, at most one edit each, and the rules in ``request``, in one history entry.
 
         Everything is checked first: after ``SettingsError`` or ``DamagedRulesError`` nothing has changed. If a write
         fails, the documents already written are recorded, the rules stay as they are, and the error is raised.
         """
-        manager = self.manager
+        editor = self.editor
         validation.check_reason(request.reason)
         for edit in edits:
             if edit.kind == OVERRIDES:
                 check_not_bookkeeping(edit.address.data_source)
-            if edit.address.data_source != BOOKKEEPING_DATA_SOURCE:
-                manager.check_writable(edit.address.data_source)
+            if edit.address.data_source != BOOKKEEPING_DATA_SOURCE and not editor.is_dry_run:
+                editor.check_writable(edit.address.data_source)
         result = self._preview(edits, request)
-        if dry_run:
+        if editor.is_dry_run:
             return result
         written_edits: list[DocumentEdit] = []
         try:
@@ -159,25 +181,12 @@ class RawDocuments:
         """
         result = self._change_rules_and_log_edits(written_edits, request)
         nodes = self.find_nodes(edit.address.levels for edit in written_edits)
-        errors = self.manager.render_nodes(nodes, keys) if BOOKKEEPING_DATA_SOURCE in self._definitions else ()
+        errors = self.editor.render_nodes(nodes, keys) if BOOKKEEPING_DATA_SOURCE in self._definitions else ()
         return replace(result, errors=(*result.errors, *errors))
-
-    def _split_raw_and_rendered(
-        self, address: DocumentAddress, kind: str, document: dict[str, Json]
-    ) -> tuple[dict[str, Json], dict[str, Json]]:
-        """Split a document into its raw blocks and its rendered blocks."""
-        ledger = self._read_ledger(address, kind) if document else Ledger()
-        rendered = {
-            key: block for key, block in document.items() if ledger.is_rendered(address.data_source, key, block)
-        }
-        return {key: block for key, block in document.items() if key not in rendered}, rendered
-
-    def _read_ledger(self, address: DocumentAddress, kind: str) -> Ledger:
-        return self.manager.storage.read_ledger(address.levels) if kind == OVERRIDES else Ledger()
 
     def _write_document(self, edit: RawEdit, reason: str | None) -> DocumentEdit:
         """Store one edit, and remove the blocks that it writes from the node's ledger, so that they count as raw."""
-        storage, address = self.manager.storage, edit.address
+        storage, address = self.editor.storage, edit.address
         attempted_edits = []
 
         def update(document: dict[str, Json]) -> dict[str, Json]:
@@ -196,21 +205,21 @@ class RawDocuments:
         return final_edit
 
     def _change_rules_and_log_edits(
-        self, document_edits: Iterable[DocumentEdit], request: ChangeRequest, *, dry_run: bool = False
+        self, document_edits: Iterable[DocumentEdit], request: ChangeRequest, *, preview_only: bool = False
     ) -> ChangeResult:
         """Apply ``request`` with the edited blocks in its history entry, if the environment can hold a history."""
         if BOOKKEEPING_DATA_SOURCE not in self._definitions:
-            return ChangeResult(None, (), (), {}, self.manager.base_masker)
+            return ChangeResult(None, (), (), {}, self.editor.base_masker)
         blocks = [
             block
             for document_edit in document_edits
             for block in list_block_changes(document_edit)
             if block.data_source != BOOKKEEPING_DATA_SOURCE
         ]
-        return self.manager.change(replace(request, blocks=(*request.blocks, *blocks)), dry_run=dry_run)
+        return self.editor.change(replace(request, blocks=(*request.blocks, *blocks)), preview_only=preview_only)
 
-    def _simulate_edits(self, edits: Iterable[RawEdit]) -> tuple[list[DocumentEdit], OverrideManager]:
-        """Return the results of the edits without storing them, and a manager that sees those results."""
+    def _simulate_edits(self, edits: Iterable[RawEdit]) -> tuple[list[DocumentEdit], OverrideView]:
+        """Return the results of the edits without storing them, and a view that sees those results."""
         document_edits = []
         new_documents: dict[str, dict[DocumentAddress, dict[str, Json]]] = {VALUES: {}, OVERRIDES: {}}
         ledgers: dict[LevelPath, Ledger] = {}
@@ -226,15 +235,15 @@ class RawDocuments:
         new_documents[OVERRIDES] |= {
             self.locate(levels, BOOKKEEPING_DATA_SOURCE): ledger.to_document() for levels, ledger in ledgers.items()
         }
-        client = PreviewClient(self.manager.storage.client, new_documents[OVERRIDES], new_documents[VALUES])
-        return document_edits, replace(self.manager, storage=replace(self.manager.storage, client=client))
+        client = PreviewClient(self.editor.storage.client, new_documents[OVERRIDES], new_documents[VALUES])
+        return document_edits, replace(self.view, storage=replace(self.view.storage, client=client))
 
     def _preview(self, edits: Sequence[RawEdit], request: ChangeRequest) -> RawResult:
         """Return the result that ``write`` would have, without storing anything."""
-        manager = self.manager
-        document_edits, simulated_manager = self._simulate_edits(edits)
-        change = self._change_rules_and_log_edits(document_edits, request, dry_run=True).change
-        rule_set = manager.storage.read_rules()
+        editor = self.editor
+        document_edits, simulated_view = self._simulate_edits(edits)
+        change = self._change_rules_and_log_edits(document_edits, request, preview_only=True).change
+        rule_set = editor.storage.read_rules()
         keys, nodes = (
             _collect_top_level_keys(edits, document_edits),
             self.find_nodes(edit.address.levels for edit in edits),
@@ -247,7 +256,7 @@ class RawDocuments:
             scopes, edited_nodes = {rule.scope for rule in rules}, set(nodes)
             nodes = [
                 node
-                for node in manager.inventory.nodes
+                for node in editor.inventory.nodes
                 if node in edited_nodes or any(scope.matches(node) for scope in scopes)
             ]
         raw_overrides = [
@@ -257,11 +266,11 @@ class RawDocuments:
             if edit.kind == OVERRIDES and key in document.after
         ]
         # A node is missing before or after the edit if the edit restores or removes the facts that identify it.
-        old_data_by_levels = {data.node.levels: data for data in manager.read_nodes(nodes, keys)}
+        old_data_by_levels = {data.node.levels: data for data in editor.read_nodes(nodes, keys)}
         old_and_new_data = (
-            (old_data_by_levels.get(data.node.levels, data), data) for data in simulated_manager.read_nodes(nodes, keys)
+            (old_data_by_levels.get(data.node.levels, data), data) for data in simulated_view.read_nodes(nodes, keys)
         )
-        result = manager.preview(
+        result = editor.preview(
             rule_set, {rule for rule in rule_set.rules if rule.key[0] in keys}, old_and_new_data, raw_overrides
         )
         statuses = tuple(

@@ -1,6 +1,6 @@
 """Set and remove keys of raw documents, rejecting likely mistakes (U16, U25).
 
-The functions take resolved levels, and raise the same errors as ``RawDocuments.write``.
+The functions take resolved levels, and raise the same errors as ``RawEditor.write``.
 """
 
 from __future__ import annotations
@@ -22,6 +22,7 @@ from configdb_sync.overrides.node_data import NodeData
 from configdb_sync.overrides.raw_documents import (
     RawDocuments,
     RawEdit,
+    RawEditor,
     RawResult,
     build_history_only_request,
     check_not_bookkeeping,
@@ -42,14 +43,13 @@ class Assignment:
 
 
 def replace_documents(
-    documents: RawDocuments,
+    documents: RawEditor,
     level_paths: Iterable[LevelPath],
     data_source: str,
     kind: str,
     content: Json,
     *,
     reason: str | None = None,
-    dry_run: bool = False,
 ) -> RawResult:
     """Replace the values, or all raw overrides, of a data source.
 
@@ -70,7 +70,7 @@ def replace_documents(
 
     addresses = [documents.locate(levels, data_source) for levels in level_paths]
     raw_edits = [RawEdit(address, kind, partial(update, address), tuple(content)) for address in addresses]
-    result = documents.write(raw_edits, build_history_only_request(_SET_ACTIONS[kind], reason), dry_run=dry_run)
+    result = documents.write(raw_edits, build_history_only_request(_SET_ACTIONS[kind], reason))
     skipped_keys = [key for key in content if any(key not in document.after for document in result.documents)]
     notes = [
         f"{format_key([key])} equals the value that a rule rendered, so it keeps following that rule."
@@ -80,7 +80,7 @@ def replace_documents(
 
 
 def set_keys(
-    documents: RawDocuments,
+    documents: RawEditor,
     level_paths: Sequence[LevelPath],
     data_source: str | None,
     kind: str,
@@ -89,7 +89,6 @@ def set_keys(
     new_key: bool = False,
     change_type: bool = False,
     reason: str | None = None,
-    dry_run: bool = False,
 ) -> RawResult:
     """Set keys in values or raw overrides. The default data source is the one that Puppet reads each key from.
 
@@ -98,7 +97,7 @@ def set_keys(
     check_not_bookkeeping(data_source)
     keys = [assignment.key for assignment in assignments]
     _check_keys_do_not_overlap(keys)
-    node_data = list(documents.manager.read_nodes(documents.find_nodes(level_paths), {key[0] for key in keys}))
+    node_data = list(documents.view.read_nodes(documents.find_nodes(level_paths), {key[0] for key in keys}))
     new_values: dict[DocumentAddress, dict[KeyPath, Json]] = defaultdict(dict)
     notes = []
     for assignment in assignments:
@@ -136,31 +135,29 @@ def set_keys(
         RawEdit(address, kind, partial(update, address), {key[0] for key in new_values[address]})
         for address in new_values
     ]
-    result = documents.write(raw_edits, build_history_only_request(_SET_ACTIONS[kind], reason), dry_run=dry_run)
+    result = documents.write(raw_edits, build_history_only_request(_SET_ACTIONS[kind], reason))
     return replace(result, notes=(*dict.fromkeys(notes), *result.notes))
 
 
 def delete_value(
-    documents: RawDocuments,
+    documents: RawEditor,
     address: DocumentAddress,
     key: KeyPath | None,
     *,
     reason: str | None = None,
-    dry_run: bool = False,
 ) -> RawResult:
     """Delete a key from a level's values, or all of them for None. Raises ``NoSuchKeyError``."""
     edit = RawEdit(address, VALUES, lambda document: {} if key is None else edits.remove_key(document, key))
-    return documents.write([edit], build_history_only_request("config del", reason), dry_run=dry_run)
+    return documents.write([edit], build_history_only_request("config del", reason))
 
 
 def remove_overrides(
-    documents: RawDocuments,
+    documents: RawEditor,
     level_paths: Sequence[LevelPath],
     data_source: str | None,
     keys: Sequence[KeyPath],
     *,
     reason: str | None = None,
-    dry_run: bool = False,
 ) -> RawResult:
     """Remove raw overrides from the levels that have them. The empty key path selects an entire data source.
 
@@ -168,7 +165,7 @@ def remove_overrides(
     """
     check_not_bookkeeping(data_source)
     _check_keys_do_not_overlap(keys)
-    sources = sorted(documents.manager.storage.data_sources) if data_source is None else [data_source]
+    sources = sorted(documents.view.storage.data_sources) if data_source is None else [data_source]
     addresses = [documents.locate(levels, source) for source in sources for levels in level_paths]
     stored_blocks = {address: documents.read(address, OVERRIDES) for address in addresses}
     keys_by_address: dict[DocumentAddress, list[KeyPath]] = defaultdict(list)
@@ -182,7 +179,7 @@ def remove_overrides(
         return document
 
     raw_edits = [RawEdit(address, OVERRIDES, partial(update, address)) for address in keys_by_address]
-    return documents.write(raw_edits, build_history_only_request("config rm-override", reason), dry_run=dry_run)
+    return documents.write(raw_edits, build_history_only_request("config rm-override", reason))
 
 
 def _find_overriding_documents(
@@ -231,7 +228,7 @@ def _read_base_document(documents: RawDocuments, address: DocumentAddress, key: 
     if len(key) == 1:
         return {}
     if address.innermost:
-        for data in documents.manager.read_nodes(documents.find_nodes([address.levels]), key[:1]):
+        for data in documents.view.read_nodes(documents.find_nodes([address.levels]), key[:1]):
             if key[0] in data.base.get(address.data_source, {}):
                 return data.base[address.data_source]
             # A partial mapping must not hide the complete one of another data source.
@@ -240,7 +237,7 @@ def _read_base_document(documents: RawDocuments, address: DocumentAddress, key: 
             block = find_base_block(data, blocks, address.data_source, key[0])
             if block is not ABSENT:
                 return {key[0]: block}
-    return changes.read_without_overrides(documents.manager.storage.client, address)
+    return changes.read_without_overrides(documents.view.storage.client, address)
 
 
 def _check_nothing_is_dropped(node_data: Iterable[NodeData], address: DocumentAddress, key: KeyPath) -> None:
@@ -308,7 +305,7 @@ def _format_suggestions(documents: RawDocuments, node_data: Sequence[NodeData], 
     """Return the start of a hint that names another data source with the key, or similar keys."""
     if source := next((source for data in node_data for source in _find_values_by_source(data, key)), None):
         return f"the data source {source!r} has the key; "
-    samples = documents.manager.read_nodes({data.node.roles: data.node for data in node_data}.values())
+    samples = documents.view.read_nodes({data.node.roles: data.node for data in node_data}.values())
     suggestions = suggest_keys((document for data in samples for document in data.values.values()), key)
     return f"did you mean {' or '.join(suggestions)}? " if suggestions else ""
 

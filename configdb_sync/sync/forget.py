@@ -28,8 +28,8 @@ from configdb_sync.errors import ConcurrentChangeError, ConfigDBSyncError, Setti
 from configdb_sync.inventory.nodes import Node, get_innermost_name, get_innermost_value
 from configdb_sync.inventory.storage import remove_from_index
 from configdb_sync.nodes.node_files import NAILGUN_LOCATION
+from configdb_sync.overrides.editor import ChangeRequest, OverrideEditor
 from configdb_sync.overrides.ledger import Ledger
-from configdb_sync.overrides.manager import ChangeRequest, OverrideManager
 from configdb_sync.overrides.rules import Rule, Scope
 from configdb_sync.store.database import Database
 from configdb_sync.store.records import LOST_RECORD, Record, delete_node_records, load_environment_records, load_fqdns
@@ -110,21 +110,21 @@ class ForgetResult:
 class RemovedNodeCleaner:
     """Forgets the nodes that no longer exist. Hold the environment's lock from the moment the nodes are listed."""
 
-    def __init__(self, manager: OverrideManager, database: Database, existing_nodes: ExistingNodes) -> None:
-        self._manager = manager
+    def __init__(self, editor: OverrideEditor, database: Database, existing_nodes: ExistingNodes) -> None:
+        self._editor = editor
         self._database = database
         self._existing = existing_nodes
-        self._storage = manager.storage
-        self._client = manager.storage.client
-        self._environment_id = manager.storage.environment_id
+        self._storage = editor.storage
+        self._client = editor.storage.client
+        self._environment_id = editor.storage.environment_id
         self._records = load_environment_records(database, self._environment_id)
         self._fqdns = load_fqdns(database, self._environment_id)
 
     def find(self, node_names: Sequence[str] = ()) -> ForgetResult:
         """Return the named nodes, or all removed ones. Raises ``SettingsError`` for a node that may still exist."""
-        rules = self._manager.read_rules().rules
+        rules = self._editor.read_rules().rules
         candidates = self._select_missing_nodes(node_names) if node_names else self._list_missing_nodes()
-        indexed_ids = {node.id for node in self._manager.inventory.nodes}
+        indexed_ids = {node.id for node in self._editor.inventory.nodes}
         nodes, unconfirmed_ids = [], []
         for candidate in candidates:
             removed_node = self._collect_node_data(candidate, rules)
@@ -169,7 +169,7 @@ class RemovedNodeCleaner:
         nodes = [removed_node for removed_node in result.nodes if removed_node.node.id not in skipped_ids]
         # Remove the rules first. Without the node's data, they would look like rules for a future node.
         if rules := {rule for removed_node in nodes for rule in removed_node.rules}:
-            self._manager.change(ChangeRequest("forget", lambda current: set(current.rules) - rules, _REASON))
+            self._editor.change(ChangeRequest("forget", lambda current: set(current.rules) - rules, _REASON))
             nodes = [
                 self._collect_node_data(removed_node.node, ()) if removed_node.rules else removed_node
                 for removed_node in nodes
@@ -182,10 +182,8 @@ class RemovedNodeCleaner:
     def _select_missing_nodes(self, node_names: Sequence[str]) -> list[Node]:
         """Return the absent nodes with these names. Raises ``SettingsError`` if one of them still exists."""
         missing_nodes = self._list_missing_nodes()
-        nodes_by_id = {
-            node.id: node for node in (*self._existing.nodes, *missing_nodes, *self._manager.inventory.nodes)
-        }
-        inventory = replace(self._manager.inventory, nodes=tuple(nodes_by_id.values()))
+        nodes_by_id = {node.id: node for node in (*self._existing.nodes, *missing_nodes, *self._editor.inventory.nodes)}
+        inventory = replace(self._editor.inventory, nodes=tuple(nodes_by_id.values()))
         selected_nodes = []
         for node_id in dict.fromkeys(map(inventory.resolve_id, node_names)):
             if any(node.id == node_id for node in self._existing.nodes):
@@ -198,7 +196,7 @@ class RemovedNodeCleaner:
 
         A level that belongs to no known node is returned as a node too, with the level's value as its ID.
         """
-        inventory, addresses = self._manager.inventory, self._manager.inventory.addresses
+        inventory, addresses = self._editor.inventory, self._editor.inventory.addresses
         present_ids = {node.id for node in self._existing.nodes}
         vacant_levels = {
             get_innermost_value(path): path
@@ -228,7 +226,7 @@ class RemovedNodeCleaner:
     @cached_property
     def _level_values_in_use(self) -> set[str]:
         """The level values of the nodes that exist. A replacement may have inherited one with the old node's FQDN."""
-        inventory = self._manager.inventory
+        inventory = self._editor.inventory
         indexed_values = {node.id: get_innermost_value(node.levels) for node in inventory.nodes}
         occupied_values = set()
         for node in self._existing.nodes:
@@ -344,7 +342,7 @@ class RemovedNodeCleaner:
                 )
             return _select_keys(stored, document.retained_keys if kind == VALUES else ())
 
-        self._manager.check_writable(document.data_source)
+        self._editor.check_writable(document.data_source)
         changes.update_document(
             self._client, self._build_address(levels, document.data_source), clear, kind=kind, reason=_REASON
         )

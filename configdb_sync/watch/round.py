@@ -32,8 +32,8 @@ from configdb_sync.findings.lifecycle import can_judge_nodes, record_check
 from configdb_sync.findings.model import Finding, FindingKind, StoredFinding
 from configdb_sync.findings.overrides import OverrideFindings
 from configdb_sync.findings.store import SKIPPED, FindingStore, WatchRound
-from configdb_sync.overrides.manager import OverrideManager
 from configdb_sync.overrides.progress import DeploymentSummary, KeyCheck, KeyState
+from configdb_sync.overrides.view import OverrideView
 from configdb_sync.store.approvals import Approvals
 from configdb_sync.store.database import Database
 from configdb_sync.store.lease import Lease
@@ -94,7 +94,7 @@ class Watch:
     """Checks environments. ``open_run`` opens a run, which is only used for planning, by environment ID.
 
     ``refresh_deployments`` brings an environment's tracked keys up to date, and resolves their findings.
-    ``open_manager`` opens an environment's overrides for reading. ``check_outages`` looks again at what
+    ``open_view`` opens an environment's overrides for reading. ``check_outages`` looks again at what
     rollouts have left down, and returns its findings. ``check_options`` marks the service options that were edited
     on some nodes as undeployed.
     """
@@ -104,7 +104,7 @@ class Watch:
     clock: Clock
     limits: WatchLimits
     refresh_deployments: Callable[[int], DeploymentSummary]
-    open_manager: Callable[[int], AbstractContextManager[OverrideManager]]
+    open_view: Callable[[int], AbstractContextManager[OverrideView]]
     check_outages: Callable[[int], list[Finding]]
     check_options: Callable[[int, Collection[str]], None]
 
@@ -193,14 +193,14 @@ class Watch:
         tracker.record_seen({node_id: plan.seen_digests.get(node_id) for node_id in read_ids})
         if run.roster is not None:
             tracker.record_checks(dict.fromkeys({*plan.missing_ids} - {*run.roster.by_id}, KeyCheck(is_removed=True)))
-        with self.open_manager(plan.environment) as manager:
+        with self.open_view(plan.environment) as view:
             # The other nodes that were read have no overrides, or are just as a complete sync left them.
-            key_states = manager.list_key_states(skipped_ids=read_ids - plan.seen_digests.keys())
-            tracker.record_states(key_states, manager.inventory.missing_ids)
+            key_states = view.list_key_states(skipped_ids=read_ids - plan.seen_digests.keys())
+            tracker.record_states(key_states, view.inventory.missing_ids)
             if tracker.store.read_stamp() != tracker_stamp:
                 # The watch holds no lock, so it may have overwritten what a change of the overrides has just stored.
                 tracker.store.save_count_stamp(None)
-            storage, inventory = manager.storage, manager.inventory
+            storage, inventory = view.storage, view.inventory
             rules, raw_addresses = storage.read_rules().rules, storage.list_raw_addresses(inventory)
         return OverrideFindings(plan, rules, raw_addresses, inventory.nodes), key_states
 

@@ -10,7 +10,7 @@ from typing import Any
 
 from prometheus_client.parser import text_string_to_metric_families
 
-from configdb_sync.api.override_manager import open_manager
+from configdb_sync.api.override_access import open_view
 from configdb_sync.api.tracking import refresh_deployments
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.overrides.progress import KeyState
@@ -33,8 +33,8 @@ class Outputs:
     cloud: Cloud
 
     def list_key_states(self) -> list[KeyState]:
-        with open_manager(self.cloud.env.session, self.cloud.environment_id) as manager:
-            return manager.list_key_states()
+        with open_view(self.cloud.env.session, self.cloud.environment_id) as view:
+            return view.list_key_states()
 
     def watch(self) -> list[dict[str, Any]]:
         (environment,) = self.cloud.cli("watch", "--from", self.cloud.root, "-f", "json").json["environments"]
@@ -129,15 +129,15 @@ class Outputs:
     def _read_stored(self, node_id: int) -> dict[str, tuple[Any, Any]]:
         """Return a node's values and effective data in ConfigDB, by data source."""
         environment_id = self.cloud.environment_id
-        with open_manager(self.cloud.env.session, environment_id) as manager:
-            client = manager.storage.client
+        with open_view(self.cloud.env.session, environment_id) as view:
+            client = view.storage.client
             return {
                 source: (
                     client.get_values(environment_id, node.levels, definition),
                     client.get_effective(environment_id, node.levels, definition),
                 )
-                for node in manager.inventory.nodes
-                for source, definition in manager.storage.definitions.items()
+                for node in view.inventory.nodes
+                for source, definition in view.storage.definitions.items()
                 if node.id == str(node_id)
             }
 

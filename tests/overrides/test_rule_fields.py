@@ -17,10 +17,10 @@ import pytest
 import yaml
 from jsonschema import Draft202012Validator  # type: ignore[import-untyped]
 
-from configdb_sync.api.override_manager import open_manager
+from configdb_sync.api.override_access import open_editor
 from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.overrides.editor import ChangeRequest
 from configdb_sync.overrides.file import build_schema
-from configdb_sync.overrides.manager import ChangeRequest
 from configdb_sync.overrides.rules import NO_RULES, Change, DamagedRulesError, Rule, RuleSet, Scope
 from tests.support.clocks import ManualClock
 from tests.support.cloud import Cloud
@@ -64,8 +64,8 @@ def rules() -> list[Rule]:
 
 @pytest.fixture
 def cloud_with_rules(cloud: Cloud, rules: list[Rule]) -> Cloud:
-    with open_manager(cloud.env.session, cloud.environment_id, lock=True) as manager:
-        manager.change(ChangeRequest("set", lambda _: rules))
+    with open_editor(cloud.env.session, cloud.environment_id) as editor:
+        editor.change(ChangeRequest("set", lambda _: rules))
     return cloud
 
 

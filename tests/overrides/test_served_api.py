@@ -9,7 +9,7 @@ from functools import partial
 
 import pytest
 
-from configdb_sync.api.override_manager import open_manager
+from configdb_sync.api.override_access import open_editor
 from configdb_sync.api.sync_hooks import SessionHooks
 from configdb_sync.configdb_server import create_app
 from configdb_sync.errors import UnavailableError
@@ -103,7 +103,7 @@ def test_unknown_names_are_refused_except_the_id_of_a_later_node(cloud: Cloud, a
 
 def test_refused_write_changes_nothing(cloud: Cloud, api: Api) -> None:
     put = partial(api.put, build_url(), {"workers": 9})
-    with open_manager(cloud.env.session, cloud.environment_id, lock=True):
+    with open_editor(cloud.env.session, cloud.environment_id):
         response = put()
         assert (response.status_code, response.headers["Retry-After"]) == (503, "5")
     assert put(headers={"If-Match": '"other"'}).status_code == 412

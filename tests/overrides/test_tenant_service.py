@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.api.override_manager import open_manager
+from configdb_sync.api.override_access import open_editor, open_view
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.overrides.validation import Secret
 from configdb_sync.tenants.paths import ResourcePath
@@ -63,8 +63,8 @@ def delete_and_purge_tenant(cloud: Cloud, tenant: str) -> None:
 
 def read_rule_versions(cloud: Cloud) -> str:
     """Return the text of every stored version of the rules document."""
-    with open_manager(cloud.env.session, ENVIRONMENT_ID) as manager:
-        client, address = manager.storage.client, (ENVIRONMENT_ID, (), manager.storage.definitions["bookkeeping"])
+    with open_view(cloud.env.session, ENVIRONMENT_ID) as view:
+        client, address = view.storage.client, (ENVIRONMENT_ID, (), view.storage.definitions["bookkeeping"])
         if cloud.is_tuning_box:
             return str(client.get_overrides(*address))
         versions = client.list_versions(*address, "overrides")
@@ -83,8 +83,8 @@ def test_put_resolves_node_names_and_records_the_caller(cloud: Cloud, api: Api) 
     assert list_overrides(cloud) == [("raw", "workers")]
     if not cloud.is_tuning_box:
         assert [version["author"] for version in api.get(f"{DOCUMENT}&show=history").json["versions"]] == ["token"] * 3
-    with open_manager(cloud.env.session, ENVIRONMENT_ID, lock=True) as manager:
-        assert [change.author for change in manager.read_rules().history] == ["token"] * 3
+    with open_editor(cloud.env.session, ENVIRONMENT_ID) as editor:
+        assert [change.author for change in editor.read_rules().history] == ["token"] * 3
         assert api.put(NODE, json={}).status == 409
 
 

@@ -1,11 +1,11 @@
-"""Connect an ``OverrideManager`` to a session's ConfigDB, lock and tenant registry."""
+"""Open an environment's overrides for reading or editing, with a session's ConfigDB, lock and tenant registry."""
 
 from __future__ import annotations
 
 import socket
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, contextmanager
-from dataclasses import replace
+from dataclasses import fields
 from functools import cache, partial
 
 from configdb_sync.api.readers import load_reader_map
@@ -15,44 +15,57 @@ from configdb_sync.common.clock import generate_run_id
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.hiera.keys import KeyPath
-from configdb_sync.overrides.manager import OverrideManager
+from configdb_sync.overrides.editor import OverrideEditor
 from configdb_sync.overrides.storage import OverrideStorage
+from configdb_sync.overrides.view import OverrideView
 from configdb_sync.store.lease import lock_environment
 from configdb_sync.store.records import load_edited_keys
 from configdb_sync.tenants.task import TaskOwners
 
 
 @contextmanager
-def open_manager(
-    session: Session, environment_id: int, *, lock: bool = False, with_readers: bool = False
-) -> Iterator[OverrideManager]:
-    """Yield the manager of an environment's overrides.
+def open_view(session: Session, environment_id: int) -> Iterator[OverrideView]:
+    """Yield an environment's overrides for reading. Raises ``UnknownNameError`` if it does not exist."""
+    with session.open_client() as client:
+        yield build_view(session, client, environment_id)
 
-    Changes need ``lock``, which waits for the environment like a sync does. Raises ``BusyError`` if that takes too
-    long, and ``UnknownNameError`` if the environment does not exist. ``with_readers`` makes changes check and
-    report the tasks that read their keys.
+
+@contextmanager
+def open_editor(
+    session: Session, environment_id: int, *, dry_run: bool = False, with_readers: bool = False
+) -> Iterator[OverrideEditor]:
+    """Lock an environment like a sync does, and yield the editor of its overrides.
+
+    With ``dry_run``, nothing is locked and the editor cannot write. ``with_readers`` makes changes check and report
+    the tasks that read their keys. Raises ``BusyError`` if the wait for the lock takes too long, and
+    ``UnknownNameError`` if the environment does not exist.
     """
     # A scan takes seconds, so it comes before the lock.
     reader_map = load_reader_map(session, environment_id) if with_readers else None
     with ExitStack() as stack:
         client = stack.enter_context(session.open_client())
-        check_writable = stack.enter_context(_lock_for_writing(session, environment_id)) if lock else lambda _: None
-        manager = replace(
-            build_manager(session, client, environment_id),
-            check_writable=check_writable,
+        if dry_run:
+            view, access = build_view(session, client, environment_id), None
+        else:
+            check_writable = stack.enter_context(_lock_for_writing(session, environment_id))
+            # The view lists the nodes, and the previous holder of the lock may have added some.
+            view = build_view(session, client, environment_id)
+            access = stack.enter_context(track_changes(session, view.storage, check_writable))
+        yield OverrideEditor(
+            **{member.name: getattr(view, member.name) for member in fields(view)},
+            access=access,
+            author=session.author,
             reader_map=reader_map,
             has_nailgun=session.settings.nailgun is not None,
         )
-        yield stack.enter_context(track_changes(session, manager)) if lock else manager
 
 
-def build_manager(session: Session, client: ConfigDBClient, environment_id: int) -> OverrideManager:
-    """Return a manager for reading. Raises ``UnknownNameError`` if the environment does not exist."""
-    return OverrideManager(
+def build_view(session: Session, client: ConfigDBClient, environment_id: int) -> OverrideView:
+    """Return an environment's overrides. Raises ``UnknownNameError`` if the environment does not exist."""
+    return OverrideView(
         OverrideStorage.open(client, environment_id),
         session.load_inventory(client, environment_id),
         session.masker,
-        session.author,
         session.clock.now(),
         load_deployments=partial(load_shown_deployments, session, environment_id),
         load_checks=partial(load_checks, session, environment_id),

@@ -5,26 +5,22 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from datetime import datetime
-from functools import cache, cached_property, partial
+from functools import cache, partial
 from itertools import chain, islice
-from typing import TypeAlias
+from typing import NamedTuple, TypeAlias
 
 from configdb_sync.common import failpoints
 from configdb_sync.common.jsonvalues import ABSENT, Document, is_json_equal
-from configdb_sync.common.masking import Masker
-from configdb_sync.common.names import LevelPath
 from configdb_sync.errors import ConcurrentChangeError, ConfigDBSyncError, ConflictError
 from configdb_sync.hiera.keys import KeyPath
-from configdb_sync.hiera.layers import LayerBuilder
-from configdb_sync.inventory.keys import get_value, is_overlapping
-from configdb_sync.inventory.nodes import Inventory, Node
+from configdb_sync.inventory.keys import get_value
+from configdb_sync.inventory.nodes import Node
 from configdb_sync.overrides import validation
 from configdb_sync.overrides.ledger import compute_digest
 from configdb_sync.overrides.node_data import NodeData, RawAddress, RawOverride
-from configdb_sync.overrides.progress import KeyCheck, KeyState, is_tracked, iter_key_states
+from configdb_sync.overrides.progress import is_tracked
 from configdb_sync.overrides.rendering import Rendering, render
-from configdb_sync.overrides.results import ChangeResult, OverrideStatus, RemovedOverride, ValueChange
+from configdb_sync.overrides.results import ChangeResult, OverrideStatus, ValueChange
 from configdb_sync.overrides.rule_readers import find_reader_warnings, list_reading_tasks
 from configdb_sync.overrides.rules import (
     NO_RULES,
@@ -34,20 +30,16 @@ from configdb_sync.overrides.rules import (
     Rule,
     RuleSet,
     Scope,
-    select_active_rules,
 )
 from configdb_sync.overrides.secrets import is_secret_key
 from configdb_sync.overrides.service_options import find_changed_keys
 from configdb_sync.overrides.states import (
-    KeyDeployment,
     NodeState,
-    State,
-    compute_key_states,
-    compute_state,
     list_pending_keys,
 )
-from configdb_sync.overrides.storage import OverrideStorage, check_rules_exist
+from configdb_sync.overrides.storage import check_rules_exist
 from configdb_sync.overrides.validation import InvalidRuleError, Proposal
+from configdb_sync.overrides.view import OverrideView
 from configdb_sync.overrides.warnings import (
     OverrideWarning,
     WarningKind,
@@ -75,7 +67,7 @@ class ChangeRequest:
         action, reason: For the history entry.
         check: Called with the validated change before it is stored. It may raise to reject the change.
         replace_damaged: Start from no rules if the rules document is unreadable or missing.
-        blocks: Changes of raw documents to record for undo. ``RawDocuments.write`` makes and records such changes.
+        blocks: Changes of raw documents to record for undo. ``RawEditor.write`` makes and records such changes.
     """
 
     action: str
@@ -86,148 +78,59 @@ class ChangeRequest:
     blocks: tuple[BlockChange, ...] = ()
 
 
-@dataclass(frozen=True)
-class OverrideManager:
-    """Lists and changes the overrides of one environment. Changes require the environment's lock.
+class WriteAccess(NamedTuple):
+    """What the holder of an environment's lock gives to an editor, so that it can store changes.
 
     Attributes:
-        base_masker: The masker that ``load_masker`` extends.
-        check_writable: Raises ``ConfigDBSyncError`` if the given data source must not be written now.
-        reader_map: The tasks that may read each key, if they are known.
-        has_nailgun: Whether Nailgun is configured, so that these tasks can be run.
-        load_deployments: Returns the tracked keys by node ID. It is called once, and only if states are needed.
-        load_checks: Returns what the last sync or watch found, by node ID. It is called once.
-        load_edited_keys: Returns the keys of a node whose own values come from an edit.
+        check_writable: Raises ``ConfigDBSyncError`` if the given data source must not be written now, because the lock
+            was lost or the tenant registry forbids it.
         record_pending: Receives the pending keys of each rendered node, and the top-level keys that were rendered,
             or None for all.
         on_untracked_change: Is called if a change may have done more to the keys' states than ``record_pending`` shows.
+    """
+
+    check_writable: Callable[[str], None]
+    record_pending: Callable[[Mapping[str, frozenset[KeyPath]], Collection[str] | None], None]
+    on_untracked_change: Callable[[], None]
+
+
+@dataclass(frozen=True, kw_only=True)
+class OverrideEditor(OverrideView):
+    """Changes the overrides of one environment.
+
+    An editor either has ``access`` and checks its writes with it, or makes a dry run and stores nothing.
+
+    Attributes:
+        access: The permission to write, or None for a dry run.
+        reader_map: The tasks that may read each key, if they are known.
+        has_nailgun: Whether Nailgun is configured, so that these tasks can be run.
         secret_options: The keys that their services declare as secret. A rule that is set on one is sensitive (U38).
     """
 
-    storage: OverrideStorage
-    inventory: Inventory
-    base_masker: Masker
+    access: WriteAccess | None
     author: str
-    now: datetime
-    check_writable: Callable[[str], None] = lambda _: None
-    reader_map: ReaderMap | None = None
-    has_nailgun: bool = False
-    load_deployments: Callable[[], Mapping[str, Sequence[KeyDeployment]]] = dict
-    load_checks: Callable[[], Mapping[str, KeyCheck]] = dict
-    load_edited_keys: Callable[[str], Collection[KeyPath]] = lambda _: ()
-    record_pending: Callable[[Mapping[str, frozenset[KeyPath]], Collection[str] | None], None] = lambda *_: None
-    on_untracked_change: Callable[[], None] = lambda: None
+    reader_map: ReaderMap | None
+    has_nailgun: bool
     secret_options: Collection[KeyPath] = ()
 
-    @cached_property
-    def _checks(self) -> Mapping[str, KeyCheck]:
-        return self.load_checks()
+    @property
+    def is_dry_run(self) -> bool:
+        """Whether changes are only validated and previewed."""
+        return self.access is None
 
-    @cached_property
-    def _removed_ids(self) -> set[str]:
-        return {node_id for node_id, check in self._checks.items() if check.is_removed}
+    def check_writable(self, data_source: str) -> None:
+        """Raise ``ConfigDBSyncError`` if a data source must not be written now. A dry run must not call this."""
+        self._require_access().check_writable(data_source)
 
-    @cached_property
-    def _missing_ids(self) -> set[str]:
-        return self._removed_ids.union(self.inventory.missing_ids)
+    def _require_access(self) -> WriteAccess:
+        if self.access is None:
+            raise RuntimeError("an editor that was opened for a dry run cannot write")
+        return self.access
 
-    @cached_property
-    def _deployments(self) -> Mapping[str, Sequence[KeyDeployment]]:
-        return self.load_deployments()
-
-    def read_rules(self) -> RuleSet:
-        """Return the rules. Raises ``DamagedRulesError`` if they are unreadable or have been lost."""
-        return self._check_rules_not_lost(self.storage.read_rules())
-
-    def load_masker(self, rule_set: RuleSet, levels: LevelPath = ()) -> Masker:
-        """Return the environment's masker. It knows the secrets at ``levels``, and those of one node.
-
-        Fuel gives all nodes the same passwords, so reading one node is enough.
-        """
-        is_node = any(node.levels == levels for node in self.inventory.nodes)
-        sample_paths = [] if is_node else [node.levels for node in self.inventory.nodes[:1]]
-        return self.storage.load_masker(self.base_masker, rule_set, [levels, *sample_paths])
-
-    def read_nodes(self, nodes: Iterable[Node], keys: Collection[str] | None = None) -> Iterator[NodeData]:
-        """Yield the stored data of nodes, restricted to the top-level ``keys`` if given."""
-        for data in self.storage.read_nodes(nodes, LayerBuilder(self.inventory.data_sources), keys):
-            seen = self._checks.get(data.node.id, KeyCheck()).seen
-            yield data if seen is None else replace(data, ledger=replace(data.ledger, synced=seen))
-
-    def list_overrides(
-        self,
-        nodes: Sequence[Node] | None = None,
-        *,
-        include_removed: bool = False,
-    ) -> list[OverrideStatus]:
-        """Return all rules and then all raw overrides, or only those that apply to ``nodes``.
-
-        ``include_removed`` appends the removed overrides whose old values are still in use.
-        """
-        rule_set = self.storage.read_rules()
-        masker = self.storage.load_masker(self.base_masker, rule_set)
-        node_states: dict[Rule | RawAddress, dict[str, NodeState]] = defaultdict(dict)
-        raw_overrides: dict[RawAddress, RawOverride] = {}
-        removed_states: dict[KeyPath, dict[str, NodeState]] = defaultdict(dict)
-        for data in self.read_nodes(self.inventory.nodes if nodes is None else nodes):
-            check_rules_exist(rule_set, data.ledger)
-            rendering = render(data, rule_set.rules, self.now)
-            if rule_set.rules or data.raw:
-                masker = masker.with_secrets_in([*data.values.values(), *rendering.effective.values()])
-            for rule in rendering.rules:
-                node_states[rule] |= self._compute_node_state(rendering, rule)
-            for override in data.raw:
-                raw_overrides[override.address] = replace(override, hidden_by=None)
-                node_states[override.address] |= self._compute_node_state(rendering, override)
-            if include_removed and data.node.id not in self._missing_ids:
-                for key, state in compute_key_states(rendering, self._deployments.get(data.node.id, ())).items():
-                    if key not in rendering.targets:
-                        removed_states[key][data.node.id] = state
-        if nodes is None:
-            for levels in ((), *self.inventory.vacant_levels):
-                raw_overrides |= {override.address: override for override in self.storage.read_raw_overrides(levels)}
-        rules = [rule for rule in rule_set.rules if nodes is None or any(map(rule.scope.matches, nodes))]
-        return (
-            [self._build_status(rule, node_states[rule], masker) for rule in rules]
-            + [
-                OverrideStatus(override, masker.mask((address.key,), override.value), node_states[address])
-                for address, override in raw_overrides.items()
-            ]
-            + [OverrideStatus(RemovedOverride(key), ABSENT, states) for key, states in sorted(removed_states.items())]
-        )
-
-    def list_key_states(self, skipped_ids: Collection[str] = ()) -> list[KeyState]:
-        """Return the state of each key that is or was overridden, on all nodes except ``skipped_ids`` (U29)."""
-        rule_set = self.storage.read_rules()
-        nodes = tuple(
-            node for node in self.inventory.nodes if node.id not in skipped_ids and node.id not in self._removed_ids
-        )
-        # Reading a node's values is slow, and needless if it neither has nor had an override.
-        outer_levels = {node.levels[:depth] for node in nodes for depth in range(len(node.levels))}
-        if not any(map(self.storage.read_raw_overrides, outer_levels)):
-            nodes = tuple(
-                node
-                for node in nodes
-                if node.id in self._deployments
-                or any(rule.scope.matches(node) for rule in rule_set.rules)
-                or self.storage.has_overrides(node.levels)
-            )
-        return [
-            key
-            for data in self.read_nodes(node for node in nodes if node.id not in self._missing_ids)
-            for key in iter_key_states(
-                render(data, rule_set.rules, self.now), rule_set, self._deployments.get(data.node.id, ())
-            )
-        ] + [
-            KeyState(node.id, rule.key, (), State.MISSING)
-            for node in nodes
-            if node.id in self._missing_ids
-            for rule in select_active_rules(rule_set.rules, node, self.now)
-        ]
-
-    def change(self, request: ChangeRequest, *, dry_run: bool = False) -> ChangeResult:
+    def change(self, request: ChangeRequest, *, preview_only: bool = False) -> ChangeResult:
         """Change the rules in one conditional write, and render them for the known nodes.
 
+        With ``preview_only``, and in a dry run, nothing is stored.
         Raises ``SettingsError`` for an invalid change, ``DamagedRulesError`` and ``ConfigDBError``.
         """
         validation.check_reason(request.reason)
@@ -261,7 +164,7 @@ class OverrideManager:
             result = replace(result, change=change if is_changed else None, replaced_damaged=is_damaged)
             result = replace(result, node_ids=frozenset(node.id for node in nodes))
             result = self._add_readers(result, [data.node for data in node_data])
-            if dry_run:
+            if preview_only or self.is_dry_run:
                 return result
             if not is_changed or self.storage.write_rules(new_rule_set, document, etag):
                 failpoints.hit("rules-written")
@@ -273,17 +176,6 @@ class OverrideManager:
     def render_nodes(self, nodes: Iterable[Node], keys: Collection[str] | None = None) -> tuple[ConfigDBSyncError, ...]:
         """Render the current rules, as needed after values or raw overrides change. Return the failures."""
         return self._render_and_store_nodes(self.read_nodes(nodes, keys), self.storage.read_rules(), keys)
-
-    def _check_rules_not_lost(self, rule_set: RuleSet) -> RuleSet:
-        """Return ``rule_set``. Raises ``DamagedRulesError`` if it is missing although a node has rendered blocks."""
-        if rule_set.revision == 0:
-            for node in self.inventory.nodes:
-                ledger = self.storage.read_ledger(node.levels)
-                if ledger.needs_rules:
-                    # Read again: another master may have just set the first rule.
-                    check_rules_exist(self.storage.read_rules(), ledger)
-                    break
-        return rule_set
 
     def _validate_and_select_new_values(
         self, rules_and_proposals: Sequence[Rule | Proposal], current: RuleSet
@@ -393,7 +285,8 @@ class OverrideManager:
         warnings |= {warning: [] for warning in find_logging_warnings(rule_states, rule_set, masker)}
         for data, new_data in chain(first_node_data, node_data):
             rendering = render(new_data, rule_set.rules, self.now)
-            self._check_changed_sources_writable(rendering)
+            if not self.is_dry_run:
+                self._check_changed_sources_writable(rendering)
             rendering = rendering.assume_stored(new_data.ledger)
             for override in new_data.raw:
                 if override.address in raw_overrides:
@@ -471,21 +364,6 @@ class OverrideManager:
         has_nodes = any((removed_rules | set_rules).values())
         return replace(result, readers=readers, warnings=warnings, can_deploy=self.has_nailgun and has_nodes)
 
-    def _compute_node_state(self, rendering: Rendering, override: Rule | RawOverride) -> dict[str, NodeState]:
-        """Return the override's state by the node's ID, or nothing if the node has left the override's scope."""
-        node = rendering.data.node
-        is_own = override.scope.kind == "node" if isinstance(override, Rule) else override.address.levels == node.levels
-        if node.id in self._removed_ids and not is_own:
-            return {}
-        state = compute_state(rendering, override, self._missing_ids, self._deployments.get(node.id, ()))
-        # A rule that repeats an edit is still needed, because Fuel's next deployment undoes the edit.
-        if state.equals_fuel and any(is_overlapping(key, override.key) for key in self.load_edited_keys(node.id)):
-            state = replace(state, equals_fuel=False)
-        return {node.id: state}
-
-    def _build_status(self, rule: Rule, states_by_node_id: dict[str, NodeState], masker: Masker) -> OverrideStatus:
-        return OverrideStatus(rule, masker.mask(rule.key, rule.target), states_by_node_id, rule.is_expired(self.now))
-
     def _check_changed_sources_writable(self, rendering: Rendering) -> None:
         """Raise ``ConfigDBSyncError`` if the rendering changes a data source that must not be written now."""
         for source in filter(rendering.is_changed, rendering.data.values):
@@ -498,6 +376,7 @@ class OverrideManager:
 
         Starts over if a master that does not share our lock changes them at the same time.
         """
+        access = self._require_access()
         conflicts: list[ConfigDBSyncError] = []
         pending_by_node: dict[str, frozenset[KeyPath]] = {}
         try:
@@ -519,7 +398,7 @@ class OverrideManager:
                     if data.node.id not in self._missing_ids:
                         pending_by_node[data.node.id] = pending = list_pending_keys(rendering)
                         if not is_tracked(rendering, self._deployments.get(data.node.id, ()), pending):
-                            self.on_untracked_change()
+                            access.on_untracked_change()
                 latest_rule_set = self.storage.read_rules()
                 if latest_rule_set.revision == rule_set.revision and not conflicts:
                     break
@@ -527,8 +406,8 @@ class OverrideManager:
         except ConfigDBSyncError as error:
             conflicts.append(error)
         if conflicts:
-            self.on_untracked_change()
-        self.record_pending(pending_by_node, keys)
+            access.on_untracked_change()
+        access.record_pending(pending_by_node, keys)
         return tuple(conflicts)
 
 
