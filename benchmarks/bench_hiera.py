@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import shutil
-import statistics
 import subprocess
 import tempfile
 import threading
@@ -17,7 +16,7 @@ from pathlib import Path
 import requests
 import yaml
 
-from benchmarks.measurement import Measurement, Summary, main
+from benchmarks.measurement import Measurement, Summary, compare_rounds, main
 from benchmarks.processes import CLI, measure_command
 from benchmarks.servers import Server, run_configdb
 from benchmarks.trees import ENVIRONMENT_ID, write_environment
@@ -149,7 +148,7 @@ def measure(full: bool) -> Iterator[Measurement]:
                 *CLI, "sync", "--env", str(ENVIRONMENT_ID), "--from", nodes_dir, "--state", state, *server.options
             )
             node = Node(directory, Server(proxy.server_port, server.token_file))
-            yield from _measure_lookups(node, proxy, _count_data_sources(server), rounds=5 if full else 3)
+            yield from _measure_lookups(node, proxy, _count_data_sources(server), rounds=31 if full else 3)
 
 
 def _count_data_sources(server: Server) -> int:
@@ -169,14 +168,13 @@ def _measure_lookups(node: Node, proxy: LoggingProxy, data_source_count: int, ro
         for cache_state, samples in times_by_cache_state.items():
             samples.append(node.time_lookups("configdb"))
             request_counts[cache_state] = max(request_counts[cache_state], len(proxy.pop_statuses()))
-    yaml_seconds = statistics.median(yaml_times)
     for cache_state, samples in times_by_cache_state.items():
-        seconds = statistics.median(samples)
+        ratio, detail = compare_rounds(samples, yaml_times)
         yield Measurement(
             f"{LOOKUP_COUNT} lookups, {cache_state} cache / files",
-            seconds / yaml_seconds,
+            ratio,
             maximum=1.5,
-            detail=f"{seconds * 1000:.0f} ms and {yaml_seconds * 1000:.0f} ms",
+            detail=detail,
             summary=Summary.HIERA if cache_state == "cold" else None,
         )
     yield Measurement("requests, cold cache", request_counts["cold"], "", maximum=data_source_count)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import resource
-import statistics
 import subprocess
 import sys
 import tempfile
@@ -13,7 +12,7 @@ from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
 from pathlib import Path
 
-from benchmarks.measurement import Measurement, Summary, main, require
+from benchmarks.measurement import Measurement, Summary, compare_rounds, main, require
 from benchmarks.processes import time_call
 from benchmarks.trees import write_environment
 from configdb_sync.common.clock import SystemClock
@@ -83,11 +82,10 @@ def _measure_daemons(lab: Laboratory, nodes_dir: Path) -> Measurement:
         nodes = MCollectiveNodes(bus, env=1)
         time_pairs = [
             (time_call(lambda: _read_nodes(nodes, node_ids)), time_call(lambda: _run_noop_command(bus, node_ids)))
-            for _ in range(11)
+            for _ in range(61)
         ]
-    read_seconds, ping_seconds = (statistics.median(times) for times in zip(*time_pairs, strict=True))
-    detail = f"{read_seconds * 1000:.0f} ms and {ping_seconds * 1000:.0f} ms"
-    return Measurement("read of four daemons / round trip", read_seconds / ping_seconds, maximum=1.3, detail=detail)
+    ratio, detail = compare_rounds(*zip(*time_pairs, strict=True))
+    return Measurement("read of four daemons / round trip", ratio, maximum=1.3, detail=detail)
 
 
 def _run_noop_command(bus: BusRpc, node_ids: list[str]) -> None:

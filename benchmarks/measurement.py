@@ -8,8 +8,9 @@ A limit on time is always a ratio to another server or a baseline from the same 
 
 from __future__ import annotations
 
+import statistics
 import sys
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from enum import Enum
 
 import msgspec
@@ -49,6 +50,17 @@ class Measurement(msgspec.Struct, frozen=True):
         return (self.maximum is None or self.value <= self.maximum) and (
             self.minimum is None or self.value >= self.minimum
         )
+
+
+def compare_rounds(seconds: Sequence[float], baseline_seconds: Sequence[float]) -> tuple[float, str]:
+    """Return the median ratio of two interleaved series of times, and a detail with their spread.
+
+    A machine's speed drifts. Two times from one round share that drift, whereas the medians of the series need not.
+    """
+    ratios = [own / baseline for own, baseline in zip(seconds, baseline_seconds, strict=True)]
+    low, median, high = statistics.quantiles(ratios)
+    times = " and ".join(f"{statistics.median(series) * 1000:.0f} ms" for series in (seconds, baseline_seconds))
+    return median, f"{times}; half of {len(ratios)} rounds from {low:.2f} to {high:.2f}"
 
 
 def main(measure: Callable[[bool], Iterable[Measurement]]) -> None:
