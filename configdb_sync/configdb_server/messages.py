@@ -85,6 +85,8 @@ class ConfigDBRequest:
     render_metrics: Callable[[], bytes] | None
     visible_environments: Collection[int] | None = None
     """The IDs of the environments that a list may cover, or None for all of them."""
+    snapshot: Connection | None = None
+    """The connection that ``query`` uses, if the caller of the handler has already opened one."""
 
     @property
     def environ(self) -> Environ:
@@ -137,6 +139,8 @@ class ConfigDBRequest:
 
     def query(self, callback: Callable[[Connection], Result]) -> Result:
         """Run ``callback`` on a consistent snapshot of the database."""
+        if self.snapshot is not None:
+            return callback(self.snapshot)
         return self.database.read(callback, snapshot=True)
 
     @contextlib.contextmanager

@@ -64,7 +64,18 @@ def call_handler(
         return route.handler(request, **arguments)
     environment_id = arguments["environment_id"]
     level = levels[-1] if levels else ROOT
-    synced_levels = _find_synced_levels(request, environment_id, level)
+
+    def read_unless_renamed(connection: sa.Connection) -> Response | None:
+        synced_levels = _find_synced_levels(connection, environment_id, level)
+        if ROOT in synced_levels and level not in synced_levels:
+            return None
+        return route.handler(replace(request, snapshot=connection), **arguments)
+
+    # Most reads need no hook, and a second connection would cost more than the query. A hook takes connections of its
+    # own, so it must run after this one has gone back to the pool.
+    if request.http.method == "GET" and (response := request.query(read_unless_renamed)) is not None:
+        return response
+    synced_levels = request.database.read(lambda connection: _find_synced_levels(connection, environment_id, level))
     if ROOT not in synced_levels:
         return route.handler(request, **arguments)
     if level not in synced_levels:
@@ -81,10 +92,10 @@ def call_handler(
     return route.handler(request, **arguments)
 
 
-def _find_synced_levels(request: ConfigDBRequest, environment_id: int, level: tuple[str, str]) -> set[tuple[str, str]]:
+def _find_synced_levels(connection: sa.Connection, environment_id: int, level: tuple[str, str]) -> set[tuple[str, str]]:
     """Return those of ``ROOT`` and ``level`` that a sync has written to."""
     if not is_valid_id(environment_id):
         return set()
     parameters = build_chain_parameters(environment_id, [ROOT, level])
-    rows = request.database.read(lambda connection: connection.execute(_SELECT_SYNCED_LEVELS, parameters).all())
+    rows = connection.execute(_SELECT_SYNCED_LEVELS, parameters).all()
     return {(row.level, row.level_value) for row in rows if row.values_digest != EMPTY_DIGEST}
