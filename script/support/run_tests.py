@@ -20,7 +20,7 @@ def list_required_peers(pytest_arguments: Sequence[str]) -> list[str]:
     This also compiles the test modules once for all workers. Collection errors are left to the real run to report.
     """
     with tempfile.NamedTemporaryFile("r") as file:
-        command = [*PYTEST, "--collect-only", "-qq", f"--peers-file={file.name}", *pytest_arguments]
+        command = [*PYTEST, "--collect-only", "-qq", "--no-cov", f"--peers-file={file.name}", *pytest_arguments]
         subprocess.run(command, capture_output=True, check=False)
         return file.read().split()
 
