@@ -1,0 +1,52 @@
+name: Tests
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  schedule:
+    - cron: "17 2 * * 0"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.event_name }}-${{ github.ref }}
+  cancel-in-progress: true
+
+jobs:
+  test:
+    name: ${{ matrix.command }} on Python ${{ matrix.python }}
+    runs-on: ubuntu-latest
+    strategy:
+      fail-fast: false
+      matrix:
+        # The oldest and the newest supported version.
+        python: ["3.11", "3.13"]
+        command: [script/test, script/test --integration]
+        include:
+          - {python: "3.11", debian: bookworm}
+          - {python: "3.13", debian: trixie}
+    # The programs that the tests run against are pinned by Debian's release, so the runner's own Ubuntu will not do.
+    container:
+      image: python:${{ matrix.python }}-slim-${{ matrix.debian }}
+      # The tests create namespaces and mount file systems, and something must reap the daemons that they kill.
+      options: --privileged --init --shm-size 1g
+    steps:
+      - name: Install git, so that the checkout is a repository
+        run: |
+          apt-get update -q
+          apt-get install -q -y --no-install-recommends git
+          git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - name: Run the demo
+        run: script/demo
+      - name: Run the tests
+        if: github.event_name == 'push' || github.event_name == 'pull_request'
+        run: ${{ matrix.command }}
+      - name: Run the tests, including the long ones
+        if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+        run: ${{ matrix.command }} --long
