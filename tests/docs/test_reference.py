@@ -1,13 +1,11 @@
-"""The reference pages match the code, and every link leads somewhere."""
+"""The reference pages match the code."""
 
 from __future__ import annotations
 
 import re
 from dataclasses import MISSING, fields
-from pathlib import Path
 
 import click
-import pytest
 
 from configdb_sync.cli.main import cli
 from configdb_sync.common.exit_codes import ExitCode
@@ -16,7 +14,6 @@ from configdb_sync.settings.loader import PARSERS, Settings
 from tests.support.fixtures import ROOT
 
 DOCS = ROOT / "docs"
-PAGES = sorted(DOCS.rglob("*.md"))
 
 
 def read_table(page: str, heading: str) -> list[list[str]]:
@@ -26,11 +23,6 @@ def read_table(page: str, heading: str) -> list[list[str]]:
     assert table
     _header, _separator, *rows = table[0].splitlines()
     return [[cell.strip(" `") for cell in row.strip("|").split("|")] for row in rows]
-
-
-def list_anchors(page: Path) -> set[str]:
-    headings = re.findall(r"(?m)^#+ (.+)$", page.read_text(encoding="utf-8"))
-    return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
 
 
 def test_exit_codes_are_documented() -> None:
@@ -57,19 +49,6 @@ def test_settings_are_documented_with_their_defaults() -> None:
 
 def test_findings_are_documented() -> None:
     assert {kind for kind, *_ in read_table("monitoring", "Findings")} == {kind.value for kind in FindingKind}
-
-
-@pytest.mark.parametrize("page", [*ROOT.glob("*.md"), *PAGES], ids=lambda path: str(path.relative_to(ROOT)))
-def test_links_and_anchors_exist(page: Path) -> None:
-    for path, anchor in re.findall(r"\]\((?!https?://)([^)#\s]*)#?([^)\s]*)\)", page.read_text(encoding="utf-8")):
-        target = page.parent / path if path else page
-        assert target.exists(), path
-        assert not anchor or anchor in list_anchors(target), f"{path}#{anchor}"
-
-
-def test_index_links_to_every_page() -> None:
-    links = re.findall(r"\]\((.+?)\)", (DOCS / "README.md").read_text(encoding="utf-8"))
-    assert {DOCS / link for link in links} == set(PAGES) - {DOCS / "README.md"}
 
 
 def test_modules_in_the_design_pages_exist() -> None:

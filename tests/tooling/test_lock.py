@@ -17,6 +17,7 @@ from peers import PEERS
 ROOT = Path(__file__).resolve().parents[2]
 RUNTIME_LOCK = "requirements.txt"
 DEVELOPMENT_LOCK = "requirements-dev.txt"
+SITE_LOCK = "script/support/site_tools.txt"
 PEER_LOCKS = {
     path.stem: str(path.with_suffix(".txt").relative_to(ROOT))
     for path in sorted(ROOT.glob("tests/peers/requirements/*.in"))
@@ -84,7 +85,7 @@ def test_peers_are_installed_only_from_lock_files() -> None:
         assert not re.search(r'"(install|download)",', source) or '"--require-hashes"' in source, path
 
 
-@pytest.mark.parametrize("name", [RUNTIME_LOCK, DEVELOPMENT_LOCK, *PEER_LOCKS.values()])
+@pytest.mark.parametrize("name", [RUNTIME_LOCK, DEVELOPMENT_LOCK, SITE_LOCK, *PEER_LOCKS.values()])
 def test_lock_file_contains_only_hashed_pins(name: str) -> None:
     text = (ROOT / name).read_text(encoding="utf-8")
     entries = re.split(r"\n(?=\S)", re.sub(r"^\s*#.*\n", "", text, flags=re.MULTILINE).strip())

@@ -1,0 +1,34 @@
+"""Install MkDocs into ``.cache`` and run it. It is kept out of ``.venv``, because only the site needs it."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+
+import pip_directory
+
+SUPPORT = Path(__file__).resolve().parent
+TOOLS = SUPPORT.parents[1] / f".cache/site-tools-{sys.version_info.major}.{sys.version_info.minor}"
+
+
+def main(arguments: Sequence[str]) -> int:
+    try:
+        pip_directory.install(SUPPORT / "site_tools.txt", TOOLS)
+    except pip_directory.PipError as error:
+        sys.exit(f"docs: {error}")
+    environ = os.environ | {
+        "PYTHONPATH": str(TOOLS),
+        # mkdocstrings formats long signatures with the ruff of this environment.
+        "PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}",
+        # The theme warns about MkDocs 2, which the lock file excludes.
+        "NO_MKDOCS_2_WARNING": "1",
+    }
+    command = [sys.executable, "-m", "mkdocs", *(arguments or ["build"]), f"--config-file={SUPPORT / 'mkdocs.yml'}"]
+    return subprocess.call(command, env=environ)
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))
