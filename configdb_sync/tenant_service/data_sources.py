@@ -15,16 +15,35 @@ from configdb_sync.errors import UnavailableError
 from configdb_sync.tenant_service.handlers import build_request_change_info, refresh_status
 from configdb_sync.tenant_service.messages import encode_body, read_json, respond, respond_conditionally
 from configdb_sync.tenant_service.parameters import LevelQuery
-from configdb_sync.tenant_service.representations import EffectiveView, build_metadata_headers, compute_row_etag
+from configdb_sync.tenant_service.representations import (
+    EffectiveView,
+    NodeLevel,
+    NodeLevelList,
+    build_metadata_headers,
+    compute_row_etag,
+)
 from configdb_sync.tenant_service.routing import Request
 from configdb_sync.tenants.ownership import MAX_AUDITED_NAMES
-from configdb_sync.tenants.parameters import DataSourceQuery, parse_level
+from configdb_sync.tenants.parameters import DataSourceQuery, Query, parse_level
 from configdb_sync.tenants.queries import build_document_address
 from configdb_sync.tenants.representations import build_data_source_view
 from configdb_sync.tenants.rows import Resource
 from configdb_sync.web.errors import http_error
 from configdb_sync.web.requests import compute_etag
 from configdb_sync.web.responses import ApiResponse
+
+
+def list_nodes(request: Request[Query]) -> ApiResponse:
+    """List the nodes for which the data sources of an environment can be read."""
+    context = request.context
+    # This raises unless the tenant has a share of the environment.
+    holding = context.registry.locate(request.resource).holding
+    if context.documents is None:
+        raise http_error(404, "this service has no ConfigDB to read nodes from")
+    inventory = context.documents.load_inventory(holding.environment)
+    # Names and roles are left out, because they come from a data source that another tenant may own (T16).
+    nodes = [NodeLevel(id=node.id, level=dict(node.levels)) for node in inventory.nodes]
+    return respond(NodeLevelList(nodes=nodes))
 
 
 def show_data_source(request: Request[DataSourceQuery]) -> ApiResponse:

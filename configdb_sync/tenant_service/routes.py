@@ -172,6 +172,14 @@ ROUTES = (
     ),
     Route(
         "GET",
+        _ENVIRONMENT + "/nodes",
+        data_sources.list_nodes,
+        _READ,
+        responses={200: bodies.NodeLevelList},
+        errors=_RESOURCE_ERRORS,
+    ),
+    Route(
+        "GET",
         _DATA_SOURCE,
         data_sources.show_data_source,
         _READ,

@@ -64,6 +64,17 @@ def test_policy_file_does_not_open_the_status_to_a_tenant(state: Path, tmp_path:
     assert statuses == [200, 403, 403, 403]
 
 
+def test_member_lists_the_nodes_of_its_own_environments_only(state: Path) -> None:
+    assert CommandLine(state)("tenant", "set", "blue", "--metadata", "project_id=fuel/blue").code == 0
+    member = {"HTTP_X_AUTH_TOKEN": "tenant-admin"}
+    with open_services(state, KEYSTONE) as services:
+        own, foreign, missing = (
+            send(services.public, "GET", f"/v1.0/blue/environments/{number}/nodes", member) for number in (1, 2, 99)
+        )
+    assert own.json == {"nodes": [{"id": "2", "level": {"nodes": "2"}}]}
+    assert (foreign.status, missing.status) == (404, 404)
+
+
 def test_only_the_health_check_of_configdb_is_open() -> None:
     assert {"/healthz"} == OPEN_PATHS
 
