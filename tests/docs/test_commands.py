@@ -21,11 +21,11 @@ from tests.support import packages, processes
 from tests.support.command_line import CommandLine, Result
 from tests.support.documents import Command, find_missing_line, parse_commands
 from tests.support.fixtures import ROOT
-from tests.support.service import run_configdb_server
+from tests.support.service import run_configdb_server, run_public_endpoint
 
 PAGES = [path for path in sorted((ROOT / "docs").rglob("*.md")) if parse_commands(path.read_text(encoding="utf-8"))]
 TIMEOUT_SECONDS = 600
-DEFAULT_SERVER_URL = "http://127.0.0.1:8082"
+DOCUMENTED_SERVER_URL = re.compile(r"http://127\.0\.0\.1:\d+")
 
 
 def run_in_shell(command: str, environ: Mapping[str, str]) -> Result:
@@ -80,15 +80,17 @@ def test_commands_on_a_page_print_the_documented_output(
     shutil.copytree(ROOT / "examples", tmp_path / "examples", symlinks=True)
     monkeypatch.chdir(tmp_path)
     environ = processes.build_environ(cli.state, PATH=f"{Path(sys.executable).parent}:{os.environ['PATH']}")
-    hours_ahead, server_url = 0, DEFAULT_SERVER_URL
+    hours_ahead, server_url = 0, ""
     for command in list_commands_in_reading_order(page):
         if command.text == "export CONFIGDB_SYNC_STATE=$(mktemp -d)":
             cli = CommandLine(Path(tempfile.mkdtemp(dir=tmp_path)))
             environ["CONFIGDB_SYNC_STATE"] = str(cli.state)
         elif match := re.fullmatch(r"configdb-sync serve configdb (.*)&", command.text):
             server_url, _ = servers.enter_context(run_configdb_server(*shlex.split(match[1]), environ=environ))
+        elif re.fullmatch(r"configdb-sync serve tenants --public \S+ &", command.text):
+            server_url = servers.enter_context(run_public_endpoint(environ))
         elif match := re.fullmatch(r"export (\w+)=(\S+)", command.text):
-            environ[match[1]] = match[2].replace(DEFAULT_SERVER_URL, server_url)
+            environ[match[1]] = DOCUMENTED_SERVER_URL.sub(server_url, match[2])
         elif not command.text.startswith("configdb-sync ") or re.search(r"[|&;<>()$`]", command.text):
             assert_documented_output(command, run_in_shell(command.text, environ))
         else:

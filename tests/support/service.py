@@ -1,4 +1,4 @@
-"""Runs ``serve configdb`` in a subprocess."""
+"""Runs ``serve configdb`` or ``serve tenants`` in a subprocess."""
 
 from __future__ import annotations
 
@@ -32,6 +32,20 @@ def run_configdb_server(
         match = URL.fullmatch(process.stdout.readline())
         assert match, process.communicate(timeout=20)
         yield match[1], process
+    finally:
+        process.terminate()
+        process.communicate(timeout=20)
+
+
+@contextlib.contextmanager
+def run_public_endpoint(environ: dict[str, str]) -> Iterator[str]:
+    """Start the tenant service on free loopback ports, and yield the URL of its public endpoint."""
+    command = [sys.executable, "-m", "configdb_sync", "serve", "tenants", "--admin=127.0.0.1:0", "--public=127.0.0.1:0"]
+    process = subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env=environ)
+    try:
+        assert process.stdout is not None
+        announcement = next(line for line in process.stdout if line.startswith("the public endpoint listens on "))
+        yield announcement.split()[-1]
     finally:
         process.terminate()
         process.communicate(timeout=20)
