@@ -79,10 +79,10 @@ def test_limits_are_inclusive(value: float, expected: bool) -> None:
     assert Measurement("rate", value, minimum=1, maximum=2).is_within_limit == expected
 
 
-def test_summary_has_at_most_twelve_rows_and_all_are_in_the_readme() -> None:
-    readme = (ROOT / "README.md").read_text(encoding="utf-8")
+def test_summary_has_at_most_twelve_rows_and_all_are_on_the_performance_page() -> None:
+    page = (ROOT / "docs/design/performance.md").read_text(encoding="utf-8")
     assert len(Summary) <= 12
-    assert [row for row in Summary if row.value not in readme] == []
+    assert [row for row in Summary if row.value not in page] == []
 
 
 @pytest.mark.long
