@@ -14,6 +14,7 @@ from benchmarks.measurement import Measurement, Summary
 
 BENCHMARK_DIRECTORY = Path(__file__).resolve().parent
 PEERS = {
+    "hiera": ("hiera",),
     "mcollective": ("mcollective",),
     "server": ("postgresql",),
     "status_page": ("browser",),

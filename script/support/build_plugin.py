@@ -174,7 +174,7 @@ def main() -> int:
             print("The plugin's files are valid.")
             return 0
         print(f"Python: CPython {cpython.read_version()} from {conda_packages.CHANNEL}")
-        peers.install(["rpm"], base=())
+        peers.install(["rpm"])
         print(build(arguments.directory.resolve()))
     except (PackageError, OSError) as error:
         print(f"plugin: {error}", file=sys.stderr)

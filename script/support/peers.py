@@ -7,6 +7,8 @@ next fix. Peers from PyPI and conda-forge have lock files, which ``script/lock``
 
 from __future__ import annotations
 
+import fcntl
+import functools
 import os
 import re
 import shlex
@@ -42,14 +44,15 @@ class Program:
         return shutil.which(self.name) is not None or self.find_directory(Path("/")) is not None
 
 
-BASE_PROGRAMS = (
-    Program("git", "git"),
-    Program("openssl", "openssl"),
-    Program("ruby", "ruby"),
-    Program("ruby-parse", "ruby-whitequark-parser"),
-    Program("hiera", "hiera"),
-)
-"""The programs that any test may use without declaring them."""
+RUBY = Program("ruby", "ruby")
+TOOLS = {
+    "git": (Program("git", "git"),),
+    "hiera": (RUBY, Program("hiera", "hiera")),
+    "openssl": (Program("openssl", "openssl"),),
+    "ruby": (RUBY,),
+    "ruby-parse": (RUBY, Program("ruby-parse", "ruby-whitequark-parser")),
+}
+"""The small programs that a test of either suite may ask ``ensure_tool`` for, and what each of them needs."""
 
 NAMESPACE_PROGRAMS = (
     Program("setpriv", "util-linux", relocatable=False),
@@ -149,13 +152,30 @@ PERL_DIRECTORIES = ("usr/share/perl5", "usr/share/perl/[0-9]*", "usr/lib/*/perl/
 SEARCH_PATH_VARIABLES = {"LD_LIBRARY_PATH", "RUBYLIB", "GEM_PATH", "PERL5LIB"}
 
 
-def install(names: Collection[str], base: Sequence[Program] = BASE_PROGRAMS) -> None:
-    """Install the named peers and the ``base`` programs if they are missing, and add them to ``PATH``."""
-    directories = install_programs([*base, *(program for name in names for program in PEERS[name])], CACHE)
+def install(names: Collection[str]) -> None:
+    """Install the named peers and tools if they are missing, and add them to ``PATH``."""
+    programs_by_name = {**PEERS, **TOOLS}
+    directories = install_programs([program for name in names for program in programs_by_name[name]], CACHE)
     if "mcollective" in names:
         _install_mcollective()
     # On Debian, the sbin directories are only on root's PATH.
     os.environ["PATH"] = _join_paths([*directories, os.environ.get("PATH", os.defpath), "/usr/sbin", "/sbin"])
+
+
+def ensure_tool(name: str) -> str | None:
+    """Return the path of a program, or None. If it is one of ``TOOLS`` and missing, try to install it first."""
+    if name in TOOLS and shutil.which(name) is None:
+        _install_tool(name)
+    return shutil.which(name)
+
+
+@functools.cache  # Without a network, every test would wait for apt to give up.
+def _install_tool(name: str) -> None:
+    CACHE.mkdir(exist_ok=True)
+    # The tests run in several processes, and apt refuses to run twice at once.
+    with (CACHE / "tools.lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        install([name])
 
 
 def install_programs(programs: Sequence[Program], cache: Path) -> list[Path]:

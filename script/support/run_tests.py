@@ -30,9 +30,12 @@ def main(arguments: Sequence[str]) -> int:
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
     suite = "integration" if "--integration" in arguments else "default"
     pytest_arguments = [f"--suite={suite}", *(argument for argument in arguments if argument != "--integration")]
-    peers.install([])  # before the linters start: one of them needs git
+    is_whole_suite = set(arguments) <= {"--integration", "--long"}
+    if is_whole_suite:
+        # One call of apt is faster than one for each tool, and a linter needs git before any test asks for it.
+        peers.install(peers.TOOLS)
     running_linters = linters.start(linters.COMMANDS) if set(arguments) <= {"--long"} else []
-    peers.install(list_required_peers(pytest_arguments), base=())
+    peers.install(list_required_peers(pytest_arguments))
     exit_code = subprocess.call([*PYTEST, "-n", "auto", "--dist", "loadfile", *pytest_arguments])
     return exit_code if linters.wait_for_all(running_linters) else exit_code or 1
 

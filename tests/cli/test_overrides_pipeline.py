@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 
 import pytest
 import yaml
+from peers import ensure_tool
 
 from configdb_sync.common.exit_codes import ExitCode
 from tests.support import processes, service
@@ -93,6 +94,7 @@ class Runner:
         return process.returncode, process.stdout + process.stderr
 
     def git(self, *arguments: str) -> str:
+        ensure_tool("git")
         return subprocess.run(
             ["git", *AUTHOR, *arguments], cwd=self.directory, check=True, capture_output=True, text=True
         ).stdout.strip()

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import contextlib
 import re
-import shutil
 import ssl
 import threading
 import time
@@ -17,6 +16,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from peers import ensure_tool
 from werkzeug.middleware.dispatcher import DispatcherMiddleware
 from werkzeug.serving import make_server
 
@@ -85,7 +85,7 @@ def serve_configdb(
 
 @pytest.fixture(scope="module")
 def servers(keystone: peer.Keystone, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Servers]:
-    if shutil.which("openssl") is None:
+    if ensure_tool("openssl") is None:
         pytest.skip("openssl is not installed here")
     directory = tmp_path_factory.mktemp("peers")
     database_url = f"sqlite:///{directory}/configdb.sqlite"

@@ -15,6 +15,7 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import pytest
+from peers import ensure_tool
 
 from configdb_sync.common.clock import SystemClock
 from tests.support import packages, processes
@@ -77,6 +78,8 @@ def test_commands_on_a_page_print_the_documented_output(
 
     A server that the page starts gets a free port, which replaces the default one in the page's variables.
     """
+    if "$ git " in page.read_text(encoding="utf-8"):
+        ensure_tool("git")
     shutil.copytree(ROOT / "examples", tmp_path / "examples", symlinks=True)
     monkeypatch.chdir(tmp_path)
     environ = processes.build_environ(cli.state, PATH=f"{Path(sys.executable).parent}:{os.environ['PATH']}")

@@ -10,7 +10,6 @@ import base64
 import json
 import os
 import re
-import shutil
 import struct
 import subprocess
 from collections.abc import Iterator, Mapping, Sequence
@@ -21,6 +20,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from peers import ensure_tool
 
 from configdb_sync.common.jsonvalues import Json
 from configdb_sync.errors import DocumentError
@@ -59,7 +59,7 @@ class RubyOracle:
 @contextmanager
 def start_ruby_oracle() -> Iterator[RubyOracle]:
     """Start the oracle, or skip the test if Ruby is not installed."""
-    ruby = shutil.which("ruby")
+    ruby = ensure_tool("ruby")
     if ruby is None:
         pytest.skip("Ruby is not installed: no ruby on PATH")
     # Ruby reads a time without a zone as local time, so run it in UTC.

@@ -6,7 +6,6 @@ import contextlib
 import functools
 import json
 import os
-import shutil
 import subprocess
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
@@ -14,6 +13,7 @@ from typing import Any
 
 import pytest
 import yaml
+from peers import ensure_tool
 
 ROOT = Path(__file__).resolve().parents[2]
 SCRIPTS_DIR = Path(__file__).resolve().parent
@@ -25,7 +25,7 @@ TIMEOUT_SECONDS = 240
 def require_programs(*programs: str) -> None:
     """Skip the test unless each program is installed and Ruby can load its library."""
     for program in programs:
-        if shutil.which(program) is None or not _can_load_library(program):
+        if ensure_tool(program) is None or not _can_load_library(program):
             pytest.skip(f"{program} is not installed here for ruby")
 
 
@@ -86,6 +86,7 @@ def write_settings(directory: Path, **values: Any) -> Path:
 
 def run_ruby(script: Path | str, request: Any, *options: str, **environ: str) -> Any:
     """Run a script with ``request`` as JSON on its stdin, and parse its last line of output as JSON."""
+    require_programs("ruby")
     process = subprocess.run(
         ["ruby", "-W1", *options, str(script)],
         input=json.dumps(request),

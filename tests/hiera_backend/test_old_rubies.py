@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import re
-import shutil
 import subprocess
 from pathlib import Path
 
 import pytest
+from peers import ensure_tool
 
 from configdb_sync.hiera import dumper
 from configdb_sync.nodes.hiera_backend import build_removal_program
@@ -33,7 +33,7 @@ def ruby_files(tmp_path: Path) -> list[Path]:
 
 def parse_as_ruby_1_9(*paths: Path) -> tuple[str, str]:
     """Return the syntax trees and the errors. The parser prints both to standard output, and always exits with 0."""
-    if shutil.which("ruby-parse") is None:
+    if ensure_tool("ruby-parse") is None:
         pytest.skip("ruby-parse is not installed here")
     result = subprocess.run(
         ["ruby-parse", "--19", *paths], capture_output=True, text=True, check=True, timeout=TIMEOUT_SECONDS

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import shutil
 import ssl
 import subprocess
 import threading
@@ -12,6 +11,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 import pytest
+from peers import ensure_tool
 
 from configdb_sync.configdb.connect import connect
 from configdb_sync.errors import ConnectionLostError, SettingsError, TLSError
@@ -60,7 +60,7 @@ def run_server(context: ssl.SSLContext | None = None) -> Iterator[tuple[int, lis
 @pytest.fixture(scope="module")
 def certificate(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, Path]:
     """A self-signed certificate for 127.0.0.1 and its key."""
-    program = shutil.which("openssl")
+    program = ensure_tool("openssl")
     if program is None:
         pytest.skip("openssl is not installed here")
     directory = tmp_path_factory.mktemp("tls")

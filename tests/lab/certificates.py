@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import shutil
 import subprocess
 from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
+from peers import ensure_tool
 
 _NEW_KEY_OPTIONS = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes")
 
@@ -81,7 +81,7 @@ def create_master_certificate(directory: Path) -> tuple[Path, Path]:
 
 
 def _run_openssl(*arguments: str | Path) -> None:
-    if shutil.which("openssl") is None:
+    if ensure_tool("openssl") is None:
         pytest.skip("openssl is not installed here")
     process = subprocess.run(["openssl", *map(str, arguments)], capture_output=True, text=True, check=False, timeout=60)
     if process.returncode:

@@ -13,7 +13,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from peers import find_mcollective_root
+from peers import ensure_tool, find_mcollective_root
 
 from configdb_sync.errors import BusError
 from configdb_sync.mcollective.bus_settings import BrokerHost, BrokerTLS, BusLimits, BusSettings
@@ -93,7 +93,7 @@ def find_missing_prerequisite() -> str | None:
     if find_system_ruby() is None:
         return "ruby is not installed here"
     for program in ("openssl", "setpriv", "unshare"):
-        if shutil.which(program) is None:
+        if ensure_tool(program) is None:
             return f"{program} is not installed here"
     probe = subprocess.run(
         ["unshare", "-m", "--propagation", "private", "mount", "-t", "tmpfs", "none", "/mnt"],

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from peers import find_mcollective_root
+from peers import ensure_tool, find_mcollective_root
 
 from tests.lab.processes import PATH, Program
 
@@ -29,6 +29,7 @@ def build_mcollective_command(program: str) -> list[str]:
 
 def find_system_ruby() -> str | None:
     """Return a Ruby that is outside the nodes' private directories, or None."""
+    ensure_tool("ruby")
     return shutil.which("ruby", path="/usr/bin:/bin")
 
 

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import contextlib
-import shutil
 import tracemalloc
 from collections.abc import Iterator
 
 import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
+from peers import ensure_tool
 
 from configdb_sync.mcollective.marshal import MarshalError, MarshalLimits, RubyValue, String, Symbol, dumps, loads
 from tests.mcollective import oracle
@@ -22,7 +22,7 @@ oracle_settings = settings(max_examples=60, suppress_health_check=[HealthCheck.f
 
 @pytest.fixture(scope="module")
 def ruby() -> Iterator[Oracle]:
-    if shutil.which("ruby") is None:
+    if ensure_tool("ruby") is None:
         pytest.skip("ruby is not installed here")
     with oracle.run_oracle() as ruby_oracle:
         yield ruby_oracle

@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import os
 import re
-import shutil
 import socket
 import ssl
 import subprocess
@@ -13,6 +12,8 @@ import time
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
+
+from peers import ensure_tool
 
 from tests.lab.certificates import create_authority
 from tests.support.ports import find_free_port
@@ -33,7 +34,7 @@ class Proxy:
 def get_skip_reason(kind: str) -> str | None:
     """Return why this proxy cannot run here, or None."""
     for program in (kind, "openssl"):
-        if shutil.which(program) is None:
+        if ensure_tool(program) is None:
             return f"{program} is not installed here"
     return None
 

@@ -7,6 +7,7 @@ import shutil
 from pathlib import Path
 
 import pytest
+from peers import ensure_tool
 
 from tests.hiera_backend.fuel_node import create_fuel_nodes, find_changed_paths, find_secret_files
 from tests.hiera_backend.servers import serve_configdb
@@ -18,7 +19,7 @@ REMOVE = "configdb-sync admin hiera-backend remove --env 5 --from /trees"
 
 @pytest.mark.needs("node-ruby")
 def test_packaged_command_removes_the_backend(master: Jail, tmp_path: Path) -> None:
-    ruby = Path(os.path.realpath(shutil.which("ruby") or ""))
+    ruby = Path(os.path.realpath(ensure_tool("ruby") or ""))
     if ruby.parent != Path("/usr/bin"):
         pytest.skip("ruby is not installed here")
     (master.root / "usr/bin/ruby").unlink(missing_ok=True)

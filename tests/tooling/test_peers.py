@@ -99,6 +99,37 @@ def test_peer_is_installed_if_any_of_its_programs_is_missing(
             assert requested_packages == [missing.package], missing
 
 
+@pytest.mark.parametrize(
+    ("arguments", "packages"),
+    [
+        (["tests/common"], []),
+        (["--integration"], ["git", "hiera", "openssl", "ruby", "ruby-whitequark-parser"]),
+    ],
+)
+def test_only_a_whole_suite_installs_the_tools_in_advance(
+    peers: Any,
+    requested_packages: list[str],
+    monkeypatch: pytest.MonkeyPatch,
+    arguments: list[str],
+    packages: list[str],
+) -> None:
+    run_tests = importlib.import_module("run_tests")
+    monkeypatch.delenv("PYTHONDONTWRITEBYTECODE", raising=False)
+    monkeypatch.setattr(peers.Program, "is_installed", lambda _: False)
+    monkeypatch.setattr(run_tests, "PYTEST", ("true",))
+    assert run_tests.main(arguments) == 0
+    assert requested_packages == packages
+
+
+def test_missing_tool_is_installed_when_a_test_asks_for_it(
+    peers: Any, requested_packages: list[str], monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    monkeypatch.setattr(peers, "CACHE", tmp_path)
+    monkeypatch.setitem(peers.TOOLS, "absent-tool", (peers.Program("absent-tool", "its-package"),))
+    assert [peers.ensure_tool("absent-tool") for _ in range(2)] == [None, None]
+    assert requested_packages == ["its-package"]
+
+
 @pytest.mark.parametrize("missing_file", [*MCOLLECTIVE_FILES, None])
 def test_mcollective_is_installed_if_any_of_its_files_is_missing(
     peers: Any, requested_packages: list[str], monkeypatch: pytest.MonkeyPatch, tmp_path: Path, missing_file: str | None
