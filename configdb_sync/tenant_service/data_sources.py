@@ -11,7 +11,7 @@ import msgspec
 from configdb_sync.api.service import ServiceApi
 from configdb_sync.common.jsonvalues import Document, hash_document
 from configdb_sync.configdb.model import DocumentAddress
-from configdb_sync.errors import UnavailableError
+from configdb_sync.errors import UnavailableError, UnknownNameError
 from configdb_sync.tenant_service.handlers import build_request_change_info, refresh_status
 from configdb_sync.tenant_service.messages import encode_body, read_json, respond, respond_conditionally
 from configdb_sync.tenant_service.parameters import LevelQuery
@@ -40,7 +40,10 @@ def list_nodes(request: Request[Query]) -> ApiResponse:
     holding = context.registry.locate(request.resource).holding
     if context.documents is None:
         raise http_error(404, "this service has no ConfigDB to read nodes from")
-    inventory = context.documents.load_inventory(holding.environment)
+    try:
+        inventory = context.documents.load_inventory(holding.environment)
+    except UnknownNameError as error:
+        raise http_error(404, f"ConfigDB has no environment {holding.environment}") from error
     # Names and roles are left out, because they come from a data source that another tenant may own (T16).
     nodes = [NodeLevel(id=node.id, level=dict(node.levels)) for node in inventory.nodes]
     return respond(NodeLevelList(nodes=nodes))

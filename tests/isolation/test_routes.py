@@ -14,7 +14,7 @@ from configdb_sync.web.access import TokenAccess
 from tests.isolation.callers import ACCOUNTS, KnownCallers, build_caller
 from tests.isolation.matrix import build_credentials, check_endpoint, open_services, send, to_cookie
 from tests.support.command_line import CommandLine
-from tests.tenants.support import open_state_registry
+from tests.tenants.support import CHANGE_INFO, open_state_registry
 
 KEYSTONE = KnownCallers({name: build_caller(name) for name in ACCOUNTS})
 # To the policy, the other accounts look like one of these.
@@ -73,6 +73,14 @@ def test_member_lists_the_nodes_of_its_own_environments_only(state: Path) -> Non
         )
     assert own.json == {"nodes": [{"id": "2", "level": {"nodes": "2"}}]}
     assert (foreign.status, missing.status) == (404, 404)
+
+
+def test_nodes_of_an_environment_that_configdb_has_lost_are_not_found(state: Path) -> None:
+    with closing(open_state_registry(state)) as registry:
+        registry.register(CHANGE_INFO, "blue", 7, {"globals": None})
+    with open_services(state, KEYSTONE) as services:
+        reply = send(services.admin, "GET", "/v1.0/blue/environments/7/nodes", {"HTTP_X_AUTH_TOKEN": "operator"})
+    assert (reply.status, reply.json["error"]["message"]) == (404, "ConfigDB has no environment 7")
 
 
 def test_only_the_health_check_of_configdb_is_open() -> None:
