@@ -60,7 +60,6 @@ class ApplyOptions:
     new_key: bool
     new_node: bool
     change_type: bool
-    dry_run: bool
     resolved_values: dict[int, tuple[Json, bool]] = field(default_factory=dict, repr=False)
 
 

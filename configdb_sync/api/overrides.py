@@ -221,11 +221,10 @@ class Overrides:
             new_key=new_key,
             new_node=new_node,
             change_type=change_type,
-            dry_run=dry_run,
         )
 
         def change(editor: OverrideEditor) -> ApplyResult:
-            return apply_overrides_file(editor, overrides_file, replace(options, dry_run=editor.is_dry_run))
+            return apply_overrides_file(editor, overrides_file, options)
 
         return self._change(change, dry_run=dry_run)
 
