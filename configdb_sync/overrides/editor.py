@@ -10,17 +10,16 @@ from itertools import chain, islice
 from typing import NamedTuple, TypeAlias
 
 from configdb_sync.common import failpoints
-from configdb_sync.common.jsonvalues import ABSENT, Document, is_json_equal
+from configdb_sync.common.jsonvalues import Document, is_json_equal
 from configdb_sync.errors import ConcurrentChangeError, ConfigDBSyncError, ConflictError
 from configdb_sync.hiera.keys import KeyPath
-from configdb_sync.inventory.keys import get_value
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.overrides import validation
-from configdb_sync.overrides.ledger import compute_digest
 from configdb_sync.overrides.node_data import NodeData, RawAddress, RawOverride
+from configdb_sync.overrides.preview import ValueChanges, find_covered_rules, iter_node_warnings
 from configdb_sync.overrides.progress import is_tracked
 from configdb_sync.overrides.rendering import Rendering, render
-from configdb_sync.overrides.results import ChangeResult, OverrideStatus, ValueChange
+from configdb_sync.overrides.results import ChangeResult, OverrideStatus
 from configdb_sync.overrides.rule_readers import find_reader_warnings, list_reading_tasks
 from configdb_sync.overrides.rules import (
     NO_RULES,
@@ -32,7 +31,6 @@ from configdb_sync.overrides.rules import (
     Scope,
 )
 from configdb_sync.overrides.secrets import is_secret_key
-from configdb_sync.overrides.service_options import find_changed_keys
 from configdb_sync.overrides.states import (
     NodeState,
     list_pending_keys,
@@ -43,13 +41,8 @@ from configdb_sync.overrides.view import OverrideView
 from configdb_sync.overrides.warnings import (
     OverrideWarning,
     WarningKind,
-    find_blocking_entry_warnings,
-    find_gap_warnings,
-    find_globals_input_warnings,
     find_interpolation_warnings,
     find_logging_warnings,
-    find_notify_warnings,
-    find_state_warnings,
 )
 from configdb_sync.readers.model import ReaderMap
 
@@ -269,71 +262,65 @@ class OverrideEditor(OverrideView):
         old_and_new_data: Iterable[tuple[NodeData, NodeData]],
         reported_raw: Iterable[RawOverride] = (),
     ) -> ChangeResult:
-        """Return the effect of rendering ``rule_set``, with the states of the reported overrides.
+        """Return what rendering ``rule_set`` would do to the nodes. Nothing is stored (U25).
 
-        ``old_and_new_data`` holds each node's data as it is stored, and as it will be before rendering.
+        Each node is rendered in memory, which gives the states of the reported overrides, the changes of effective
+        values, and the warnings. For example, let nodes 1 and 2 have ``workers: 2`` from Fuel, and node 2 a rule that
+        makes it 4. A new rule ``workers = 8`` for all nodes is then pending on node 1 and shadowed on node 2, and the
+        only change of a value is 2 -> 8 on node 1.
+
+        Args:
+            rule_set: The rules as they will be after the change.
+            reported_rules, reported_raw: The overrides that get a status in the result.
+            old_and_new_data: Each node's data as it is stored, and as it will be before rendering. The two differ only
+                if raw documents are edited. It is iterated once, so it may read the nodes one at a time.
+
+        Unless this is a dry run, raises ``ConfigDBSyncError`` if a data source that would change must not be written.
         """
+        # The masker needs the secrets of one node, so look at the first one ahead of the loop.
+        remaining_pairs = iter(old_and_new_data)
+        first_pairs = list(islice(remaining_pairs, 1))
+        sample_levels = next((old_data.node.levels for old_data, _ in first_pairs), ())
+        value_changes = ValueChanges(self.load_masker(rule_set, sample_levels))
+
+        rules = [rule for rule in rule_set.rules if rule in reported_rules]
         raw_overrides = {override.address: override for override in reported_raw}
-        raw_states: dict[RawAddress, dict[str, NodeState]] = defaultdict(dict)
-        node_data = iter(old_and_new_data)
-        first_node_data = list(islice(node_data, 1))
-        masker = self.load_masker(rule_set, first_node_data[0][0].node.levels if first_node_data else ())
-        rule_states: dict[Rule, dict[str, NodeState]] = {rule: {} for rule in rule_set.rules if rule in reported_rules}
-        value_changes: dict[tuple[object, ...], ValueChange] = {}
+        states: dict[Rule | RawAddress, dict[str, NodeState]] = defaultdict(dict)
+
+        # These warnings are about the overrides themselves, so their lists of nodes stay empty.
         warnings: dict[OverrideWarning, list[str]] = defaultdict(list)
-        warnings |= {warning: [] for warning in find_interpolation_warnings([*rule_states, *raw_overrides.values()])}
-        warnings |= {warning: [] for warning in find_logging_warnings(rule_states, rule_set, masker)}
-        for data, new_data in chain(first_node_data, node_data):
-            rendering = render(new_data, rule_set.rules, self.now)
-            if not self.is_dry_run:
-                self._check_changed_sources_writable(rendering)
-            rendering = rendering.assume_stored(new_data.ledger)
+        for warning in find_interpolation_warnings([*rules, *raw_overrides.values()]):
+            warnings[warning] = []
+        for warning in find_logging_warnings(rules, rule_set, value_changes.masker):
+            warnings[warning] = []
+
+        for old_data, new_data in chain(first_pairs, remaining_pairs):
+            rendering = self._render_as_if_stored(new_data, rule_set)
             for override in new_data.raw:
                 if override.address in raw_overrides:
-                    raw_states[override.address] |= self._compute_node_state(rendering, override)
+                    states[override.address] |= self._compute_node_state(rendering, override)
             for rule in reported_rules.intersection(rendering.rules):
-                rule_states[rule] |= self._compute_node_state(rendering, rule)
-            before, after = data.compute_effective(data.rendered), rendering.effective
-            masker = masker.with_secrets_in([*before.values(), *after.values()])
-            for source in {**before, **after}:
-                for key in find_changed_keys(before.get(source, {}), after.get(source, {})):
-                    values = [get_value(documents, (source, *key)) for documents in (before, after)]
-                    if values[0] is ABSENT and (source, key) in rendering.implied:
-                        continue  # Version 0.1.0 rendered the same rule without `ensure: present`.
-                    masker = masker.with_keys_of_copies(values[0], key)
-                    old_value, new_value = (masker.mask(key, value) for value in values)
-                    change_key = (source, key, compute_digest(old_value), compute_digest(new_value))
-                    value_change = value_changes.setdefault(
-                        change_key, ValueChange(source, masker.mask_path(key), old_value, new_value, [])
-                    )
-                    value_change.node_ids.append(data.node.id)
-            # A change can block other rules, as when it removes the node rule that settled a conflict.
-            blocked_warnings = find_state_warnings(
-                rendering, [rule for rule in rendering.blocked if rule not in reported_rules]
-            )
-            gap_warnings = find_gap_warnings(rendering, [rule for rule in rendering.rules if rule in reported_rules])
-            for warning in (
-                *blocked_warnings,
-                *find_blocking_entry_warnings(rendering),
-                *find_notify_warnings(rendering, reported_rules),
-                *dict.fromkeys(gap_warnings),
-                *find_globals_input_warnings(before, after, data.ledger.copied),
-            ):
-                warnings[warning].append(data.node.id)
-        statuses = tuple(self._build_status(rule, nodes, masker) for rule, nodes in rule_states.items())
-        statuses += tuple(
-            OverrideStatus(override, masker.mask((address.key,), override.value), raw_states[address])
-            for address, override in raw_overrides.items()
-        )
-        permanent_rules = {(rule.scope, rule.key): rule for rule in rule_set.rules if rule.expires_at is None}
-        covered_rules = {
-            rule: permanent_rules[rule.scope, rule.key]
-            for rule in rule_states
-            if rule.expires_at and not rule.is_expired(self.now) and (rule.scope, rule.key) in permanent_rules
-        }
-        return ChangeResult(
-            None, statuses, tuple(value_changes.values()), dict(warnings), masker, covered=covered_rules
-        )
+                states[rule] |= self._compute_node_state(rendering, rule)
+            before = old_data.compute_effective(old_data.rendered)
+            value_changes.add_node(before, rendering)
+            for warning in iter_node_warnings(before, old_data.ledger, rendering, reported_rules):
+                warnings[warning].append(old_data.node.id)
+
+        # The overrides' own values are masked last, when the secrets of all nodes are known.
+        masker = value_changes.masker
+        statuses = [self._build_status(rule, states[rule], masker) for rule in rules]
+        for address, override in raw_overrides.items():
+            statuses.append(OverrideStatus(override, masker.mask(override.key, override.value), states[address]))
+        covered_rules = find_covered_rules(rules, rule_set, self.now)
+        return ChangeResult(None, tuple(statuses), tuple(value_changes), dict(warnings), masker, covered=covered_rules)
+
+    def _render_as_if_stored(self, data: NodeData, rule_set: RuleSet) -> Rendering:
+        """Return a node's rendering as it will be after the change and before the next sync."""
+        rendering = render(data, rule_set.rules, self.now)
+        if not self.is_dry_run:
+            # Once the rules are stored, it is too late to refuse the change as a whole.
+            self._check_changed_sources_writable(rendering)
+        return rendering.assume_stored(data.ledger)
 
     def _add_readers(self, result: ChangeResult, nodes: Sequence[Node]) -> ChangeResult:
         """Return ``result`` with the tasks that may read its keys on ``nodes``, and warnings about them."""
