@@ -71,6 +71,15 @@ class ChangeRequest:
     blocks: tuple[BlockChange, ...] = ()
 
 
+class _PlannedChange(NamedTuple):
+    """The rules to store, the nodes and top-level keys to render them for (None for all keys), and the preview."""
+
+    rule_set: RuleSet
+    node_data: Sequence[NodeData]
+    keys: Collection[str] | None
+    result: ChangeResult
+
+
 class WriteAccess(NamedTuple):
     """What the holder of an environment's lock gives to an editor, so that it can store changes.
 
@@ -123,45 +132,24 @@ class OverrideEditor(OverrideView):
     def change(self, request: ChangeRequest, *, preview_only: bool = False) -> ChangeResult:
         """Change the rules in one conditional write, and render them for the known nodes.
 
-        With ``preview_only``, and in a dry run, nothing is stored.
+        Another master may change the rules at the same time, because it need not share our lock. The write then fails,
+        and the request is applied again to that master's rules. With ``preview_only``, and in a dry run, nothing is
+        stored.
+
         Raises ``SettingsError`` for an invalid change, ``DamagedRulesError`` and ``ConfigDBError``.
         """
         validation.check_reason(request.reason)
         for _ in range(_MAX_ATTEMPTS):
             document, etag = self.storage.read_rules_document()
-            try:
-                current_rule_set, is_damaged = self._check_rules_not_lost(RuleSet.from_document(document)), False
-            except DamagedRulesError:
-                if not request.replace_damaged:
-                    raise
-                current_rule_set, is_damaged = NO_RULES, True
-            rules_and_proposals = list(request.edit(current_rule_set))
-            rules_with_new_value = self._validate_and_select_new_values(rules_and_proposals, current_rule_set)
-            nodes, keys = (
-                (self.inventory.nodes, None)
-                if is_damaged
-                else self._find_affected_nodes_and_keys(rules_and_proposals, current_rule_set)
-            )
-            node_data = list(self.read_nodes(nodes, keys))
-            rules = [
-                self._build_rule_to_store(entry, rules_with_new_value, node_data, current_rule_set)
-                for entry in rules_and_proposals
-            ]
-            change = self._build_validated_change(request, current_rule_set, rules)
-            is_changed = bool(change.added or change.removed or change.blocks or is_damaged)
-            new_rule_set = current_rule_set.apply(change) if is_changed else current_rule_set
-            requested_rules = [
-                rule for rule, entry in zip(rules, rules_and_proposals, strict=True) if isinstance(entry, Proposal)
-            ]
-            result = self.preview(new_rule_set, {*requested_rules, *change.added}, ((data, data) for data in node_data))
-            result = replace(result, change=change if is_changed else None, replaced_damaged=is_damaged)
-            result = replace(result, node_ids=frozenset(node.id for node in nodes))
-            result = self._add_readers(result, [data.node for data in node_data])
+            plan = self._plan_change(request, document)
             if preview_only or self.is_dry_run:
-                return result
-            if not is_changed or self.storage.write_rules(new_rule_set, document, etag):
-                failpoints.hit("rules-written")
-                return replace(result, errors=self._render_and_store_nodes(node_data, new_rule_set, keys))
+                return plan.result
+            if plan.result.change is not None and not self.storage.write_rules(plan.rule_set, document, etag):
+                continue
+            failpoints.hit("rules-written")
+            # From here on the change stands. A node that cannot be rendered is reported, and the next sync repairs it.
+            errors = self._render_and_store_nodes(plan.node_data, plan.rule_set, plan.keys)
+            return replace(plan.result, errors=errors)
         raise ConcurrentChangeError(
             "the override rules kept changing concurrently, so nothing was stored", hint="try again"
         )
@@ -169,6 +157,38 @@ class OverrideEditor(OverrideView):
     def render_nodes(self, nodes: Iterable[Node], keys: Collection[str] | None = None) -> tuple[ConfigDBSyncError, ...]:
         """Render the current rules, as needed after values or raw overrides change. Return the failures."""
         return self._render_and_store_nodes(self.read_nodes(nodes, keys), self.storage.read_rules(), keys)
+
+    def _plan_change(self, request: ChangeRequest, rules_document: Document) -> _PlannedChange:
+        """Apply a request to the stored rules in memory, validate the outcome against the nodes, and preview it."""
+        try:
+            current, is_damaged = self._check_rules_not_lost(RuleSet.from_document(rules_document)), False
+        except DamagedRulesError:
+            if not request.replace_damaged:
+                raise
+            current, is_damaged = NO_RULES, True
+        entries = list(request.edit(current))
+        rules_with_new_value = self._validate_and_select_new_values(entries, current)
+
+        nodes, keys = self._find_affected_nodes_and_keys(entries, current)
+        if is_damaged:
+            # The lost rules may have been rendered into any key of any node.
+            nodes, keys = self.inventory.nodes, None
+        node_data = list(self.read_nodes(nodes, keys))
+
+        rules = [self._build_rule_to_store(entry, rules_with_new_value, node_data, current) for entry in entries]
+        change = self._build_validated_change(request, current, rules)
+        if change.added or change.removed or change.blocks or is_damaged:
+            rule_set, history_entry = current.apply(change), change
+        else:
+            rule_set, history_entry = current, None
+
+        # A rule that was asked for is reported even if it exists already.
+        requested_rules = {rule for rule, entry in zip(rules, entries, strict=True) if isinstance(entry, Proposal)}
+        result = self.preview(rule_set, requested_rules.union(change.added), ((data, data) for data in node_data))
+        node_ids = frozenset(node.id for node in nodes)
+        result = replace(result, change=history_entry, replaced_damaged=is_damaged, node_ids=node_ids)
+        result = self._add_readers(result, [data.node for data in node_data])
+        return _PlannedChange(rule_set, node_data, keys, result)
 
     def _validate_and_select_new_values(
         self, rules_and_proposals: Sequence[Rule | Proposal], current: RuleSet
