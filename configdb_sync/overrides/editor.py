@@ -344,32 +344,31 @@ class OverrideEditor(OverrideView):
 
     def _add_readers(self, result: ChangeResult, nodes: Sequence[Node]) -> ChangeResult:
         """Return ``result`` with the tasks that may read its keys on ``nodes``, and warnings about them."""
-        set_rules = {
-            status.override: [node for node in nodes if node.id in status.nodes and status.nodes[node.id].has_effect]
-            for status in result.statuses
-            if isinstance(status.override, Rule)
-        }
-        removed_rules = {
-            rule: list(filter(rule.scope.matches, nodes)) for rule in (result.change.removed if result.change else ())
-        }
+        nodes_by_set_rule = {}
+        for status in result.statuses:
+            if isinstance(status.override, Rule):
+                # Where a rule is blocked or shadowed, no task reads its value.
+                reached_ids = {node_id for node_id, state in status.nodes.items() if state.has_effect}
+                nodes_by_set_rule[status.override] = [node for node in nodes if node.id in reached_ids]
+        # The same tasks must run again when a rule is removed.
+        nodes_by_rule = {rule: list(filter(rule.scope.matches, nodes)) for rule in result.removed_rules}
+        nodes_by_rule |= nodes_by_set_rule
+
         readers, warnings = {}, dict(result.warnings)
         if self.reader_map is not None:
             list_tasks = cache(partial(list_reading_tasks, self.reader_map))
-            readers = {
-                rule: {node.id: list_tasks(rule.key, node.roles) for node in affected_nodes}
-                for rule, affected_nodes in (removed_rules | set_rules).items()
-            }
+            for rule, affected_nodes in nodes_by_rule.items():
+                readers[rule] = {node.id: list_tasks(rule.key, node.roles) for node in affected_nodes}
             # The readers include `globals` where it must run. Keep only the warning that it ignores a data source.
-            warnings = {
-                warning: node_ids
-                for warning, node_ids in warnings.items()
-                if warning.kind is not WarningKind.GLOBALS_INPUT or warning.data_source
-            }
-        for rule, affected_nodes in set_rules.items():
-            for warning in find_reader_warnings(rule, readers.get(rule, {}), self.reader_map) if affected_nodes else ():
-                warnings[warning] = [node.id for node in affected_nodes]
-        has_nodes = any((removed_rules | set_rules).values())
-        return replace(result, readers=readers, warnings=warnings, can_deploy=self.has_nailgun and has_nodes)
+            for warning in result.warnings:
+                if warning.kind is WarningKind.GLOBALS_INPUT and not warning.data_source:
+                    del warnings[warning]
+        for rule, affected_nodes in nodes_by_set_rule.items():
+            if affected_nodes:
+                for warning in find_reader_warnings(rule, readers.get(rule, {}), self.reader_map):
+                    warnings[warning] = [node.id for node in affected_nodes]
+        can_deploy = self.has_nailgun and any(nodes_by_rule.values())
+        return replace(result, readers=readers, warnings=warnings, can_deploy=can_deploy)
 
     def _check_changed_sources_writable(self, rendering: Rendering) -> None:
         """Raise ``ConfigDBSyncError`` if the rendering changes a data source that must not be written now."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, fields
 from datetime import datetime
 from functools import partial
@@ -210,6 +210,16 @@ class ChangeResult:
         if any(rule.scope.kind == "all" for rule in rules):
             return None
         return self.node_ids.union(rule.scope.name for rule in rules if rule.scope.kind == "node")
+
+    @property
+    def added_rules(self) -> Sequence[Rule]:
+        """The rules that the change adds, including the new versions of changed rules."""
+        return self.change.added if self.change else ()
+
+    @property
+    def removed_rules(self) -> Sequence[Rule]:
+        """The rules that the change removes, including the old versions of changed rules."""
+        return self.change.removed if self.change else ()
 
 
 @dataclass(frozen=True, kw_only=True)
