@@ -136,31 +136,34 @@ class OverrideView:
     def list_key_states(self, skipped_ids: Collection[str] = ()) -> list[KeyState]:
         """Return the state of each key that is or was overridden, on all nodes except ``skipped_ids`` (U29)."""
         rule_set = self.storage.read_rules()
-        nodes = tuple(
+        nodes = [
             node for node in self.inventory.nodes if node.id not in skipped_ids and node.id not in self._removed_ids
-        )
-        # Reading a node's values is slow, and needless if it neither has nor had an override.
-        outer_levels = {node.levels[:depth] for node in nodes for depth in range(len(node.levels))}
-        if not any(map(self.storage.read_raw_overrides, outer_levels)):
-            nodes = tuple(
-                node
-                for node in nodes
-                if node.id in self._deployments
-                or any(rule.scope.matches(node) for rule in rule_set.rules)
-                or self.storage.has_overrides(node.levels)
-            )
-        return [
-            key
-            for data in self.read_nodes(node for node in nodes if node.id not in self._missing_ids)
-            for key in iter_key_states(
-                render(data, rule_set.rules, self.now), rule_set, self._deployments.get(data.node.id, ())
-            )
-        ] + [
-            KeyState(node.id, rule.key, (), State.MISSING)
-            for node in nodes
-            if node.id in self._missing_ids
-            for rule in select_active_rules(rule_set.rules, node, self.now)
         ]
+        nodes = self._select_overridden_nodes(nodes, rule_set)
+        states: list[KeyState] = []
+        for data in self.read_nodes(node for node in nodes if node.id not in self._missing_ids):
+            rendering = render(data, rule_set.rules, self.now)
+            states += iter_key_states(rendering, rule_set, self._deployments.get(data.node.id, ()))
+        # The stored data of a node that the last sync did not find says nothing about its files.
+        for node in nodes:
+            if node.id in self._missing_ids:
+                rules = select_active_rules(rule_set.rules, node, self.now)
+                states += [KeyState(node.id, rule.key, (), State.MISSING) for rule in rules]
+        return states
+
+    def _select_overridden_nodes(self, nodes: list[Node], rule_set: RuleSet) -> list[Node]:
+        """Return the nodes that may have, or have had, an override. This avoids the slow read of the others' values."""
+        outer_levels = {node.levels[:depth] for node in nodes for depth in range(len(node.levels))}
+        if any(map(self.storage.read_raw_overrides, outer_levels)):
+            return nodes
+
+        def is_overridden(node: Node) -> bool:
+            if node.id in self._deployments or any(rule.scope.matches(node) for rule in rule_set.rules):
+                return True
+            # This comes last because it costs requests to ConfigDB.
+            return self.storage.has_overrides(node.levels)
+
+        return list(filter(is_overridden, nodes))
 
     def _check_rules_not_lost(self, rule_set: RuleSet) -> RuleSet:
         """Return ``rule_set``. Raises ``DamagedRulesError`` if it is missing although a node has rendered blocks."""
