@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 
@@ -24,8 +24,8 @@ from configdb_sync.overrides import validation
 from configdb_sync.overrides.editor import ChangeRequest, OverrideEditor
 from configdb_sync.overrides.ledger import Ledger, compute_digest
 from configdb_sync.overrides.node_data import RawAddress, RawOverride
-from configdb_sync.overrides.results import ChangeResult
-from configdb_sync.overrides.rules import BlockChange
+from configdb_sync.overrides.results import ChangeResult, OverrideStatus
+from configdb_sync.overrides.rules import BlockChange, Rule
 from configdb_sync.overrides.states import State
 from configdb_sync.overrides.view import OverrideView
 
@@ -244,42 +244,27 @@ class RawEditor(RawDocuments):
         document_edits, simulated_view = self._simulate_edits(edits)
         change = self._change_rules_and_log_edits(document_edits, request, preview_only=True).change
         rule_set = editor.storage.read_rules()
-        keys, nodes = (
-            _collect_top_level_keys(edits, document_edits),
-            self.find_nodes(edit.address.levels for edit in edits),
-        )
-        added_rules = set(change.added if change else ())
+        keys = _collect_top_level_keys(edits, document_edits)
+        nodes = self.find_nodes(edit.address.levels for edit in edits)
+        added_rules: set[Rule] = set()
         if change:
+            # The request may change rules too, as an undo does. They can concern other keys and nodes than the edits.
             rule_set = rule_set.apply(change)
-            rules = added_rules.union(change.removed)
-            keys |= {rule.key[0] for rule in rules}
-            scopes, edited_nodes = {rule.scope for rule in rules}, set(nodes)
-            nodes = [
-                node
-                for node in editor.inventory.nodes
-                if node in edited_nodes or any(scope.matches(node) for scope in scopes)
-            ]
-        raw_overrides = [
-            RawOverride(RawAddress(edit.address.data_source, edit.address.levels, key), document.after[key])
-            for edit, document in zip(edits, document_edits, strict=True)
-            for key in sorted(_collect_top_level_keys([edit], [document]))
-            if edit.kind == OVERRIDES and key in document.after
-        ]
+            added_rules = set(change.added)
+            changed_rules = added_rules.union(change.removed)
+            keys |= {rule.key[0] for rule in changed_rules}
+            nodes = self._add_nodes_in_scope(nodes, changed_rules)
+
         # A node is missing before or after the edit if the edit restores or removes the facts that identify it.
         old_data_by_levels = {data.node.levels: data for data in editor.read_nodes(nodes, keys)}
         old_and_new_data = (
             (old_data_by_levels.get(data.node.levels, data), data) for data in simulated_view.read_nodes(nodes, keys)
         )
-        result = editor.preview(
-            rule_set, {rule for rule in rule_set.rules if rule.key[0] in keys}, old_and_new_data, raw_overrides
-        )
-        statuses = tuple(
-            status
-            for status in result.statuses
-            if isinstance(status.override, RawOverride)
-            or status.override in added_rules
-            or any(node_state.state is State.BLOCKED for node_state in status.nodes.values())
-        )
+        # A raw override can block any rule on its top-level key, so all of those are previewed.
+        related_rules = {rule for rule in rule_set.rules if rule.key[0] in keys}
+        result = editor.preview(rule_set, related_rules, old_and_new_data, _iter_raw_overrides(edits, document_edits))
+        statuses = tuple(status for status in result.statuses if _is_reported(status, added_rules))
+
         notes = []
         if any(edit.kind == VALUES and edit.address.innermost for edit in edits):
             notes.append(
@@ -297,6 +282,31 @@ class RawEditor(RawDocuments):
             documents=tuple(document_edits),
             notes=tuple(notes),
         )
+
+    def _add_nodes_in_scope(self, nodes: Iterable[Node], rules: Iterable[Rule]) -> list[Node]:
+        """Return ``nodes`` and those that the rules apply to, in the inventory's order."""
+        all_nodes = self.view.inventory.nodes
+        selected_nodes = set(nodes)
+        for scope in {rule.scope for rule in rules}:
+            selected_nodes.update(filter(scope.matches, all_nodes))
+        return [node for node in all_nodes if node in selected_nodes]
+
+
+def _iter_raw_overrides(edits: Sequence[RawEdit], document_edits: Sequence[DocumentEdit]) -> Iterator[RawOverride]:
+    """Yield the raw overrides that the edits name or change, except those that they remove."""
+    for edit, document in zip(edits, document_edits, strict=True):
+        if edit.kind != OVERRIDES:
+            continue
+        for key in sorted(_collect_top_level_keys([edit], [document])):
+            if key in document.after:
+                yield RawOverride(RawAddress(edit.address.data_source, edit.address.levels, key), document.after[key])
+
+
+def _is_reported(status: OverrideStatus, added_rules: Collection[Rule]) -> bool:
+    """Return whether a raw change reports an override: those that it writes, and the rules that are blocked."""
+    if isinstance(status.override, RawOverride) or status.override in added_rules:
+        return True
+    return any(node_state.state is State.BLOCKED for node_state in status.nodes.values())
 
 
 def build_history_only_request(action: str, reason: str | None) -> ChangeRequest:
