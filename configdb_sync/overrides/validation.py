@@ -216,6 +216,20 @@ def validate_and_convert_value(
 ) -> Rule:
     """Check a proposal against the nodes in its scope, and return its rule with the type of the value it replaces.
 
+    Three questions are asked in turn, and the first "no" is the error:
+
+    1. Can the rule be applied to at least one node? On the others it is merely blocked.
+    2. Does the key exist? A misspelled key would be deployed without any effect. ``new_key`` skips this.
+    3. Does the value have the type of the one it replaces, or can it be converted? ``change_type`` skips this.
+
+    A scope without nodes passes the first two. Only the value of the returned rule may differ from the proposal's.
+    For example, on a node with ``{version: "1.9", workers: 2}``::
+
+        version=1.10     the string "1.10", as it was typed, and not the number 1.1
+        workers.max=4    InvalidRuleError (1), because workers is not a mapping
+        wrokers=4        UnknownKeyError (2)
+        workers=many     TypeMismatchError (3)
+
     Args:
         rules: The current rules. A key that one of them added exists, too.
         sample_documents: Documents in which to find similar keys. Read only if the key is unknown.
@@ -224,11 +238,35 @@ def validate_and_convert_value(
     Raises ``InvalidRuleError``.
     """
     rule = proposal.rule
-    key_text, top_key = format_key(rule.key), rule.key[0]
+    replaced_values = _try_rule_on_nodes(rule, nodes, rules, now)
+
+    roles = {role for data in nodes for role in data.node.roles}
+    if nodes and not replaced_values and not proposal.new_key:
+        try:
+            _check_new_key(rule, roles, sample_documents, reader_map)
+        except UnknownKeyError as error:
+            raise _mention_unread_gap(error, nodes, rule.key[0]) from None
+
+    if proposal.change_type:
+        return rule
+    _check_options_are_single_lines(rule)
+    # A new key has no type to compare with, and null passes for any type. Only the key's readers can object to these.
+    if reader_map is not None and (not replaced_values or rule.value is None):
+        _check_mergeable(rule, roles, reader_map)
+    return replace(rule, value=convert_value(rule.key, rule.value, replaced_values, proposal.spelling))
+
+
+def _try_rule_on_nodes(rule: Rule, nodes: Sequence[NodeData], rules: Iterable[Rule], now: datetime) -> list[Json]:
+    """Return the value that a rule replaces on each node that has its key.
+
+    Raises ``InvalidRuleError`` if there are nodes, and the rule can be applied to none of them.
+    """
+    top_key = rule.key[0]
     related_rules = [other for other in rules if other.key[0] == top_key]
     replaced_values, failure_reasons = [], []
     for data in nodes:
         active_rules = select_active_rules(related_rules, data.node, now)
+        # An earlier rule may create the mapping that this one needs, or replace it with a scalar.
         earlier_rules = [other for other in active_rules if other.precedence < rule.precedence]
         _, failures_by_rule = apply_rules(data, top_key, [*earlier_rules, rule])
         failure_reasons.append(failures_by_rule.get(rule))
@@ -237,19 +275,22 @@ def validate_and_convert_value(
             replaced_values.append(replaced_value)
     if failure_reasons and all(failure_reasons):
         raise InvalidRuleError(
-            f"{key_text} cannot be overridden because of {failure_reasons[0]}",
+            f"{format_key(rule.key)} cannot be overridden because of {failure_reasons[0]}",
             hint="check the key with `configdb-sync find KEY`; a list can only be replaced entirely",
         )
-    roles = {role for data in nodes for role in data.node.roles}
-    if nodes and not replaced_values and not proposal.new_key:
-        try:
-            _check_new_key(rule, roles, sample_documents, reader_map)
-        except UnknownKeyError as error:
-            if gap := next((gap for data in nodes for gap in data.find_unread_gaps({}, top_key)), None):
-                raise replace(error, message=f"{error.message}; however, {gap.description}") from None
-            raise
-    if proposal.change_type:
-        return rule
+    return replaced_values
+
+
+def _mention_unread_gap(error: UnknownKeyError, nodes: Iterable[NodeData], top_key: str) -> UnknownKeyError:
+    """Return the error, with a remark if the key may exist in a part of a node's hierarchy that was not read."""
+    for data in nodes:
+        if gaps := data.find_unread_gaps({}, top_key):
+            return replace(error, message=f"{error.message}; however, {gaps[0].description}")
+    return error
+
+
+def _check_options_are_single_lines(rule: Rule) -> None:
+    """Raise ``TypeMismatchError`` if a rule gives a service option null, a list or several lines."""
     for path, leaf in service_options.iter_option_leaves(rule.key, rule.target):
         # Most options take a list on one line, and only some resource types can write several lines.
         if get_option_title(path) and (leaf is None or isinstance(leaf, list) or "\n" in str(leaf).strip()):
@@ -258,9 +299,6 @@ def validate_and_convert_value(
                 hint="write a list as a,b; for one line per item, use `change_type`"
                 " (the deploy command refuses that if the node's Puppet cannot write several lines)",
             )
-    if reader_map is not None and (not replaced_values or rule.value is None):
-        _check_mergeable(rule, roles, reader_map)
-    return replace(rule, value=convert_value(rule.key, rule.value, replaced_values, proposal.spelling))
 
 
 def _check_new_key(
