@@ -149,39 +149,61 @@ class Rendering:
 
 
 def render(data: NodeData, rules: Iterable[Rule], now: datetime) -> Rendering:
-    """Apply the rules that are in force at ``now`` to a node's own values and inherited overrides."""
-    active_rules = select_active_rules(
-        (rule for rule in rules if data.keys is None or rule.key[0] in data.keys), data.node, now
-    )
+    """Apply the rules that are in force at ``now`` to a node's own values and inherited overrides.
+
+    Rules on different top-level keys never affect each other. Those on the same one are applied from the widest scope
+    to the narrowest, so the most specific rule wins. A rule that cannot be applied is reported as blocked; it raises
+    no error. For example::
+
+        astute has          nova: {workers: 2, debug: false, user: nova}
+        for all nodes       nova.workers = 4, nova.debug = true
+        for this node       nova.workers = 8
+        block for astute    nova: {workers: 8, debug: true, user: nova}
+    """
+    relevant_rules = (rule for rule in rules if data.keys is None or rule.key[0] in data.keys)
+    active_rules = select_active_rules(relevant_rules, data.node, now)
     raw_addresses = {raw.address.key: raw.address for raw in data.raw if raw.address.levels == data.node.levels}
+    # An inherited override needs a block even if no rule touches it.
     new_blocks = {(source, key): block for source, blocks in data.inherited.items() for key, block in blocks.items()}
-    block_reasons: dict[Rule, str] = {}
+    blocked: dict[Rule, str] = {}
     implied: dict[tuple[str, KeyPath], Rule] = {}
-    for key, block_rules in _group_by_top_level_key(active_rules).items():
+    for key, key_rules in _group_by_top_level_key(active_rules).items():
         if address := raw_addresses.get(key):
-            block_reasons |= dict.fromkeys(block_rules, f"the raw override of {format_key([key])} {address.location}")
+            # The node's raw overrides share their documents with the rendered blocks, and must not be overwritten.
+            blocked |= dict.fromkeys(key_rules, f"the raw override of {format_key([key])} {address.location}")
             continue
-        suspended_rules = set()
-        for first, second in find_conflicts(block_rules):
-            for rule, other_rule in ((first, second), (second, first)):
-                block_reasons[rule] = f"a conflict with {other_rule}"
-                # A conflict must leave the key unchanged, so the rule that the node already follows stays applied.
-                if not _is_already_rendered(data, rule, second.key):
-                    suspended_rules.add(rule)
-        usable_rules = [rule for rule in block_rules if rule not in suspended_rules]
+        usable_rules, conflicts = _suspend_conflicting_rules(data, key_rules)
         blocks, failures = apply_rules(data, key, usable_rules)
         if key == CONFIGURATION_KEY:
             implied = _find_implied_keys(data, blocks, [rule for rule in usable_rules if rule not in failures])
             for source, path in implied:
                 blocks[source] = replace_value(blocks[source], path[1:], PRESENT)
-        block_reasons |= failures
+        blocked |= conflicts | failures
         new_blocks |= {(source, key): block for source, block in blocks.items()}
+    return Rendering(data, tuple(active_rules), _omit_needless_blocks(data, new_blocks), blocked, implied)
+
+
+def _suspend_conflicting_rules(data: NodeData, rules: Sequence[Rule]) -> tuple[list[Rule], dict[Rule, str]]:
+    """Return the rules to apply, and the reason for each rule that is in a conflict. A rule can be in both."""
+    suspended_rules = set()
+    reasons = {}
+    for first, second in find_conflicts(rules):
+        for rule, other_rule in ((first, second), (second, first)):
+            reasons[rule] = f"a conflict with {other_rule}"
+            # A conflict must leave the key unchanged, so the rule that the node already follows stays applied.
+            if not _is_already_rendered(data, rule, second.key):
+                suspended_rules.add(rule)
+    return [rule for rule in rules if rule not in suspended_rules], reasons
+
+
+def _omit_needless_blocks(data: NodeData, blocks: Mapping[tuple[str, str], Json]) -> Documents:
+    """Return the blocks as documents, without those that equal what ConfigDB gives the node anyway."""
     unrendered = data.compute_effective({})
-    overrides: dict[str, dict[str, Json]] = defaultdict(dict)
-    for (source, key), block in new_blocks.items():
+    documents: dict[str, dict[str, Json]] = defaultdict(dict)
+    for (source, key), block in blocks.items():
         if not is_json_equal(block, get_value(unrendered, (source, key))):
-            overrides[source][key] = block
-    return Rendering(data, tuple(active_rules), dict(overrides), block_reasons, implied)
+            documents[source][key] = block
+    return dict(documents)
 
 
 def _find_implied_keys(data: NodeData, blocks: Blocks, rules: Sequence[Rule]) -> dict[tuple[str, KeyPath], Rule]:
