@@ -282,24 +282,48 @@ def find_target_sources(data: NodeData, rule: Rule) -> list[str]:
 
 
 def _choose_sources(data: NodeData, blocks: Blocks, rule: Rule) -> list[str]:
-    """Return the data sources to change, so that first-match and merging lookups all give the rule's value."""
+    """Return the data sources to change, so that first-match and merging lookups all give the rule's value.
+
+    A merging lookup sees every data source that has the key. A first-match lookup sees only the first one that has
+    the top-level key, whether or not the rest of the key is in it. So with this hierarchy, a rule on ``nova.workers``
+    changes ``globals`` and ``astute``::
+
+        override/node    (no nova)
+        globals          nova: {debug: false}     the first match
+        astute           nova: {workers: 2}       has the key
+    """
     if rule.data_source is not None:
         return [rule.data_source]
     sources_with_key = [source for source, block in blocks.items() if get_block_value(block, rule.key) is not ABSENT]
-    # Fuel rewrites its own files with service options, and runs their readers before a sync can restore ours.
-    option_sources = {NEW_KEY_SOURCE}.intersection(data.hierarchy) if rule.key[0] == CONFIGURATION_KEY else set()
-    first_matches = [source for source in data.hierarchy if source in blocks or source in option_sources][:1]
-    first_matches += option_sources
-    # A class's or module's file may be the first match for that caller, and so may that of an unresolved level.
-    first_matches += filter(data.is_read_conditionally, blocks)
-    # From Fuel 9.2 on, the task `globals` sees only the base files. It must not get a part of a block that they lack.
-    if rule.key[0] in DERIVED_KEYS and blocks.keys().isdisjoint(BASE_SOURCES) and (len(rule.key) == 1 or not blocks):
-        first_matches += [source for source in data.hierarchy if source in BASE_SOURCES][-1:]
-    if rule.key in OPTIONAL_INPUTS:
-        first_matches += [source for source in data.hierarchy if source in BASE_SOURCES and source in blocks][:1]
+    first_matches = _find_first_matches(data, blocks, rule.key) + _find_sources_for_globals(data, blocks, rule.key)
     if not first_matches:
+        # No lookup finds the top-level key yet, so any data source in the hierarchy will do.
         first_matches = [NEW_KEY_SOURCE] if NEW_KEY_SOURCE in data.hierarchy else list(data.hierarchy[-1:])
     return list(dict.fromkeys([*sources_with_key, *first_matches]))
+
+
+def _find_first_matches(data: NodeData, blocks: Blocks, key: KeyPath) -> list[str]:
+    """Return the data sources at which a first-match lookup of the top-level key may stop, perhaps with duplicates."""
+    option_sources = []
+    if key[0] == CONFIGURATION_KEY and NEW_KEY_SOURCE in data.hierarchy:
+        # Fuel rewrites its own files with service options, and runs their readers before a sync can restore ours.
+        option_sources.append(NEW_KEY_SOURCE)
+    matches = [source for source in data.hierarchy if source in blocks or source in option_sources]
+    # A class's or module's file may be the first match for that caller, and so may that of an unresolved level.
+    return [*matches[:1], *option_sources, *filter(data.is_read_conditionally, blocks)]
+
+
+def _find_sources_for_globals(data: NodeData, blocks: Blocks, key: KeyPath) -> list[str]:
+    """Return the base file that must get an input of the task ``globals``, which sees no others from Fuel 9.2 on."""
+    if key[0] in DERIVED_KEYS and blocks.keys().isdisjoint(BASE_SOURCES):
+        # The task must not get a mere part of a block that only other files have.
+        is_whole_block = len(key) == 1 or not blocks
+        if is_whole_block:
+            return [source for source in data.hierarchy if source in BASE_SOURCES][-1:]
+    if key in OPTIONAL_INPUTS:
+        # Fuel leaves this leaf out of the base files, so it goes into the block that the task finds first.
+        return [source for source in data.hierarchy if source in BASE_SOURCES and source in blocks][:1]
+    return []
 
 
 def find_base_block(data: NodeData, blocks: Blocks, source: str, key: str) -> JsonOrAbsent:
