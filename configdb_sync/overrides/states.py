@@ -271,35 +271,65 @@ def _get_blocked_or_shadowed_state(rendering: Rendering, rule: Rule) -> NodeStat
     """Return the blocked or shadowed state of a rule, or None if the rule takes effect."""
     if rule in rendering.blocked:
         return NodeState(State.BLOCKED, rendering.blocked[rule])
+    return (
+        _find_shadow_of_later_rule(rendering, rule)
+        or _find_shadow_of_unread_file(rendering, rule)
+        or _find_shadow_of_other_source(rendering, rule)
+    )
+
+
+def _find_shadow_of_later_rule(rendering: Rendering, rule: Rule) -> NodeState | None:
+    """Return the shadowed state of a rule if later rules leave nothing of its effect.
+
+    A node's rule ``a.x = 3`` shadows ``a.x = 1`` for all nodes. It does not shadow ``a = {x: 1, y: 2}``, as long as
+    that rule still changes ``y``.
+    """
     data, top_key = rendering.data, rule.key[0]
-    blocks, rules = get_blocks(rendering.effective, top_key), rendering.applied[top_key]
+    rules = rendering.applied[top_key]
     later_rules = [other for other in rules[rules.index(rule) + 1 :] if is_overlapping(other.key, rule.key)]
-    if later_rules:
-        blocks_without_rule, _ = apply_rules(data, top_key, [other for other in rules if other != rule])
-        declared_blocks = apply_rules(data, top_key, rules)[0] if top_key == CONFIGURATION_KEY else blocks
-        lookup_results = _look_up_first_and_merged(data, declared_blocks, rule.key)
-        first_match_value, _ = lookup_results
-        covering_rules = [other for other in later_rules if is_prefix(other.key, rule.key)]
-        is_overruled = covering_rules or not is_json_equal(first_match_value, rule.target)
-        if is_overruled and is_json_equal(
-            lookup_results, _look_up_first_and_merged(data, blocks_without_rule, rule.key)
-        ):
-            winner = (covering_rules or later_rules)[-1]
-            return NodeState(State.SHADOWED, str(winner), winner)
+    if not later_rules:
+        return None
+    if top_key == CONFIGURATION_KEY:
+        # The effective data has the implied `ensure: present`, which would count as a difference below.
+        blocks, _ = apply_rules(data, top_key, rules)
+    else:
+        blocks = get_blocks(rendering.effective, top_key)
+    results = _look_up_first_and_merged(data, blocks, rule.key)
+    first_match_value, _ = results
+    covering_rules = [other for other in later_rules if is_prefix(other.key, rule.key)]
+    if not covering_rules and is_json_equal(first_match_value, rule.target):
+        return None  # The later rules only repeat parts of its value.
+    blocks_without_rule, _ = apply_rules(data, top_key, [other for other in rules if other != rule])
+    if not is_json_equal(results, _look_up_first_and_merged(data, blocks_without_rule, rule.key)):
+        return None  # A part of its value still reaches the node.
+    winner = (covering_rules or later_rules)[-1]
+    return NodeState(State.SHADOWED, str(winner), winner)
+
+
+def _find_shadow_of_unread_file(rendering: Rendering, rule: Rule) -> NodeState | None:
+    """Return the shadowed state of a rule whose key Hiera finds first in a file that is not synced."""
     # Only the top-level keys of an unread file are known, so whether it hides a part of a mapping is not.
     if len(rule.key) == 1 and not isinstance(rule.target, dict | list):
-        for gap in data.find_unread_gaps(rendering.effective, top_key):
+        for gap in rendering.data.find_unread_gaps(rendering.effective, rule.key[0]):
             if gap.unread_file is not None:
                 return NodeState(State.SHADOWED, f"{gap.unread_file}, which is not a data source")
+    return None
+
+
+def _find_shadow_of_other_source(rendering: Rendering, rule: Rule) -> NodeState | None:
+    """Return the shadowed state of a rule that is limited to one data source, if a lookup prefers another."""
     if rule.data_source is None:
-        return None
-    first_match_winner, merge_winner = _find_hiding_sources(data, blocks, rule.data_source, rule.key)
+        return None  # Such a rule is rendered into every data source that could hide it.
+    blocks = get_blocks(rendering.effective, rule.key[0])
+    first_match_winner, merge_winner = _find_hiding_sources(rendering.data, blocks, rule.data_source, rule.key)
+    if first_match_winner and merge_winner:
+        return NodeState(State.SHADOWED, first_match_winner)
+    if merge_winner:
+        return NodeState(State.SHADOWED, f"{merge_winner} in merging lookups")
     # No task reads the options of services by first match.
-    if first_match_winner and (merge_winner or top_key != CONFIGURATION_KEY):
-        return NodeState(
-            State.SHADOWED, first_match_winner if merge_winner else f"{first_match_winner} in first-match lookups"
-        )
-    return NodeState(State.SHADOWED, f"{merge_winner} in merging lookups") if merge_winner else None
+    if first_match_winner and rule.key[0] != CONFIGURATION_KEY:
+        return NodeState(State.SHADOWED, f"{first_match_winner} in first-match lookups")
+    return None
 
 
 def _get_overruled_option_state(rendering: Rendering, rule: Rule) -> NodeState | None:
