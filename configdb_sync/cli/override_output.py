@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from configdb_sync.api.environment import Environment
@@ -21,7 +21,7 @@ from configdb_sync.overrides.node_data import RawOverride
 from configdb_sync.overrides.raw_documents import RawResult
 from configdb_sync.overrides.results import ChangeResult, OverrideStatus, RemovedOverride, ValueChange
 from configdb_sync.overrides.rules import Rule, Scope
-from configdb_sync.overrides.states import State
+from configdb_sync.overrides.states import NodeState, State
 from configdb_sync.overrides.warnings import WarningKind
 
 _MAX_VALUE_CHANGES = 20
@@ -101,35 +101,75 @@ def format_rule_change(result: ChangeResult) -> Iterator[str]:
 
 
 def _format_changed_rules(result: ChangeResult, *, syncing: bool = False) -> Iterator[str]:
-    """Yield the rules with their states and readers. ``syncing`` omits "pending", which is about to end."""
-    added_rules, removed_rules = (result.change.added, result.change.removed) if result.change else ((), ())
+    """Yield the rules with their states and readers. ``syncing`` omits "pending", which is about to end.
+
+    New rules come first, then existing ones, raw overrides, and the rules that are unset. A removed rule appears once:
+    under the rule that replaces it, or else as unset. Rules that differ only in their node share a line::
+
+        Set workers = 8 for nodes 1, 2
+          replaces workers = 4 for node 2
+          nodes 1, 2: pending
+    """
     statuses = {status.override: status for status in result.statuses if isinstance(status.override, Rule)}
-    # A permanent rule also replaces the temporary one, unless the same change sets a new temporary rule.
-    added_by_id = {rule.id: rule for rule in added_rules if rule in statuses}
-    successors = {old: added_by_id.get(old.id) or added_by_id.get((old.scope, old.key, False)) for old in removed_rules}
+    new_rules = [rule for rule in statuses if rule in result.added_rules]
+    existing_rules = [rule for rule in statuses if rule not in result.added_rules]
+    successors = _find_successors(result.removed_rules, new_rules)
     # A raw change lists an existing rule only if that rule is blocked.
     existing_label = "Blocked rule:" if isinstance(result, RawResult) else "Unchanged:"
-    groups = [("Set", rules) for rules in _group_rules(rule for rule in statuses if rule in added_rules)]
-    groups += [(existing_label, rules) for rules in _group_rules(rule for rule in statuses if rule not in added_rules)]
-    for label, rules in groups:
-        yield f"{label} {_format_rules(rules, result.masker)}"
-        for old_rules in _group_rules(old for old, new in successors.items() if new in rules):
-            yield f"  replaces {_format_rules(old_rules, result.masker)}"
-            if (manager := old_rules[0].manager) != rules[0].manager:
-                yield f"  taken over from {f'the file {manager}' if manager else 'the command line'}"
-        for covered_rules in _group_rules(filter(None, map(result.covered.get, rules))):
-            yield f"  temporarily covers {_format_rules(covered_rules, result.masker)}"
-        states = {node_id: state for rule in rules for node_id, state in statuses[rule].nodes.items()}
-        if not syncing or {state.state for state in states.values()} != {State.PENDING}:
-            yield from (f"  {line}" for line in _format_states(replace(statuses[rules[0]], nodes=states)))
-        yield from _format_readers(rules, result)
+
+    for label, section in (("Set", new_rules), (existing_label, existing_rules)):
+        for rules in _group_rules(section):
+            yield f"{label} {_format_rules(rules, result.masker)}"
+            yield from _format_predecessors(rules, successors, result)
+            yield from _format_group_states([statuses[rule] for rule in rules], syncing=syncing)
+            yield from _format_readers(rules, result)
+
     for status in result.statuses:
         if not isinstance(status.override, Rule):
             yield from format_override_status(status)
-    for rules in _group_rules(old for old, new in successors.items() if new is None):
+
+    for rules in _group_rules(rule for rule in result.removed_rules if rule not in successors):
         origin = f" (from the file {rules[0].manager})" if rules[0].manager else ""
         yield f"Unset {_format_rules(rules, result.masker)}{origin}"
         yield from _format_readers(rules, result)
+
+
+def _find_successors(removed_rules: Iterable[Rule], new_rules: Iterable[Rule]) -> dict[Rule, Rule]:
+    """Return the new rule that replaces each removed one. A rule that is merely unset is left out."""
+    new_rules_by_id = {rule.id: rule for rule in new_rules}
+    successors = {}
+    for rule in removed_rules:
+        # A permanent rule also replaces the temporary one, unless the same change sets a new temporary rule.
+        permanent_id = (rule.scope, rule.key, False)
+        if successor := new_rules_by_id.get(rule.id) or new_rules_by_id.get(permanent_id):
+            successors[rule] = successor
+    return successors
+
+
+def _format_predecessors(rules: Sequence[Rule], successors: Mapping[Rule, Rule], result: ChangeResult) -> Iterator[str]:
+    """Yield the rules that a group of rules replaces for good, and those that it covers until it expires."""
+    replaced_rules = [old for old, new in successors.items() if new in rules]
+    for group in _group_rules(replaced_rules):
+        yield f"  replaces {_format_rules(group, result.masker)}"
+        old_file = group[0].manager
+        if old_file != rules[0].manager:
+            origin = f"the file {old_file}" if old_file else "the command line"
+            yield f"  taken over from {origin}"
+    covered_rules = [result.covered[rule] for rule in rules if rule in result.covered]
+    for group in _group_rules(covered_rules):
+        yield f"  temporarily covers {_format_rules(group, result.masker)}"
+
+
+def _format_group_states(statuses: Sequence[OverrideStatus], *, syncing: bool) -> Iterator[str]:
+    """Yield the states of a group of rules as if they were one rule on all of their nodes."""
+    states: dict[str, NodeState] = {}
+    for status in statuses:
+        states.update(status.nodes)
+    is_pending_everywhere = {state.state for state in states.values()} == {State.PENDING}
+    if syncing and is_pending_everywhere:
+        return
+    for line in _format_states(replace(statuses[0], nodes=states)):
+        yield f"  {line}"
 
 
 def _group_rules(rules: Iterable[Rule]) -> Iterable[list[Rule]]:
