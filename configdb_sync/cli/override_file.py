@@ -209,11 +209,16 @@ def _format_notes(result: ApplyResult) -> Iterator[str]:
 
 
 def _format_total(result: ApplyResult, *, dry_run: bool) -> str:
-    new_ids = {rule.id for rule in (result.change.added if result.change else ())}
-    old_ids = {rule.id for rule in (result.change.removed if result.change else ())}
-    other_count = len(result.undeclared) + len(result.unmanaged)
-    return (
-        f"Total{' (dry run)' if dry_run else ''}: {format_count(len(new_ids - old_ids), 'rule')} added,"
-        f" {len(new_ids & old_ids)} changed, {len(old_ids - new_ids)} removed,"
-        f" {len(result.statuses) - len(new_ids)} unchanged{f', {other_count} not in the file' if other_count else ''}."
-    )
+    # The history records a changed rule as one that is removed and one that is added, with the same ID.
+    new_ids = {rule.id for rule in result.added_rules}
+    old_ids = {rule.id for rule in result.removed_rules}
+    counts = [
+        f"{format_count(len(new_ids - old_ids), 'rule')} added",
+        f"{len(new_ids & old_ids)} changed",
+        f"{len(old_ids - new_ids)} removed",
+        f"{len(result.statuses) - len(new_ids)} unchanged",
+    ]
+    if other_count := len(result.undeclared) + len(result.unmanaged):
+        counts.append(f"{other_count} not in the file")
+    label = "Total (dry run)" if dry_run else "Total"
+    return f"{label}: {', '.join(counts)}."

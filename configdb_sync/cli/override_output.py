@@ -233,13 +233,20 @@ def _format_states(status: OverrideStatus) -> list[str]:
     """Return one line for each state of an override, with the nodes that are in that state."""
     if not status.nodes:
         return ["expired" if status.is_expired else "applies to no known node"]
-    return [
-        f"{format_node_ids(node_ids)}: {state}{f', {state.deployment}' if state.deployment else ''}"
-        + (", may be shadowed" if state.may_be_shadowed else "")
-        + (", equals Fuel's value" if state.equals_fuel else "")
-        + (", replaces a list that Fuel has changed" if state.hides_list_change else "")
-        for state, node_ids in status.group_nodes().items()
-    ]
+    return [f"{format_node_ids(node_ids)}: {_format_state(state)}" for state, node_ids in status.group_nodes().items()]
+
+
+def _format_state(state: NodeState) -> str:
+    clauses = [str(state)]
+    if state.deployment:
+        clauses.append(str(state.deployment))
+    if state.may_be_shadowed:
+        clauses.append("may be shadowed")
+    if state.equals_fuel:
+        clauses.append("equals Fuel's value")
+    if state.hides_list_change:
+        clauses.append("replaces a list that Fuel has changed")
+    return ", ".join(clauses)
 
 
 def _format_readers(rules: Iterable[Rule], result: ChangeResult) -> Iterator[Note]:
