@@ -104,7 +104,12 @@ def get_value(
         value: Json = env.config.get_with_levels(data_source, key, level=level, show_secrets=show_secrets)
         show_data(typed.render_lookup(value, value_format))
     else:
-        kind = "values" if values else "overrides" if overrides else None
+        if values:
+            kind = "values"
+        elif overrides:
+            kind = "overrides"
+        else:
+            kind = None
         value = env.config.get(data_source, key, level=level, kind=kind, show_secrets=show_secrets)
         show_data(typed.render_value(value, value_format))
     show_masking_note(value, is_bare_value=True)

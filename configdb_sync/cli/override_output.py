@@ -269,7 +269,12 @@ def _format_value_changes(changes: Sequence[ValueChange]) -> Iterator[str]:
     for (data_source, node_ids), target_changes in changes_by_target.items():
         yield f"Changes in {data_source} on {format_node_ids(node_ids)}:"
         for change in target_changes:
-            sign = "+" if change.before is ABSENT else "-" if change.after is ABSENT else "~"
+            if change.before is ABSENT:
+                sign = "+"
+            elif change.after is ABSENT:
+                sign = "-"
+            else:
+                sign = "~"
             before, after = format_distinct_values([change.before, change.after])
             if change.before_origin == "default":
                 before += " (default)"

@@ -58,7 +58,10 @@ def assign_secret_variables(rules: Iterable[Rule], masker: Masker) -> dict[Rule,
 def build_entry(proposal: Proposal, variable: str | None = None) -> Entry:
     """Return the entry for a proposal, with a reference to ``variable`` instead of the value if one is given."""
     rule, scope = proposal.rule, proposal.rule.scope
-    value = Reference(env=variable, type="str" if isinstance(rule.value, str) else "json") if variable else rule.value
+    value = rule.value
+    if variable:
+        # A variable holds text, so any other type of value has to be written to it as JSON.
+        value = Reference(env=variable, type="str" if isinstance(rule.value, str) else "json")
     return Entry(
         key=_encode_key(rule.key),
         value=UNSET if rule.remove else encode_value(value),

@@ -190,7 +190,12 @@ def explain(
             documents: Iterator[tuple[str, str, Document]] = iter([("/", "file", layer.document)])
         else:
             documents = _iter_documents_by_priority(client, environment.id, settings.levels, definitions[layer.name].id)
-        outcome = LayerOutcome.MERGED if is_merged else LayerOutcome.WINS if rank == 0 else LayerOutcome.HIDDEN
+        if is_merged:
+            outcome = LayerOutcome.MERGED
+        elif rank == 0:
+            outcome = LayerOutcome.WINS
+        else:
+            outcome = LayerOutcome.HIDDEN
         for level, kind, document in documents:
             if path[0] not in document:
                 continue

@@ -89,7 +89,12 @@ def build_change_items(history: Sequence[Change], masker: Masker) -> list[Overri
         old_rules, new_rules = ({rule.id: rule for rule in rules} for rules in (change.removed, change.added))
         descriptions = []
         for rule in (old_rules | new_rules).values():
-            verb = "unset" if rule.id not in new_rules else "changed" if rule.id in old_rules else "set"
+            if rule.id not in new_rules:
+                verb = "unset"
+            elif rule.id in old_rules:
+                verb = "changed"
+            else:
+                verb = "set"
             descriptions.append(f"{verb} {format_key(masker.mask_path(rule.key))} for {rule.scope}")
         descriptions += [f"changed {block}" for block in change.blocks if block.kind == OVERRIDES]
         if descriptions:

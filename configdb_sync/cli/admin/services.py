@@ -114,7 +114,12 @@ def status() -> ExitCode:
     statuses = get_service_statuses(SERVICE_DEFINITIONS)
     for service in statuses:
         has_failed = service.unit.failed or service.unit.last_run_failed
-        running_text = "failed" if has_failed else "running" if service.unit.active else "not running"
+        if has_failed:
+            running_text = "failed"
+        elif service.unit.active:
+            running_text = "running"
+        else:
+            running_text = "not running"
         enabled_text = "on" if service.is_enabled else "off"
         summary = f"{service.name}: {enabled_text} in the settings, {running_text}"
         show_message(f"{summary}, up to date" if service.problem is None else f"{summary}; {service.problem}")
