@@ -9,6 +9,7 @@ import sys
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
+from itertools import repeat
 from typing import Any
 
 import click
@@ -193,38 +194,49 @@ def _compute_column_widths(
     is_truncatable: Sequence[bool],
     available_width: int,
 ) -> list[int]:
-    """Return the width of each column, given the lengths of its cells."""
-    widths = [max([len(heading), *lengths]) for heading, lengths in zip(headings, column_lengths, strict=True)]
+    """Return the width of each column, given the lengths of its cells.
 
-    def shorten_text_columns(min_width: int) -> list[int]:
-        min_widths = [
-            max(len(heading), min_width) if may_truncate else width
-            for heading, width, may_truncate in zip(headings, widths, is_truncatable, strict=True)
+    A text that is wider than its column is truncated, and an ID overflows onto another line. The steps give up more
+    and more until the table fits, but no column becomes narrower than its heading.
+    """
+
+    def choose_widths(text_widths: Iterable[int], id_widths: Iterable[int]) -> list[int]:
+        """Take each column's width from the argument for its kind."""
+        columns = zip(headings, is_truncatable, text_widths, id_widths, strict=False)
+        return [
+            max(len(heading), text_width if is_text else id_width) for heading, is_text, text_width, id_width in columns
         ]
-        return _fit_widths(widths, min_widths, available_width)
+
+    def shrink(widths: Sequence[int], *, text_to: int, ids_to: Iterable[int]) -> list[int]:
+        return _fit_widths(widths, choose_widths(repeat(text_to), ids_to), available_width)
+
+    full_widths = [max([len(heading), *lengths]) for heading, lengths in zip(headings, column_lengths, strict=True)]
 
     # Prefer one line per row, even if that makes the other columns a little tight.
-    if sum(single_line_widths := shorten_text_columns(_TIGHT_COLUMN_WIDTH)) <= available_width:
-        return single_line_widths
+    widths = shrink(full_widths, text_to=_TIGHT_COLUMN_WIDTH, ids_to=full_widths)
+    if sum(widths) <= available_width:
+        return widths
+
     # The longest twentieth of the IDs overflows first, so that a rare wide ID takes no space from the other columns.
-    widths = [
-        width if may_truncate or not lengths else max(len(heading), sorted(lengths)[len(lengths) * 19 // 20])
-        for heading, width, lengths, may_truncate in zip(headings, widths, column_lengths, is_truncatable, strict=True)
-    ]
-    widths = shorten_text_columns(_READABLE_COLUMN_WIDTH)
+    widths = choose_widths(full_widths, map(_compute_95th_percentile, column_lengths))
+    widths = shrink(widths, text_to=_READABLE_COLUMN_WIDTH, ids_to=widths)
+
     # Long IDs overflow their column before the other columns become too narrow to read.
     usual_lengths = [_get_usual_id_length(lengths) for lengths in column_lengths]
-    for truncated_width in (_READABLE_COLUMN_WIDTH, _MIN_COLUMN_WIDTH):
-        min_widths = [
-            max(len(heading), truncated_width if may_truncate else usual_length)
-            for heading, usual_length, may_truncate in zip(headings, usual_lengths, is_truncatable, strict=True)
-        ]
-        widths = _fit_widths(widths, min_widths, available_width)
+    widths = shrink(widths, text_to=_READABLE_COLUMN_WIDTH, ids_to=usual_lengths)
+    widths = shrink(widths, text_to=_MIN_COLUMN_WIDTH, ids_to=usual_lengths)
+
     # If the table is still too wide, IDs of ordinary length overflow too, unless even that would not make it fit.
-    narrowest_widths = _fit_widths(
-        widths, [max(len(heading), _MIN_COLUMN_WIDTH) for heading in headings], available_width
-    )
-    return narrowest_widths if sum(narrowest_widths) <= available_width else widths
+    narrowest_widths = shrink(widths, text_to=_MIN_COLUMN_WIDTH, ids_to=repeat(_MIN_COLUMN_WIDTH))
+    if sum(narrowest_widths) <= available_width:
+        return narrowest_widths
+    return widths
+
+
+def _compute_95th_percentile(lengths: Sequence[int]) -> int:
+    if not lengths:
+        return 0
+    return sorted(lengths)[len(lengths) * 19 // 20]
 
 
 def _get_usual_id_length(lengths: Sequence[int]) -> int:
