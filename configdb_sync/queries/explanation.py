@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 from enum import StrEnum
 
@@ -181,30 +181,7 @@ def explain(
     Raises ``HieraLookupError`` and ``ConfigDBError``.
     """
     hiera_result = look_up(settings, path, merge)
-    definitions = {} if client is None or environment is None else client.get_definitions(environment)
-    is_merged = merge is not MergeStrategy.FIRST
-    layers: list[ExplainedLayer] = []
-    for rank, layer_index in enumerate(hiera_result.layers):
-        layer = settings.layers[layer_index]
-        if client is None or environment is None:
-            documents: Iterator[tuple[str, str, Document]] = iter([("/", "file", layer.document)])
-        else:
-            documents = _iter_documents_by_priority(client, environment.id, settings.levels, definitions[layer.name].id)
-        if is_merged:
-            outcome = LayerOutcome.MERGED
-        elif rank == 0:
-            outcome = LayerOutcome.WINS
-        else:
-            outcome = LayerOutcome.HIDDEN
-        for level, kind, document in documents:
-            if path[0] not in document:
-                continue
-            value = UNSET
-            if edits.has_key(document, path):
-                value = masker.with_secrets_in([document]).mask(path, edits.get_value(document, path))
-            layers.append(ExplainedLayer(layer.name, level, kind, outcome, value))
-            if outcome is not LayerOutcome.HIDDEN:
-                outcome = LayerOutcome.COVERED
+    layers = _explain_layers(client, environment, settings, path, hiera_result.layers, merge=merge, masker=masker)
     used_layers = (layer for layer in layers if layer.outcome in {LayerOutcome.WINS, LayerOutcome.MERGED})
     sources = {layer.data_source for layer in used_layers if layer.value is not UNSET}
     other_results, other_clauses = _try_other_merges(settings, path, hiera_result, key_readers, masker)
@@ -226,6 +203,49 @@ def explain(
         unresolved_levels=settings.order.unresolved_levels,
         value=look_up_masked(settings, path, merge, masker) if hiera_result.exists else UNSET,
     )
+
+
+def _explain_layers(
+    client: ConfigDBClient | None,
+    environment: StoredEnvironment | None,
+    settings: NodeSettings,
+    path: KeyPath,
+    layer_indexes: Iterable[int],
+    *,
+    merge: MergeStrategy,
+    masker: Masker,
+) -> list[ExplainedLayer]:
+    """Return each document that has the top-level key, with its effect on the lookup, the highest priority first.
+
+    Two choices are nested here. Hiera chooses among the data sources, or merges them. Within each data source,
+    ConfigDB chooses one document among the values and overrides of all levels.
+    """
+    definitions = {} if client is None or environment is None else client.get_definitions(environment)
+    is_merged = merge is not MergeStrategy.FIRST
+    layers: list[ExplainedLayer] = []
+    for rank, layer_index in enumerate(layer_indexes):
+        layer = settings.layers[layer_index]
+        if client is None or environment is None:
+            documents: Iterator[tuple[str, str, Document]] = iter([("/", "file", layer.document)])
+        else:
+            documents = _iter_documents_by_priority(client, environment.id, settings.levels, definitions[layer.name].id)
+        if is_merged:
+            outcome = LayerOutcome.MERGED
+        elif rank == 0:
+            outcome = LayerOutcome.WINS
+        else:
+            outcome = LayerOutcome.HIDDEN
+        for level, kind, document in documents:
+            if path[0] not in document:
+                continue
+            value = UNSET
+            if edits.has_key(document, path):
+                value = masker.with_secrets_in([document]).mask(path, edits.get_value(document, path))
+            layers.append(ExplainedLayer(layer.name, level, kind, outcome, value))
+            # ConfigDB takes a top-level key from one document, so the later ones count for nothing, even in a merge.
+            if outcome is not LayerOutcome.HIDDEN:
+                outcome = LayerOutcome.COVERED
+    return layers
 
 
 def _try_other_merges(
