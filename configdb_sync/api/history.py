@@ -62,21 +62,19 @@ class History:
         with self._open_run_store() as run_store:
             runs = run_store.list_recent(selected_environment_id, limit, since=start_time)
             # Include environments with successful syncs, because their plugin settings may name another ConfigDB.
-            environment_ids = (
-                set(filter(run_store.get_last_sync_times, run_store.list_environments()))
-                if selected_environment_id is None
-                else {selected_environment_id}
-            )
-        change_lists, errors = [], []
-        try:
             if selected_environment_id is None:
-                with self.session.open_client(policy=NO_RETRIES) as client:
-                    environment_ids.update(
-                        environment.id for environment in client.list_environments() if environment.id > 0
-                    )
-        except ConfigDBSyncError as error:
-            errors.append(error)
-            environment_ids = set(filter(self._uses_other_configdb, environment_ids))
+                environment_ids = set(filter(run_store.get_last_sync_times, run_store.list_environments()))
+            else:
+                environment_ids = {selected_environment_id}
+
+        change_lists, errors = [], []
+        if selected_environment_id is None:
+            try:
+                environment_ids |= self._fetch_environment_ids()
+            except ConfigDBSyncError as error:
+                errors.append(error)
+                # Asking the same server about each environment would only repeat the error.
+                environment_ids = set(filter(self._uses_other_configdb, environment_ids))
         for environment_id in sorted(environment_ids):
             try:
                 change_lists.append(self._read_changes(environment_id))
@@ -135,6 +133,11 @@ class History:
     def _uses_other_configdb(self, environment_id: int) -> bool:
         """Return whether an environment's plugin settings name a different ConfigDB than this session's."""
         return self.session.for_environment(environment_id).settings.configdb != self.session.settings.configdb
+
+    def _fetch_environment_ids(self) -> set[int]:
+        """Return the IDs of Fuel's environments in the default ConfigDB."""
+        with self.session.open_client(policy=NO_RETRIES) as client:
+            return {environment.id for environment in client.list_environments() if environment.id > 0}
 
     def _read_changes(self, environment_id: int) -> Sequence[ChangeEntry]:
         """Return an environment's changes with secrets masked, the newest first."""
