@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
+from datetime import datetime
 from pathlib import Path
 
 from configdb_sync.api.arguments import Names, resolve_scopes
@@ -163,38 +164,52 @@ def _build_file_edit(
                     is_temporary = True
                     expiry_by_rule_id[_resolve_scope(editor, entry), key, is_temporary] = expires_at
                 continue
-            if index not in options.resolved_values:
-                directory = file.path.parent if file.path else Path()
-                options.resolved_values[index] = _resolve_value(entry, key, file.spellings.get(index), directory)
-            value, sensitive = options.resolved_values[index]
-            rule = Rule(
-                scope=_resolve_scope(editor, entry),
-                key=key,
-                value=value,
-                remove=entry.remove,
-                author=editor.author,
-                created_at=editor.now,
-                expires_at=expires_at,
-                manager=file.content.name,
-                sensitive=sensitive,
-                **get_copied_fields(entry),
-            )
-        proposals.append(
-            Proposal(
-                rule,
-                file.spellings.get(index),
-                new_key=entry.new_key or options.new_key,
-                new_node=entry.new_node or options.new_node,
-                change_type=entry.change_type or options.change_type,
-            )
-        )
+            proposals.append(_build_proposal(editor, file, index, options, key=key, expires_at=expires_at))
+
     superseded_ids = set()
     if scopes:
+        # A file for openstack-config names no nodes, so each entry is repeated for the scopes that the caller gave.
         proposals = [replace(item, rule=replace(item.rule, scope=scope)) for scope in scopes for item in proposals]
         superseded_ids = {
             replace(item.rule, key=key).id for item in proposals for key in list_superseded_keys(item.rule.key)
         }
     return FileEdit(file.content.name, proposals, expiry_by_rule_id, editor.now, superseded_ids), tuple(expired_keys)
+
+
+def _build_proposal(
+    editor: OverrideEditor,
+    file: OverridesFile,
+    index: int,
+    options: ApplyOptions,
+    *,
+    key: KeyPath,
+    expires_at: datetime | None,
+) -> Proposal:
+    """Return the rule that the entry at ``index`` asks for. Either the entry or the options can waive a check."""
+    entry = file.content.overrides[index]
+    if index not in options.resolved_values:
+        directory = file.path.parent if file.path else Path()
+        options.resolved_values[index] = _resolve_value(entry, key, file.spellings.get(index), directory)
+    value, sensitive = options.resolved_values[index]
+    rule = Rule(
+        scope=_resolve_scope(editor, entry),
+        key=key,
+        value=value,
+        remove=entry.remove,
+        author=editor.author,
+        created_at=editor.now,
+        expires_at=expires_at,
+        manager=file.content.name,
+        sensitive=sensitive,
+        **get_copied_fields(entry),
+    )
+    return Proposal(
+        rule,
+        file.spellings.get(index),
+        new_key=entry.new_key or options.new_key,
+        new_node=entry.new_node or options.new_node,
+        change_type=entry.change_type or options.change_type,
+    )
 
 
 def _resolve_file_scopes(view: OverrideView, file: OverridesFile, options: ApplyOptions) -> list[Scope]:
