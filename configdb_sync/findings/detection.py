@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from datetime import datetime, timedelta
 
 from configdb_sync.common.exit_codes import ExitCode, get_exit_code
@@ -147,16 +147,28 @@ def get_findings_exit_code(findings: Iterable[Finding], failure: ConfigDBSyncErr
 
 def _find_pending(plan: Plan, key_states: Iterable[KeyState]) -> Iterator[Finding]:
     """Yield a finding for missing data sources, and for each file that waits for a sync."""
+    keys_by_file: dict[tuple[str, str], list[str]] = defaultdict(list)
+    for entry in key_states:
+        if entry.state is State.PENDING:
+            for source in entry.data_sources:
+                keys_by_file[entry.node, source].append(format_key(entry.key))
+    yield from _find_missing_sources(plan)
+    yield from _find_unwritten_overrides(plan, keys_by_file)
+    yield from _find_other_differences(plan, reported_files=keys_by_file)
+
+
+def _find_missing_sources(plan: Plan) -> Iterator[Finding]:
+    """Yield one finding if ConfigDB lacks the environment or some of its data sources."""
     # The data source of a file that someone has added to a node waits for a decision, not for a sync.
     drifted_sources = {change.data_source for _, change in plan.iter_changes() if change.node_changes}
     missing_sources = [name for name in plan.environment_change.data_sources if name not in drifted_sources]
     if missing_sources or plan.environment_change.creates_environment:
         text = f"ConfigDB lacks {abbreviate_names(missing_sources) or 'the environment'}"
         yield Finding(plan.environment, FindingKind.PENDING, text, count=0)
-    keys_by_file: dict[tuple[str, str], list[str]] = defaultdict(list)
-    for entry in key_states:
-        for source in entry.data_sources if entry.state is State.PENDING else ():
-            keys_by_file[entry.node, source].append(format_key(entry.key))
+
+
+def _find_unwritten_overrides(plan: Plan, keys_by_file: Mapping[tuple[str, str], list[str]]) -> Iterator[Finding]:
+    """Yield a finding for each file with pending keys. A file is given as its node's ID and its data source."""
     changes = {(node.node, change.data_source): change for node, change in plan.iter_changes()}
     undecided_files = {
         (error.node, error.data_source) for error in plan.problems if isinstance(error, UnknownOriginError)
@@ -167,13 +179,21 @@ def _find_pending(plan: Plan, key_states: Iterable[KeyState]) -> Iterator[Findin
         text = f"waiting for a sync: {abbreviate_names(keys)}"
         lines = _format_changes(changes[file].file_changes if file in changes else ())
         yield Finding(plan.environment, FindingKind.PENDING, text, *file, count=len(keys), changes=lines)
+
+
+def _find_other_differences(plan: Plan, reported_files: Collection[tuple[str, str]]) -> Iterator[Finding]:
+    """Yield a finding for each file that a sync would upload or write, although none of its keys is pending."""
     # On a node that has drifted, other differences may just follow from that, as in a copied block.
-    drifted_ids = {node_id for (node_id, _), change in changes.items() if change.node_changes}
-    for (node_id, source), change in changes.items():
-        if (node_id, source) not in keys_by_file and node_id not in drifted_ids:
-            text = "not uploaded to ConfigDB yet" if change.is_first_upload else "differs from ConfigDB"
-            lines = () if change.is_first_upload else _format_changes((*change.value_changes, *change.file_changes))
-            yield Finding(plan.environment, FindingKind.PENDING, text, node_id, source, count=0, changes=lines)
+    drifted_ids = {node.node for node, change in plan.iter_changes() if change.node_changes}
+    for node, change in plan.iter_changes():
+        file = (node.node, change.data_source)
+        if file in reported_files or node.node in drifted_ids:
+            continue
+        if change.is_first_upload:
+            yield Finding(plan.environment, FindingKind.PENDING, "not uploaded to ConfigDB yet", *file, count=0)
+        else:
+            lines = _format_changes((*change.value_changes, *change.file_changes))
+            yield Finding(plan.environment, FindingKind.PENDING, "differs from ConfigDB", *file, count=0, changes=lines)
 
 
 def _find_drifted(plan: Plan) -> Iterator[Finding]:
