@@ -140,6 +140,7 @@ class Queries:
             else:
                 nodes = self._read_settings_from_files(files, custom_hierarchy, caller)
                 client, environment = None, None
+            # The nodes must agree on the value, so the first one stands for all in the masking and the explanation.
             first_node = next(nodes)
             key_readers = find_key_readers(self._load_reader_map() if explain else None, first_node, key)
             strategy = strategy or key_readers.default_merge
@@ -147,22 +148,18 @@ class Queries:
                 lookup, unknown_variables = _look_up_on_nodes(first_node, nodes, key, strategy)
                 masker, masking_notes = self._load_node_masker(client, first_node, explain=explain)
                 notes += masking_notes
-                variable_clauses = (
-                    f"the variable {name} is unknown, and is treated as empty"
-                    for name in explanation.mask_variable_names(unknown_variables, first_node, masker)
+                lookup = _mention_unknown_variables(
+                    lookup, explanation.mask_variable_names(unknown_variables, first_node, masker)
                 )
-                lookup = replace(lookup, unevaluated=(*lookup.unevaluated, *variable_clauses, *file_warnings))
+                lookup = replace(lookup, unevaluated=(*lookup.unevaluated, *file_warnings))
                 if lookup.exists:
-                    lookup = replace(
-                        lookup, display_value=explanation.look_up_masked(first_node, key, strategy, masker)
-                    )
+                    display_value = explanation.look_up_masked(first_node, key, strategy, masker)
+                    lookup = replace(lookup, display_value=display_value)
                 if explain:
                     details = explanation.explain(
                         client, environment, first_node, key, strategy, key_readers=key_readers, masker=masker
                     )
-                    details = msgspec.structs.replace(details, unevaluated=(*details.unevaluated, *file_warnings))
-                    unevaluated = tuple(dict.fromkeys([*lookup.unevaluated, *details.unevaluated]))
-                    lookup = replace(lookup, explanation=details, unevaluated=unevaluated)
+                    lookup = _add_explanation(lookup, details, file_warnings)
             except HieraLookupError as error:
                 raise SettingsError(
                     f"{format_key(key)}: {error}", hint="the same lookup fails in Hiera on the node"
@@ -405,6 +402,20 @@ def _look_up_on_nodes(
     )
     result = LookupResult(first_lookup.value, tuple(node_ids), unevaluated=tuple(unevaluated), error=error)
     return result, first_lookup.unknown_variables
+
+
+def _mention_unknown_variables(lookup: LookupResult, masked_names: Iterable[str]) -> LookupResult:
+    clauses = [f"the variable {name} is unknown, and is treated as empty" for name in masked_names]
+    return replace(lookup, unevaluated=(*lookup.unevaluated, *clauses))
+
+
+def _add_explanation(
+    lookup: LookupResult, details: explanation.Explanation, file_warnings: Iterable[str]
+) -> LookupResult:
+    """Return the result with its explanation. Each can be printed alone, so both say what was not evaluated."""
+    details = msgspec.structs.replace(details, unevaluated=(*details.unevaluated, *file_warnings))
+    unevaluated = tuple(dict.fromkeys([*lookup.unevaluated, *details.unevaluated]))
+    return replace(lookup, explanation=details, unevaluated=unevaluated)
 
 
 def _build_missing_key_error(message: str, key: KeyPath, nodes: Iterable[NodeSettings]) -> MissingKeyError:
