@@ -490,19 +490,29 @@ def build_run_view(
         )
         for node in node_results
     ]
-    node_reports = report.nodes if report else []
-    return RunView(
+    view = RunView(
         **msgspec.structs.asdict(run),
         nodes=node_items,
-        fatal_error=report.fatal_error if report else None,
-        problems=[problem for node in node_reports for problem in node.problems],
-        unsafe_changes=[
-            UnsafeChangeItem(**msgspec.structs.asdict(change), node=node.node)
-            for node in node_reports
-            for change in node.unsafe_changes
-        ],
-        unsafe_digest=report.unsafe_digest if report else None,
-        unattempted_nodes=report.unattempted_nodes if report else [],
+        fatal_error=None,
+        problems=[],
+        unsafe_changes=[],
+        unsafe_digest=None,
+        unattempted_nodes=[],
+    )
+    if report is None:
+        return view
+    unsafe_changes = []
+    for node in report.nodes:
+        unsafe_changes += [
+            UnsafeChangeItem(**msgspec.structs.asdict(change), node=node.node) for change in node.unsafe_changes
+        ]
+    return msgspec.structs.replace(
+        view,
+        fatal_error=report.fatal_error,
+        problems=[problem for node in report.nodes for problem in node.problems],
+        unsafe_changes=unsafe_changes,
+        unsafe_digest=report.unsafe_digest,
+        unattempted_nodes=report.unattempted_nodes,
     )
 
 
