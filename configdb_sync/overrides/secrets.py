@@ -74,17 +74,23 @@ def mask_bookkeeping(data: Json, masker: Masker) -> Json:
             return [mask_recursively(child) for child in item]
         if not isinstance(item, dict):
             return item
-        masked_item = {
-            name: masker.format_placeholder(child) if name in secret_top_level_keys else mask_recursively(child)
-            for name, child in item.items()
-        }
+        masked_item: dict[str, Json] = {}
+        for name, child in item.items():
+            if name in secret_top_level_keys:
+                masked_item[name] = masker.format_placeholder(child)
+            else:
+                masked_item[name] = mask_recursively(child)
+        # A damaged document cannot be parsed into rules, so any mapping with a value is taken for one.
         if "value" in item:
-            key = [str(segment) for segment in item["key"]] if isinstance(item.get("key"), list) else []
-            is_secret_rule = item.get("sensitive") or not secret_top_level_keys.isdisjoint(key[:1])
-            value = masked_item["value"]
-            masked_item["value"] = (
-                masker.format_placeholder(item["value"]) if is_secret_rule else masker.mask(key, value)
-            )
+            masked_item["value"] = mask_rule_value(item, masked_item["value"])
         return masked_item
+
+    def mask_rule_value(rule: Document, partly_masked_value: Json) -> Json:
+        key = []
+        if isinstance(rule.get("key"), list):
+            key = [str(segment) for segment in rule["key"]]
+        if rule.get("sensitive") or (key and key[0] in secret_top_level_keys):
+            return masker.format_placeholder(rule["value"])
+        return masker.mask(key, partly_masked_value)
 
     return masker.mask((), mask_recursively(data))
