@@ -1,0 +1,66 @@
+"""The examples in the docstrings of the hard functions are true."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from inspect import getdoc
+from textwrap import indent
+
+import pytest
+
+from configdb_sync.cli.override_output import _format_changed_rules
+from configdb_sync.overrides import validation
+from configdb_sync.overrides.preview import ValueChanges
+from configdb_sync.overrides.rendering import find_target_sources, render
+from configdb_sync.overrides.states import State, compute_state
+from tests.overrides.builders import NODE, NODE_1, NOW, build_data, build_rule
+from tests.support.cloud import Cloud
+
+
+def test_render() -> None:
+    data = build_data({"astute": {"nova": {"workers": 2, "debug": False, "user": "nova"}}})
+    rules = [build_rule("nova.workers", 8, NODE_1), build_rule("nova.workers", 4), build_rule("nova.debug", value=True)]
+    assert render(data, rules, NOW).overrides == {"astute": {"nova": {"workers": 8, "debug": True, "user": "nova"}}}
+
+
+def test_choice_of_data_sources() -> None:
+    data = build_data({"globals": {"nova": {"debug": False}}, "astute": {"nova": {"workers": 2}}})
+    assert set(find_target_sources(data, build_rule("nova.workers", 4))) == {"globals", "astute"}
+
+
+def test_shadow_of_a_later_rule() -> None:
+    data = build_data({"astute": {"a": {"x": 0, "y": 0}}})
+    for rule, state in (build_rule("a.x", 1), State.SHADOWED), (build_rule("a", {"x": 1, "y": 2}), State.PENDING):
+        assert compute_state(render(data, [rule, build_rule("a.x", 3, NODE_1)], NOW), rule).state is state
+
+
+def test_validation() -> None:
+    def convert(key: str, text: str) -> object:
+        data = build_data({"astute": {"version": "1.9", "workers": 2}})
+        proposal = validation.Proposal(build_rule(key, validation.Untyped(text).parse()), text)
+        return validation.validate_and_convert_value(proposal, [data], [], NOW, []).value
+
+    assert convert("version", "1.10") == "1.10"
+    with pytest.raises(validation.InvalidRuleError, match="scalar"):
+        convert("workers.max", "4")
+    with pytest.raises(validation.UnknownKeyError):
+        convert("wrokers", "4")
+    with pytest.raises(validation.TypeMismatchError):
+        convert("workers", "many")
+
+
+@pytest.mark.slow
+def test_preview_and_its_output(cloud: Cloud) -> None:
+    cloud.env.overrides.set("workers", 4, node=2)
+    result = cloud.env.overrides.set("workers", 8, all_nodes=True, dry_run=True)
+    assert [state.state for state in result.statuses[0].nodes.values()] == [State.PENDING, State.SHADOWED]
+    assert [(change.before, change.after, change.node_ids) for change in result.value_changes] == [(2, 8, ["1"])]
+
+    result = cloud.env.overrides.set("workers", 8, node=[1, 2], dry_run=True)
+    assert indent("\n".join(_format_changed_rules(result)), "    ") in (getdoc(_format_changed_rules) or "")
+
+    changes = ValueChanges(result.masker)
+    for node_id, workers in ("1", 2), ("2", 2), ("3", 4):
+        data = replace(build_data({"astute": {"workers": workers}}), node=replace(NODE, id=node_id))
+        changes.add_node(data.values, render(data, [build_rule("workers", 8)], NOW))
+    assert [(change.before, change.node_ids) for change in changes] == [(2, ["1", "2"]), (4, ["3"])]
