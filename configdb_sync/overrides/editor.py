@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -15,6 +16,7 @@ from configdb_sync.errors import ConcurrentChangeError, ConfigDBSyncError, Confl
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.overrides import validation
+from configdb_sync.overrides.debug_log import log_rule_outcomes
 from configdb_sync.overrides.node_data import NodeData, RawAddress, RawOverride
 from configdb_sync.overrides.preview import ValueChanges, find_covered_rules, iter_node_warnings
 from configdb_sync.overrides.progress import is_tracked
@@ -49,6 +51,7 @@ from configdb_sync.readers.model import ReaderMap
 Edit: TypeAlias = Callable[[RuleSet], Iterable[Rule | Proposal]]
 """Returns all the rules that should exist, given the current ones. It is called again after a concurrent change."""
 
+_LOG = logging.getLogger(__name__)
 _MAX_ATTEMPTS = 30
 
 
@@ -143,8 +146,14 @@ class OverrideEditor(OverrideView):
             document, etag = self.storage.read_rules_document()
             plan = self._plan_change(request, document)
             if preview_only or self.is_dry_run:
+                _LOG.debug("left the rules: this is only a preview")
                 return plan.result
-            if plan.result.change is not None and not self.storage.write_rules(plan.rule_set, document, etag):
+            if plan.result.change is None:
+                _LOG.debug("left the rules: the request changes nothing")
+            elif self.storage.write_rules(plan.rule_set, document, etag):
+                _LOG.debug("stored revision %d of the rules", plan.rule_set.revision)
+            else:
+                _LOG.debug("someone else has changed the rules; starting again")
                 continue
             failpoints.hit("rules-written")
             # From here on the change stands. A node that cannot be rendered is reported, and the next sync repairs it.
@@ -337,6 +346,7 @@ class OverrideEditor(OverrideView):
     def _render_as_if_stored(self, data: NodeData, rule_set: RuleSet) -> Rendering:
         """Return a node's rendering as it will be after the change and before the next sync."""
         rendering = render(data, rule_set.rules, self.now)
+        log_rule_outcomes(rendering, rule_set)
         if not self.is_dry_run:
             # Once the rules are stored, it is too late to refuse the change as a whole.
             self._check_changed_sources_writable(rendering)

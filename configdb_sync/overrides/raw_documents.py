@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
@@ -28,6 +29,8 @@ from configdb_sync.overrides.results import ChangeResult, OverrideStatus
 from configdb_sync.overrides.rules import BlockChange, Rule
 from configdb_sync.overrides.states import State
 from configdb_sync.overrides.view import OverrideView
+
+_LOG = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True)
@@ -195,6 +198,7 @@ class RawEditor(RawDocuments):
             return rendered_blocks | attempted_edits[-1].after
 
         changes.update_document(storage.client, address, update, kind=edit.kind, reason=reason)
+        _LOG.debug("applied a raw edit to the %s of %s at %s", edit.kind, address.data_source, address.level_text)
         # A raw block may equal the rendered one that it replaces, and must not be mistaken for it.
         final_edit = attempted_edits[-1]
         ledger, keys = self._read_ledger(address, edit.kind), final_edit.after

@@ -7,6 +7,7 @@ existing environment.
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -39,6 +40,8 @@ from configdb_sync.overrides.node_data import NodeData, RawAddress, RawOverride
 from configdb_sync.overrides.rendering import Rendering
 from configdb_sync.overrides.rules import NO_RULES, DamagedRulesError, RuleSet
 from configdb_sync.overrides.secrets import build_masker
+
+_LOG = logging.getLogger(__name__)
 
 RENDER_COMMENT = "rendered from override rules"
 """The history comment of a rendered document."""
@@ -194,7 +197,11 @@ class OverrideStorage:
         changed_sources = [source for source in sources if rendering.is_changed(source)]
         for source in changed_sources:
             self._update_overrides_document(levels, source, partial(rendering.update_document, source))
+            _LOG.debug("node %s: stored the overrides of %s, whose rendered blocks changed", data.node.id, source)
             failpoints.hit("render-written")
+        for source in rendering.overrides:
+            if source in sources and source not in changed_sources:
+                _LOG.debug("node %s: left the overrides of %s, whose rendered blocks are current", data.node.id, source)
 
         def record_written_blocks(ledger: Ledger) -> Ledger:
             # Apply only the difference, and keep what is still stored: another master may have rendered it meanwhile.

@@ -23,6 +23,7 @@ from configdb_sync.hiera.marker import read_marker
 from configdb_sync.inventory.keys import get_value, is_overlapping
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.nodes.node_files import NodeSnapshot, SkippedNode
+from configdb_sync.overrides.debug_log import log_rule_outcomes
 from configdb_sync.overrides.derived_values import GLOBALS
 from configdb_sync.overrides.ledger import Ledger
 from configdb_sync.overrides.node_data import NodeData
@@ -255,6 +256,8 @@ class NodePlanner:
         if rendering is not None and self._context.source.supports_writes:
             rendering, corrected_documents = self._follow_plugin_copies(node, rendering, loaded_documents)
             loaded_documents |= corrected_documents
+        if rendering is not None:
+            log_rule_outcomes(rendering, rule_set)
 
         @cache  # Only documents that change need it.
         def get_masker() -> Masker:

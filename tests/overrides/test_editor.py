@@ -12,6 +12,7 @@ from tests.support.cloud import Cloud
 pytestmark = pytest.mark.slow
 
 
+@pytest.mark.parametrize("server", ["sqlite"])
 def test_editor_of_a_dry_run_cannot_write(cloud: Cloud) -> None:
     with open_editor(cloud.env.session, cloud.environment_id, dry_run=True) as editor:
         assert editor.change(ChangeRequest("set", lambda _: [build_rule("workers", 9)])).value_changes

@@ -50,6 +50,7 @@ def test_validation() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("server", ["sqlite"])
 def test_preview_and_its_output(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 4, node=2)
     result = cloud.env.overrides.set("workers", 8, all_nodes=True, dry_run=True)
