@@ -171,21 +171,34 @@ def format_table(
     column_lengths = [[cell_len(cells[index]) for cells in text_rows] for index in range(len(headings))]
     column_widths = _compute_column_widths(headings, column_lengths, is_truncatable, available_width)
 
-    def format_row(cells: Sequence[str]) -> list[str]:
-        lines = [""]
-        column_start = 0
-        for cell, width, may_truncate in zip(cells, column_widths, is_truncatable, strict=True):
-            text = f"{set_cell_size(cell, width - 1)}…" if may_truncate and cell_len(cell) > width else cell
-            if cell_len(text) > max(width, max_width - column_start):
-                lines += [" " * min(column_start, len(_COLUMN_GAP), max_width - cell_len(text)) + text, ""]
-            elif text:
-                if lines[-1] and cell_len(lines[-1] + _COLUMN_GAP) > column_start:
-                    lines.append("")
-                lines[-1] += " " * (column_start - cell_len(lines[-1])) + text
-            column_start += width + len(_COLUMN_GAP)
-        return [line.rstrip() for line in lines if line] or [""]
+    lines = []
+    for cells in (list(headings), *text_rows):
+        for index, width in enumerate(column_widths):
+            if is_truncatable[index] and cell_len(cells[index]) > width:
+                cells[index] = f"{set_cell_size(cells[index], width - 1)}…"
+        lines += _lay_out_row(cells, column_widths, max_width)
+    return lines
 
-    return [line for cells in (list(headings), *text_rows) for line in format_row(cells)]
+
+def _lay_out_row(cells: Sequence[str], column_widths: Sequence[int], max_width: int) -> list[str]:
+    """Return the lines of one row. There are several only if a cell is wider than its column."""
+    from rich.cells import cell_len  # Deferred: most commands print no table.
+
+    lines = [""]
+    column_start = 0
+    for text, width in zip(cells, column_widths, strict=True):
+        is_past_right_edge = cell_len(text) > max(width, max_width - column_start)
+        if is_past_right_edge:
+            # The indent, if there is room for one, shows that the line continues a row.
+            indent = min(column_start, len(_COLUMN_GAP), max_width - cell_len(text))
+            lines += [" " * indent + text, ""]
+        elif text:
+            is_column_occupied = bool(lines[-1]) and cell_len(lines[-1] + _COLUMN_GAP) > column_start
+            if is_column_occupied:
+                lines.append("")
+            lines[-1] += " " * (column_start - cell_len(lines[-1])) + text
+        column_start += width + len(_COLUMN_GAP)
+    return [line.rstrip() for line in lines if line] or [""]
 
 
 def _compute_column_widths(
