@@ -190,19 +190,25 @@ def show_tenant(
         show_json(details, output_format)
         return
     table_lines: list[str] = []
-    fields: dict[str, object] = {"Tenant": tenant}
+    fields = {"Tenant": tenant}
     if isinstance(details, TenantDetails):
         metadata = ", ".join(f"{key}={value}" for key, value in details.metadata.items())
-        fields["Metadata"] = (metadata or "none") + ("" if details.updatable else " (read-only)")
-        table_lines = _ENVIRONMENTS.format(details.environments) if details.environments else []
+        fields["Metadata"] = metadata or "none"
+        if not details.updatable:
+            fields["Metadata"] += " (read-only)"
+        if details.environments:
+            table_lines = _ENVIRONMENTS.format(details.environments)
     elif isinstance(details, TenantEnvironmentDetails):
-        fields["Environment"] = f"{details.environment} (home)" if details.home else details.environment
-        table_lines = _DATA_SOURCES.format(details.data_sources) if details.data_sources else []
+        fields["Environment"] = str(details.environment)
+        if details.home:
+            fields["Environment"] += " (home)"
+        if details.data_sources:
+            table_lines = _DATA_SOURCES.format(details.data_sources)
     else:
-        fields |= {"Environment": details.environment, "Data source": details.name}
-    fields["Status"] = (details.status or "unknown") + (
-        f" ({details.status_details})" if details.status_details else ""
-    )
+        fields |= {"Environment": str(details.environment), "Data source": details.name}
+    fields["Status"] = details.status or "unknown"
+    if details.status_details:
+        fields["Status"] += f" ({details.status_details})"
     fields |= {"Created": format_time(details.created_at), "Updated": format_time(details.updated_at)}
     label_width = len("Environment: ")
     for label, value in fields.items():
