@@ -102,8 +102,9 @@ def set_keys(
     notes = []
     for assignment in assignments:
         key = assignment.key
-        source = _find_common_source(documents, node_data, key) if data_source is None else data_source
-        if data_source is None:
+        source = data_source
+        if source is None:
+            source = _find_common_source(documents, node_data, key)
             notes.append(f"Puppet reads {format_key(key)} from {source}.")
         if kind == OVERRIDES and len(key) > 1:
             notes.append(
@@ -112,16 +113,11 @@ def set_keys(
             )
         for levels in level_paths:
             address = documents.locate(levels, source)
-            nodes_below = [data for data in node_data if data.node.levels[: len(levels)] == levels]
-            replaced_values = list(_iter_replaced_values(nodes_below, source, key))
-            if nodes_below and not replaced_values and not new_key:
-                raise UnknownKeyError(
-                    f"no node at {format_level_path(levels)} has the key {format_key(key)} in {source}",
-                    hint=f"{_format_suggestions(documents, nodes_below, key)}use `new_key` to add it",
-                )
-            new_values[address][key] = (
-                assignment.value if change_type else _convert_assignment(assignment, replaced_values)
-            )
+            replaced_values = _find_values_to_replace(documents, node_data, levels, source, key, new_key=new_key)
+            value = assignment.value
+            if not change_type:
+                value = _convert_assignment(assignment, replaced_values)
+            new_values[address][key] = value
 
     def update(address: DocumentAddress, document: dict[str, Json]) -> dict[str, Json]:
         for key, value in new_values[address].items():
@@ -137,6 +133,27 @@ def set_keys(
     ]
     result = documents.write(raw_edits, build_history_only_request(_SET_ACTIONS[kind], reason))
     return replace(result, notes=(*dict.fromkeys(notes), *result.notes))
+
+
+def _find_values_to_replace(
+    documents: RawDocuments,
+    node_data: Sequence[NodeData],
+    levels: LevelPath,
+    source: str,
+    key: KeyPath,
+    *,
+    new_key: bool,
+) -> list[Json]:
+    """Return a key's values on the nodes of a level. Raises ``UnknownKeyError`` if all lack it, unless ``new_key``."""
+    nodes_below = [data for data in node_data if data.node.levels[: len(levels)] == levels]
+    values = list(_iter_replaced_values(nodes_below, source, key))
+    # A level without nodes has nothing to check the spelling against, so it takes any key.
+    if nodes_below and not values and not new_key:
+        raise UnknownKeyError(
+            f"no node at {format_level_path(levels)} has the key {format_key(key)} in {source}",
+            hint=f"{_format_suggestions(documents, nodes_below, key)}use `new_key` to add it",
+        )
+    return values
 
 
 def delete_value(
