@@ -106,8 +106,8 @@ def _format_changed_rules(result: ChangeResult, *, syncing: bool = False) -> Ite
     New rules come first, then existing ones, raw overrides, and the rules that are unset. A removed rule appears once:
     under the rule that replaces it, or else as unset. Rules that differ only in their node share a line::
 
-        Set workers = 8 for nodes 1, 2
-          replaces workers = 4 for node 2
+        Set workers_max = 8 for nodes 1, 2
+          replaces workers_max = 4 for node 2
           nodes 1, 2: pending
     """
     statuses = {status.override: status for status in result.statuses if isinstance(status.override, Rule)}

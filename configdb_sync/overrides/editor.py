@@ -294,9 +294,9 @@ class OverrideEditor(OverrideView):
         """Return what rendering ``rule_set`` would do to the nodes. Nothing is stored (U25).
 
         Each node is rendered in memory, which gives the states of the reported overrides, the changes of effective
-        values, and the warnings. For example, let nodes 1 and 2 have ``workers: 2`` from Fuel, and node 2 a rule that
-        makes it 4. A new rule ``workers = 8`` for all nodes is then pending on node 1 and shadowed on node 2, and the
-        only change of a value is 2 -> 8 on node 1.
+        values, and the warnings. For example, let nodes 1 and 2 have ``workers_max: 2`` from Fuel, and node 2 a rule
+        that makes it 4. A new rule ``workers_max = 8`` for all nodes is then pending on node 1 and shadowed on node 2,
+        and the only change of a value is 2 -> 8 on node 1.
 
         Args:
             rule_set: The rules as they will be after the change.

@@ -31,7 +31,7 @@ from configdb_sync.overrides.warnings import (
 class ValueChanges:
     """Collects the changes of effective values, masks them, and groups the nodes that have the same change.
 
-    If ``workers`` becomes 8, and was 2 on nodes 1 and 2 but 4 on node 3, there are two changes: 2 -> 8 on nodes 1
+    If ``workers_max`` becomes 8, and was 2 on nodes 1 and 2 but 4 on node 3, there are two changes: 2 -> 8 on nodes 1
     and 2, and 4 -> 8 on node 3.
 
     Attributes:

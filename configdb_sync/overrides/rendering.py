@@ -155,10 +155,10 @@ def render(data: NodeData, rules: Iterable[Rule], now: datetime) -> Rendering:
     to the narrowest, so the most specific rule wins. A rule that cannot be applied is reported as blocked; it raises
     no error. For example::
 
-        astute has          nova: {workers: 2, debug: false, user: nova}
-        for all nodes       nova.workers = 4, nova.debug = true
-        for this node       nova.workers = 8
-        block for astute    nova: {workers: 8, debug: true, user: nova}
+        astute has          nova: {state_path: /var/lib/nova, db_password: x}
+        for all nodes       nova.state_path = /srv
+        for this node       nova.state_path = /ssd
+        block for astute    nova: {state_path: /ssd, db_password: x}
     """
     relevant_rules = (rule for rule in rules if data.keys is None or rule.key[0] in data.keys)
     active_rules = select_active_rules(relevant_rules, data.node, now)
@@ -285,12 +285,12 @@ def _choose_sources(data: NodeData, blocks: Blocks, rule: Rule) -> list[str]:
     """Return the data sources to change, so that first-match and merging lookups all give the rule's value.
 
     A merging lookup sees every data source that has the key. A first-match lookup sees only the first one that has
-    the top-level key, whether or not the rest of the key is in it. So with this hierarchy, a rule on ``nova.workers``
-    changes ``globals`` and ``astute``::
+    the top-level key, whether or not the rest of the key is in it. So with this hierarchy, a rule on
+    ``nova.state_path`` changes ``globals`` and ``astute``::
 
         override/node    (no nova)
-        globals          nova: {debug: false}     the first match
-        astute           nova: {workers: 2}       has the key
+        globals          nova: {db_password: x}      the first match
+        astute           nova: {state_path: /srv}    has the key
     """
     if rule.data_source is not None:
         return [rule.data_source]

@@ -223,12 +223,12 @@ def validate_and_convert_value(
     3. Does the value have the type of the one it replaces, or can it be converted? ``change_type`` skips this.
 
     A scope without nodes passes the first two. Only the value of the returned rule may differ from the proposal's.
-    For example, on a node with ``{version: "1.9", workers: 2}``::
+    For example, on a node with ``{fuel_version: "9.0", workers_max: 2}``::
 
-        version=1.10     the string "1.10", as it was typed, and not the number 1.1
-        workers.max=4    InvalidRuleError (1), because workers is not a mapping
-        wrokers=4        UnknownKeyError (2)
-        workers=many     TypeMismatchError (3)
+        fuel_version=9.10    the string "9.10", as it was typed, and not the number 9.1
+        workers_max.api=4    InvalidRuleError (1), because workers_max is not a mapping
+        wrokers_max=4        UnknownKeyError (2)
+        workers_max=many     TypeMismatchError (3)
 
     Args:
         rules: The current rules. A key that one of them added exists, too.

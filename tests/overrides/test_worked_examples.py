@@ -18,14 +18,14 @@ from tests.support.cloud import Cloud
 
 
 def test_render() -> None:
-    data = build_data({"astute": {"nova": {"workers": 2, "debug": False, "user": "nova"}}})
-    rules = [build_rule("nova.workers", 8, NODE_1), build_rule("nova.workers", 4), build_rule("nova.debug", value=True)]
-    assert render(data, rules, NOW).overrides == {"astute": {"nova": {"workers": 8, "debug": True, "user": "nova"}}}
+    data = build_data({"astute": {"nova": {"state_path": "/var/lib/nova", "db_password": "x"}}})
+    rules = [build_rule("nova.state_path", "/ssd", NODE_1), build_rule("nova.state_path", "/srv")]
+    assert render(data, rules, NOW).overrides == {"astute": {"nova": {"state_path": "/ssd", "db_password": "x"}}}
 
 
 def test_choice_of_data_sources() -> None:
-    data = build_data({"globals": {"nova": {"debug": False}}, "astute": {"nova": {"workers": 2}}})
-    assert set(find_target_sources(data, build_rule("nova.workers", 4))) == {"globals", "astute"}
+    data = build_data({"globals": {"nova": {"db_password": "x"}}, "astute": {"nova": {"state_path": "/srv"}}})
+    assert set(find_target_sources(data, build_rule("nova.state_path", "/ssd"))) == {"globals", "astute"}
 
 
 def test_shadow_of_a_later_rule() -> None:
@@ -36,32 +36,35 @@ def test_shadow_of_a_later_rule() -> None:
 
 def test_validation() -> None:
     def convert(key: str, text: str) -> object:
-        data = build_data({"astute": {"version": "1.9", "workers": 2}})
+        data = build_data({"astute": {"fuel_version": "9.0", "workers_max": 2}})
         proposal = validation.Proposal(build_rule(key, validation.Untyped(text).parse()), text)
         return validation.validate_and_convert_value(proposal, [data], [], NOW, []).value
 
-    assert convert("version", "1.10") == "1.10"
+    assert convert("fuel_version", "9.10") == "9.10"
     with pytest.raises(validation.InvalidRuleError, match="scalar"):
-        convert("workers.max", "4")
+        convert("workers_max.api", "4")
     with pytest.raises(validation.UnknownKeyError):
-        convert("wrokers", "4")
+        convert("wrokers_max", "4")
     with pytest.raises(validation.TypeMismatchError):
-        convert("workers", "many")
+        convert("workers_max", "many")
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("server", ["sqlite"])
 def test_preview_and_its_output(cloud: Cloud) -> None:
-    cloud.env.overrides.set("workers", 4, node=2)
-    result = cloud.env.overrides.set("workers", 8, all_nodes=True, dry_run=True)
+    for node in 1, 2:
+        cloud.rewrite(node, workers_max=2)
+    cloud.sync()
+    cloud.env.overrides.set("workers_max", 4, node=2)
+    result = cloud.env.overrides.set("workers_max", 8, all_nodes=True, dry_run=True)
     assert [state.state for state in result.statuses[0].nodes.values()] == [State.PENDING, State.SHADOWED]
     assert [(change.before, change.after, change.node_ids) for change in result.value_changes] == [(2, 8, ["1"])]
 
-    result = cloud.env.overrides.set("workers", 8, node=[1, 2], dry_run=True)
+    result = cloud.env.overrides.set("workers_max", 8, node=[1, 2], dry_run=True)
     assert indent("\n".join(_format_changed_rules(result)), "    ") in (getdoc(_format_changed_rules) or "")
 
     changes = ValueChanges(result.masker)
     for node_id, workers in ("1", 2), ("2", 2), ("3", 4):
-        data = replace(build_data({"astute": {"workers": workers}}), node=replace(NODE, id=node_id))
-        changes.add_node(data.values, render(data, [build_rule("workers", 8)], NOW))
+        data = replace(build_data({"astute": {"workers_max": workers}}), node=replace(NODE, id=node_id))
+        changes.add_node(data.values, render(data, [build_rule("workers_max", 8)], NOW))
     assert [(change.before, change.node_ids) for change in changes] == [(2, ["1", "2"]), (4, ["3"])]
