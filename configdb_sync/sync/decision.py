@@ -128,57 +128,154 @@ def derive_node_values(
     evidence: Evidence = _NO_EVIDENCE,
     accept_unknown: Accept = Accept.NEITHER,
 ) -> NodeValues:
-    """Return the node's own values, based on the record or, where that is not enough, on ConfigDB's documents (U18).
+    """Return the node's own values: what its file would hold if no run had written an override to it (U18).
 
-    A missing file has no values (U23). ``stored_values`` and ``effective_data`` are ConfigDB's documents before this
-    run, and are used only if ``needs_stored_values`` is true. Pass None for ``stored_values`` if the file cannot
-    contain overrides. ``accept`` settles ambiguous keys, and ``accept_unknown`` leaves of unknown origin (U36).
+    These values are uploaded, so an override must never get into them: it could not be removed again. There are two
+    steps, and most runs need only the second:
+
+    1. Where the record is lost or in doubt, ``_reconstruct_overrides`` works out from ConfigDB what we wrote.
+    2. ``_attribute_leaves`` asks who wrote the present value of each leaf that we had overridden.
+
+    Everything else in the file is the node's own. For example, we wrote the port 3307 in place of 3306, and someone has
+    since edited the port and the host. The edit of the overridden port is set aside, and that of the host counts:
+
+    >>> from configdb_sync.hiera.documents import HieraReader
+    >>> state = OverriddenKey({"host": "a", "port": 3306}, written_values=({"host": "a", "port": 3307},))
+    >>> record = Record(values_digest="", file_digests=(), overridden={"db": state})
+    >>> file = HieraReader().read(b"db: {host: b, port: 9999}")
+    >>> own = derive_node_values(file, record, None, {}, evidence=Evidence(is_rewritten=False))
+    >>> own.values, [leaf.path for leaf in own.edited_leaves]
+    ({'db': {'host': 'b', 'port': 3306}}, [('db', 'port')])
+
+    Without the record, 9999 could be Fuel's value or an earlier override, so the key keeps its stored value:
+
+    >>> own = derive_node_values(file, None, {"db": state.node_value}, {"db": state.written_values[0]})
+    >>> own.values, own.ambiguous_keys
+    ({'db': {'host': 'a', 'port': 3306}}, ('db',))
+
+    Args:
+        file: None if the file is missing. It then has no values (U23).
+        stored_values: ConfigDB's values before this run, or None if the file cannot contain overrides.
+        effective_data: Its effective data. Both documents are used only if ``needs_stored_values`` is true.
+        accept: Settles the ambiguous keys of step 1.
+        accept_unknown: Settles the leaves of unknown origin of step 2 (U36).
     """
     if file is None:
         return NodeValues({}, combine_digests(()))
-    overridden = {} if record is None else dict(record.overridden)
-    leaves: dict[KeyPath, JsonOrAbsent] = {}
-    unresolved: Mapping[str, OverriddenKey] = {}
-    unmarked_keys: set[str] = set()
     if needs_stored_values(file, record) and stored_values is not None:
-        uncertain_keys = dict.fromkeys([*file.values, *stored_values] if record is None else record.ambiguous_keys)
-        # An ambiguous key is marked only if it was before, so this evidence outlasts the run that found it.
-        unmarked_keys = uncertain_keys.keys() - {path[0] for path in (file.marker or Marker()).keys}
-        resolution = resolve_by_leaves(
-            _select_keys(file.values, uncertain_keys),
-            _select_keys(stored_values, uncertain_keys),
-            _select_keys(effective_data, uncertain_keys),
-            _select_keys(overridden, uncertain_keys),
-            unmarked_keys=unmarked_keys,
-        )
-        unresolved = resolution.unresolved if accept is Accept.NEITHER else {}
-        for key in uncertain_keys:
-            unknown_paths = overridden.pop(key).unknown_leaves if key in overridden else ()
-            if key in resolution.unresolved and accept is not Accept.NODE:
-                leaves[key,] = (stored_values if key in unresolved else resolution.values).get(key, ABSENT)
-            else:
-                node_value = resolution.node_values.get(key, resolution.values.get(key, ABSENT))
-                overridden[key] = OverriddenKey(node_value, (file.values.get(key, ABSENT),), unknown_paths)
-    unknown_leaves, edited_leaves, taken_over_leaves = {}, [], {}
-    for key, overridden_key in overridden.items():
-        key_evidence = replace(evidence, is_rewritten=True) if key in unmarked_keys else evidence
-        for leaf in iter_overridden_leaves(key, overridden_key, file.values.get(key, ABSENT)):
-            was_unknown = leaf.path in overridden_key.unknown_leaves
-            origin = find_origin(leaf, key_evidence, was_unknown=was_unknown)
-            leaves[leaf.path] = _choose_node_value(leaf, origin, evidence, accept_unknown)
-            if origin is Origin.PERSON:
-                edited_leaves.append(leaf)
-            elif origin is Origin.FUEL and leaf.is_unchanged:
-                taken_over_leaves[leaf.path] = leaf.file_value
-            # An edit reveals nothing about the value that it replaced.
-            is_still_unknown = origin is Origin.PERSON and was_unknown
-            if is_still_unknown or (origin is Origin.UNKNOWN and accept_unknown is Accept.NEITHER):
-                unknown_leaves[leaf.path] = leaf.file_value if leaf.is_unchanged else leaf.written_values[-1]
-    if not leaves:
+        written = _reconstruct_overrides(file, record, stored_values, effective_data, accept)
+    elif record is not None and record.overridden:
+        written = _WrittenOverrides(dict(record.overridden))
+    else:
         return NodeValues(file.values, file.digest)
-    values = replace_leaves(file.values, leaves, {key: state.node_value for key, state in overridden.items()})
-    digest = compute_values_digest(values, file)
-    return NodeValues(values, digest, unresolved, unknown_leaves, edited_leaves, taken_over_leaves)
+
+    leaves = _attribute_leaves(file, written, evidence, accept_unknown)
+    replacements = written.stored_blocks | leaves.own_values
+    if not replacements:
+        # ``_has_nothing_to_merge`` recognizes the file's own mapping by identity, so it must not be copied.
+        return NodeValues(file.values, file.digest)
+    own_blocks = {key: state.node_value for key, state in written.overridden.items()}
+    values = replace_leaves(file.values, replacements, own_blocks)
+    return NodeValues(
+        values,
+        compute_values_digest(values, file),
+        unresolved=written.unresolved,
+        unknown_leaves=leaves.unknown,
+        edited_leaves=leaves.edited,
+        taken_over_leaves=leaves.taken_over,
+    )
+
+
+@dataclass
+class _WrittenOverrides:
+    """What earlier runs wrote to a file. No top-level key is in both ``overridden`` and ``stored_blocks``.
+
+    Attributes:
+        overridden: The keys whose own and written values are known, so that each leaf can be examined.
+        stored_blocks: The keys that take ConfigDB's value as a whole, because the file's cannot be explained.
+        unresolved: Those of them for which the user has yet to pick a side.
+        unmarked_keys: The keys without a reliable record that the file's marker does not name.
+    """
+
+    overridden: dict[str, OverriddenKey] = field(default_factory=dict, repr=False)
+    stored_blocks: dict[KeyPath, JsonOrAbsent] = field(default_factory=dict, repr=False)
+    unresolved: Mapping[str, OverriddenKey] = field(default_factory=dict, repr=False)
+    unmarked_keys: Collection[str] = field(default=(), repr=False)
+
+
+def _reconstruct_overrides(
+    file: ParsedFile, record: Record | None, stored_values: Document, effective_data: Document, accept: Accept
+) -> _WrittenOverrides:
+    """Make up for a lost record, or for its ambiguous keys, by comparing the file with ConfigDB's documents."""
+    written = _WrittenOverrides()
+    if record is None:
+        uncertain_keys = dict.fromkeys([*file.values, *stored_values])
+    else:
+        uncertain_keys = dict.fromkeys(record.ambiguous_keys)
+        written.overridden.update(record.overridden)
+    # An ambiguous key is marked only if it was before, so this evidence outlasts the run that found it.
+    marked_keys = {path[0] for path in (file.marker or Marker()).keys}
+    written.unmarked_keys = uncertain_keys.keys() - marked_keys
+
+    resolution = resolve_by_leaves(
+        _select_keys(file.values, uncertain_keys),
+        _select_keys(stored_values, uncertain_keys),
+        _select_keys(effective_data, uncertain_keys),
+        _select_keys(written.overridden, uncertain_keys),
+        unmarked_keys=written.unmarked_keys,
+    )
+    if accept is Accept.NEITHER:
+        written.unresolved = resolution.unresolved
+
+    for key in uncertain_keys:
+        old_state = written.overridden.pop(key, OverriddenKey(ABSENT, ()))
+        if key in written.unresolved:
+            # Until the user decides, an upload must leave this key exactly as ConfigDB has it.
+            written.stored_blocks[key,] = stored_values.get(key, ABSENT)
+        elif key in resolution.unresolved and accept is Accept.CONFIGDB:
+            written.stored_blocks[key,] = resolution.values.get(key, ABSENT)
+        else:
+            # The own value is settled, so whatever else the file has there counts as written by us.
+            own_value = resolution.node_values.get(key, resolution.values.get(key, ABSENT))
+            file_value = file.values.get(key, ABSENT)
+            written.overridden[key] = OverriddenKey(own_value, (file_value,), old_state.unknown_leaves)
+    return written
+
+
+@dataclass(repr=False)
+class _AttributedLeaves:
+    """The own value of every overridden leaf, and the leaves that ``NodeValues`` reports."""
+
+    own_values: dict[KeyPath, JsonOrAbsent] = field(default_factory=dict)
+    unknown: dict[KeyPath, JsonOrAbsent] = field(default_factory=dict)
+    edited: list[OverriddenLeaf] = field(default_factory=list)
+    taken_over: dict[KeyPath, JsonOrAbsent] = field(default_factory=dict)
+
+
+def _attribute_leaves(
+    file: ParsedFile, written: _WrittenOverrides, evidence: Evidence, accept_unknown: Accept
+) -> _AttributedLeaves:
+    """Find out who wrote the file's value of each overridden leaf, and choose the node's own value accordingly."""
+    leaves = _AttributedLeaves()
+    for key, state in written.overridden.items():
+        key_evidence = evidence
+        if key in written.unmarked_keys:
+            # Without a record, a marker vouches only for the keys that it names.
+            key_evidence = replace(evidence, is_rewritten=True)
+        for leaf in iter_overridden_leaves(key, state, file.values.get(key, ABSENT)):
+            was_unknown = leaf.path in state.unknown_leaves
+            origin = find_origin(leaf, key_evidence, was_unknown=was_unknown)
+            leaves.own_values[leaf.path] = _choose_node_value(leaf, origin, evidence, accept_unknown)
+            if origin is Origin.PERSON:
+                leaves.edited.append(leaf)
+                if was_unknown:
+                    # An edit reveals nothing about the value that it replaced, so the doubt about that one remains.
+                    leaves.unknown[leaf.path] = leaf.written_values[-1]
+            elif origin is Origin.FUEL and leaf.is_unchanged:
+                leaves.taken_over[leaf.path] = leaf.file_value
+            elif origin is Origin.UNKNOWN and accept_unknown is Accept.NEITHER:
+                leaves.unknown[leaf.path] = leaf.file_value
+    return leaves
 
 
 def _choose_node_value(leaf: OverriddenLeaf, origin: Origin, evidence: Evidence, accept: Accept) -> JsonOrAbsent:
