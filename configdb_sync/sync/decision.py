@@ -345,6 +345,16 @@ def decide_document(
     ``file`` is None if the node has no such file. ``outer_levels`` are the levels above the node's, root first, and
     ``overrides`` are those at the node's level. ``keys_in_force`` are the keys that an override applies to. They
     reveal a rule that repeats the node's own value, which ``overrides`` omit.
+
+    For example, an override of ``debug`` changes the file and is named in its marker, but is not uploaded:
+
+    >>> from configdb_sync.hiera.documents import HieraReader
+    >>> file = HieraReader().read(b"debug: false")
+    >>> decision = decide_document(file, NodeValues(file.values, file.digest), [], {"debug": True}, None)
+    >>> decision.file_action.name, decision.target, decision.marker.keys
+    ('REPLACE', {'debug': True}, (('debug',),))
+    >>> decision.node_values.values["debug"]
+    False
     """
     if file is not None and _has_nothing_to_merge(file, node_values, outer_levels, overrides):
         values = node_values.values
@@ -353,35 +363,45 @@ def decide_document(
         )
     effective = merge_levels([*outer_levels, (node_values.values, overrides)])
     file_values: Document = {} if file is None else file.values
+    # The file gets the effective data, except where that would destroy something that only the file has.
     target = _add_kept_changes(effective, node_values, keys_in_force)
     undecided_leaves = _find_undecided_leaves(node_values, target, keys_in_force)
     if undecided_leaves:
         target = replace_leaves(target, undecided_leaves, file_values)
     if ambiguous_keys := node_values.ambiguous_keys:
         target = _omit_keys(target, ambiguous_keys) | _select_keys(file_values, ambiguous_keys)
+
+    # The record and the marker are how the next run will tell our values from the node's own.
     overridden = _find_overridden_keys(node_values, file_values, target)
     old_marker = None if file is None else file.marker
     marker = _build_marker(overridden, node_values.unresolved, old_marker or Marker())
-    is_different = target.keys() != file_values.keys() or any(
-        not is_json_equal(value, file_values[key]) for key, value in target.items()
-    )
-    was_created = file is not None and record is not None and record.created
-    if file is None:
-        file_action = FileAction.CREATE if target else FileAction.NONE
-    elif not target and was_created:
-        file_action = FileAction.REMOVE
-    else:
-        file_action = FileAction.REPLACE if is_different or marker != old_marker else FileAction.NONE
     return Decision(
         node_values=node_values,
         effective=effective,
         effective_digest=compute_values_digest(effective, file),
         target=target,
-        file_action=file_action,
+        file_action=_choose_file_action(file, record, target, marker),
         overridden=overridden,
         marker=marker,
         undecided_leaves=tuple(undecided_leaves),
     )
+
+
+def _choose_file_action(
+    file: ParsedFile | None, record: Record | None, target: Document, marker: Marker | None
+) -> FileAction:
+    """Return what it takes for the node's file to hold ``target`` and ``marker``."""
+    if file is None:
+        return FileAction.CREATE if target else FileAction.NONE
+    # Only a file that we created for an override is ours to remove. The node's own file stays, even if it is empty.
+    if not target and record is not None and record.created:
+        return FileAction.REMOVE
+    has_target = target.keys() == file.values.keys() and all(
+        is_json_equal(value, file.values[key]) for key, value in target.items()
+    )
+    if has_target and marker == file.marker:
+        return FileAction.NONE
+    return FileAction.REPLACE
 
 
 def _find_undecided_leaves(
@@ -422,11 +442,17 @@ def _add_kept_changes(effective: Document, node_values: NodeValues, keys_in_forc
 
 def _build_marker(overridden: Mapping[str, OverriddenKey], unresolved: Collection[str], old: Marker) -> Marker | None:
     """Return the marker for a file after the write. What the ``old`` one says about ``unresolved`` keys is kept."""
-    changed, added = ([path for path in paths if path[0] in unresolved] for paths in (old.changed, old.added))
+    changed = [path for path in old.changed if path[0] in unresolved]
+    added = [path for path in old.added if path[0] in unresolved]
     for key, state in _omit_keys(overridden, unresolved).items():
         for path in find_changed_paths(state.node_value, state.written_values[-1], (key,)):
-            (added if get_value(state.node_value, path[1:]) is ABSENT else changed).append(path)
-    return Marker(tuple(sorted(changed)), tuple(sorted(added))) if changed or added else None
+            if get_value(state.node_value, path[1:]) is ABSENT:
+                added.append(path)
+            else:
+                changed.append(path)
+    if not changed and not added:
+        return None
+    return Marker(tuple(sorted(changed)), tuple(sorted(added)))
 
 
 def _has_nothing_to_merge(
