@@ -1,9 +1,16 @@
-"""Upload, keep or undo the changes that were made on a node, and handle overrides that have no record (U36)."""
+"""Upload, keep or undo the changes that were made on a node, and handle overrides that have no record (U36).
+
+``origin`` tells a hand edit from Fuel's write for each overridden leaf. This module does so for the rest of the file,
+and goes by when the change is found. Fuel writes files during a deployment, which runs a sync at three *stages*. A file
+that a stage finds rewritten, at the point where Fuel writes it, is Fuel's (``_is_written_by_deployment``). Any other
+change counts as an *edit*. By default both are uploaded. The difference is that an edit is reported, and that the
+record keeps the values that it replaced, so that ``node restore`` can put them back.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 from configdb_sync.common.jsonvalues import (
     ABSENT,
@@ -44,54 +51,136 @@ def handle_node_changes(
 ) -> tuple[NodeValues, tuple[str, ...]]:
     """Return the values to upload, given what the run does with changes on the node, and notes for the plan.
 
+    ``node_values`` are the file's values without overrides. Suppose that Fuel deployed ``workers: 2``, someone changed
+    it to 3, a sync uploaded that, and the file now says 4::
+
+        the run                      ConfigDB gets   the file gets   values_before_edits
+        follows Fuel's write of it   4               4               none
+        uploads changes (default)    4               4               workers: 2
+        keeps them on the node       3               4               workers: 2
+        undoes them                  2               2               none
+
+    So ``values_before_edits`` always leads back to what preceded the first edit, however many have followed.
+
     Raises ``AmbiguousError`` if the changes must be kept or undone, but ConfigDB no longer has what preceded them.
     """
     record, stored_digest = source.record, remote.get_values_digest(source.data_source)
-    uploaded_digest = None if record is None else record.values_digest
-    is_changed = not source.is_new_node and node_values.digest not in {stored_digest, uploaded_digest}
-    values, evidence = node_values.values, source.evidence
-    edits = {} if record is None else record.values_before_edits
     if _is_written_by_deployment(source, options.stage):
-        # The deployment may have skipped the task that writes the file. Then Fuel still has what an edit replaced.
-        edits = {path: value for path, value in edits.items() if evidence.is_fuel_value(path, value)}
-        return replace(node_values, values_before_edits=_omit_fuel_values(edits, values, evidence)), ()
+        return _accept_deployed_file(source, node_values), ()
+
+    is_changed = _is_changed_on_node(source, node_values, stored_digest)
     if is_changed and record is not None and is_changed_externally(stored_digest, node_values.digest, record):
-        # An upload from Nailgun has values that Fuel has not deployed yet, so they must not reach the file.
-        cause = "an upload from Nailgun or another tool has replaced its earlier values in ConfigDB"
-        if options.node_changes is not ChangeHandling.UPLOAD:
-            raise AmbiguousError(
-                f"the file was changed on the node, and {cause}; it was left alone",
-                hint="deploy the node in Fuel, or accept the file with"
-                f" `configdb-sync sync --env {options.environment}`",
-            )
-        note = f"{source.path}: its changes cannot be undone, because {cause}"
-        return replace(node_values, is_changed_on_node=True, values_before_edits=edits), (note,)
-    stored = remote.get_values(source.data_source) if is_changed else values
-    if is_changed and stored_digest == uploaded_digest:
-        # Neither an override that Fuel has taken over nor a discarded edit is a change to upload, keep or undo.
-        if rules.rule_set.revision or remote.has_overrides(source.data_source):  # The ledger may cost a request.
-            node_values = _discard_edits_of_equal_overrides(source, node_values, stored, remote.ledger)
-        values, stored = node_values.values, replace_leaves(stored, node_values.taken_over_leaves, stored)
-        stored_digest = uploaded_digest = compute_values_digest(stored, source.document)
-        is_changed = node_values.digest != stored_digest
-    # A file that ConfigDB has never had was not necessarily empty before.
-    is_known = bool(stored) or (uploaded_digest == EMPTY_DIGEST and not source.is_recorded)
-    is_undo = options.node_changes is ChangeHandling.UNDO
-    if is_undo and is_known:
-        return _undo_edits(source, node_values, stored, replace_leaves(stored, edits, stored), rules.masker)
-    if is_changed and is_undo:
-        digest = compute_values_digest(stored, source.document)
-        node_values = replace(node_values, values=stored, digest=digest, kept_values=values)
-    elif is_changed and options.node_changes is ChangeHandling.KEEP:
-        node_values = _keep_changes(source, node_values, stored, rules)
-        if is_known and node_values.digest != stored_digest:
-            edits = _find_earlier_values(replace_leaves(stored, edits, stored), node_values.values)
-    elif is_changed and is_known and stored_digest == uploaded_digest:
-        edits = _find_earlier_values(replace_leaves(stored, edits, stored), values)
-        if options.stage is not None:
-            edits = _omit_fuel_values(edits, values, evidence)
-            is_changed = bool(edits)
-    return replace(node_values, is_changed_on_node=is_changed, values_before_edits=edits), ()
+        return _handle_change_on_both_sides(source, node_values, options)
+
+    baseline = _Baseline(node_values.values, stored_digest, source.uploaded_digest)
+    if is_changed:
+        baseline = replace(baseline, values=remote.get_values(source.data_source))
+    if is_changed and baseline.is_last_upload:
+        node_values, baseline = _exclude_overridden_leaves(source, node_values, baseline, remote, rules)
+        is_changed = node_values.digest != baseline.digest
+
+    # Even an unchanged file may have edits to undo: those that earlier runs have uploaded.
+    if options.node_changes is ChangeHandling.UNDO and baseline.is_earlier_version(source):
+        return _undo_edits(source, node_values, baseline.values, baseline.revert_edits(source), rules.masker)
+    node_values = replace(node_values, is_changed_on_node=is_changed, values_before_edits=source.values_before_edits)
+    if is_changed:
+        node_values = _handle_new_edits(source, node_values, baseline, options, rules)
+    return node_values, ()
+
+
+@dataclass(frozen=True, repr=False)
+class _Baseline:
+    """What a file is compared with to find its new edits.
+
+    Attributes:
+        values: ConfigDB's values. For an unchanged file its own stand in, which saves a request.
+        digest: The digest of ConfigDB's values.
+        uploaded_digest: The digest of our last upload, or None without a record.
+    """
+
+    values: Document
+    digest: str
+    uploaded_digest: str | None
+
+    @property
+    def is_last_upload(self) -> bool:
+        """Whether ConfigDB still has what we uploaded, so that every difference arose on the node."""
+        return self.digest == self.uploaded_digest
+
+    def is_earlier_version(self, source: SourceDocument) -> bool:
+        """Return whether the file once had these values. One that ConfigDB has never had was not necessarily empty."""
+        return bool(self.values) or (self.uploaded_digest == EMPTY_DIGEST and not source.is_recorded)
+
+    def revert_edits(self, source: SourceDocument) -> Document:
+        """Return the values without the edits that earlier runs have uploaded."""
+        return replace_leaves(self.values, source.values_before_edits, self.values)
+
+
+def _is_changed_on_node(source: SourceDocument, node_values: NodeValues, stored_digest: str) -> bool:
+    """Return whether the node's values are new. If they equal our last upload, it is ConfigDB that has changed."""
+    return not source.is_new_node and node_values.digest not in {stored_digest, source.uploaded_digest}
+
+
+def _accept_deployed_file(source: SourceDocument, node_values: NodeValues) -> NodeValues:
+    """Take a file for Fuel's work, and forget the edits that it has replaced."""
+    evidence = source.evidence
+    # The deployment may have skipped the task that writes the file. Then Fuel still has what an edit replaced.
+    edits = {path: value for path, value in source.values_before_edits.items() if evidence.is_fuel_value(path, value)}
+    return replace(node_values, values_before_edits=_omit_fuel_values(edits, node_values.values, evidence))
+
+
+def _handle_change_on_both_sides(
+    source: SourceDocument, node_values: NodeValues, options: RunOptions
+) -> tuple[NodeValues, tuple[str, ...]]:
+    """Upload an edited file whose earlier values ConfigDB has lost. Raises ``AmbiguousError`` if the run may not."""
+    # An upload from Nailgun has values that Fuel has not deployed yet, so they must not reach the file.
+    cause = "an upload from Nailgun or another tool has replaced its earlier values in ConfigDB"
+    if options.node_changes is not ChangeHandling.UPLOAD:
+        raise AmbiguousError(
+            f"the file was changed on the node, and {cause}; it was left alone",
+            hint=f"deploy the node in Fuel, or accept the file with `configdb-sync sync --env {options.environment}`",
+        )
+    note = f"{source.path}: its changes cannot be undone, because {cause}"
+    return replace(node_values, is_changed_on_node=True, values_before_edits=source.values_before_edits), (note,)
+
+
+def _exclude_overridden_leaves(
+    source: SourceDocument, node_values: NodeValues, baseline: _Baseline, remote: RemoteNode, rules: RunRules
+) -> tuple[NodeValues, _Baseline]:
+    """Make both sides agree on discarded edits and on overrides that Fuel has taken over.
+
+    Neither is a change to upload, keep or undo.
+    """
+    if rules.rule_set.revision or remote.has_overrides(source.data_source):  # The ledger may cost a request.
+        node_values = _discard_edits_of_equal_overrides(source, node_values, baseline.values, remote.ledger)
+    values = replace_leaves(baseline.values, node_values.taken_over_leaves, baseline.values)
+    digest = compute_values_digest(values, source.document)
+    return node_values, _Baseline(values, digest, uploaded_digest=digest)
+
+
+def _handle_new_edits(
+    source: SourceDocument, node_values: NodeValues, baseline: _Baseline, options: RunOptions, rules: RunRules
+) -> NodeValues:
+    """Choose which edits to upload, and note the values that they replace in ConfigDB."""
+    if options.node_changes is ChangeHandling.UNDO:
+        # There is no earlier version to go back to, so both sides stay as they are. The planner reports that.
+        digest = compute_values_digest(baseline.values, source.document)
+        return replace(node_values, values=baseline.values, digest=digest, kept_values=node_values.values)
+
+    if options.node_changes is ChangeHandling.KEEP:
+        node_values = _keep_changes(source, node_values, baseline.values, rules)
+        has_values_to_save = node_values.digest != baseline.digest
+    else:
+        has_values_to_save = baseline.is_last_upload
+    if not has_values_to_save or not baseline.is_earlier_version(source):
+        return node_values
+
+    edits = _find_earlier_values(baseline.revert_edits(source), node_values.values)
+    if options.node_changes is ChangeHandling.UPLOAD and options.stage is not None:
+        # The running deployment may have written the file after all, so a value that Fuel itself has is no edit.
+        edits = _omit_fuel_values(edits, node_values.values, source.evidence)
+        return replace(node_values, is_changed_on_node=bool(edits), values_before_edits=edits)
+    return replace(node_values, values_before_edits=edits)
 
 
 def _keep_changes(source: SourceDocument, node_values: NodeValues, stored: Document, rules: RunRules) -> NodeValues:
@@ -150,7 +239,12 @@ def _discard_edits_of_equal_overrides(
 
 
 def _is_written_by_deployment(source: SourceDocument, stage: Stage | None) -> bool:
-    """Return whether a file counts as the work of the running deployment, which leaves no marker in it."""
+    """Return whether a file counts as the work of the running deployment, which leaves no marker in it.
+
+    In general, a stage must find the file rewritten on a node that Nailgun is deploying. The exceptions follow from the
+    order of a deployment: Fuel uploads the base files before ``pre``, computes ``globals`` before ``main``, and runs
+    all other tasks before ``post``.
+    """
     if stage is Stage.MAIN and source.is_recorded and is_globals_due(source):
         # An attempt that failed before this stage has written the file, and an earlier run took that for an edit.
         return source.is_deploying
@@ -160,6 +254,7 @@ def _is_written_by_deployment(source: SourceDocument, stage: Stage | None) -> bo
         # A node is ready again after its last task, so its status says nothing. Nailgun can vouch for a base file.
         return source.is_rewritten and (source.is_deploying or not source.evidence.is_base_file)
     if is_operator_file(source.data_source) and stage is Stage.PRE:
+        # Only a plugin's task would write there, and it has not run yet.
         return False
     if source.data_source == GLOBALS:
         return source.is_deploying and stage is Stage.MAIN and source.is_rewritten

@@ -7,7 +7,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple, Protocol
 
-from configdb_sync.common.jsonvalues import Document, Json, dumps
+from configdb_sync.common.jsonvalues import Document, Json, JsonOrAbsent, dumps
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.hiera.documents import HieraDocument
 from configdb_sync.hiera.keys import KeyPath
@@ -51,13 +51,33 @@ class SourceDocument:
     @property
     def is_recorded(self) -> bool:
         """Whether the file is exactly as the last run left it. A record that was recovered cannot show that."""
-        sha256 = None if self.file is None else self.file.sha256
-        return self.record is not None and bool(self.record.values_digest) and sha256 in self.record.file_digests
+        record = self.record
+        return record is not None and bool(record.values_digest) and self.file_digest in record.file_digests
 
     @property
     def is_rewritten(self) -> bool:
         """Whether a program has written the whole file since the last run: it has changed, and has no marker."""
         return not self.is_recorded and (self.document is None or self.document.marker is None)
+
+    @property
+    def uploaded_digest(self) -> str | None:
+        """The digest of the values that the last run uploaded, or None without a record."""
+        return None if self.record is None else self.record.values_digest
+
+    @property
+    def values_before_edits(self) -> Mapping[KeyPath, JsonOrAbsent]:
+        """The earlier value of each leaf whose edit a previous run has uploaded."""
+        return {} if self.record is None else self.record.values_before_edits
+
+    @property
+    def file_values(self) -> Document:
+        """The data in the file, with any overrides. A missing file has none."""
+        return {} if self.document is None else self.document.values
+
+    @property
+    def file_digest(self) -> str | None:
+        """The SHA-256 of the file, or None if it is missing."""
+        return None if self.file is None else self.file.sha256
 
 
 class LoadedDocument(NamedTuple):

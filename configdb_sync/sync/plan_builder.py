@@ -74,8 +74,7 @@ def build_document_change(
             else diff_documents(remote.get_values(data_source), node_values.values, masker, memo)
         )
     if decision.file_action is not FileAction.NONE:
-        file_values = {} if source.document is None else source.document.values
-        file_changes = diff_documents(file_values, decision.target, masker, memo)
+        file_changes = diff_documents(source.file_values, decision.target, masker, memo)
     node_changes = value_changes if node_values.is_changed_on_node else ()
     for leaf in node_values.edited_leaves:
         written, edited = (
@@ -91,7 +90,7 @@ def build_document_change(
         file_changes=file_changes,
         node_changes=node_changes,
         digests=Digests(
-            file=None if source.file is None else source.file.sha256,
+            file=source.file_digest,
             stored=stored_digest,
             effective_before=remote.get_effective_digest(data_source),
             values=node_values.digest,

@@ -322,7 +322,7 @@ class NodePlanner:
                 plan.problems.append(build_unsafe_error(change, is_upload_only=True))
             else:
                 # The operator has reviewed this change, so it is no edit to show in the overview or to restore.
-                earlier_edits = {} if loaded.source.record is None else loaded.source.record.values_before_edits
+                earlier_edits = loaded.source.values_before_edits
                 approved = replace(loaded.node_values, is_changed_on_node=False, values_before_edits=earlier_edits)
                 shrunken_documents[name] = loaded._replace(node_values=approved)
         return shrunken_documents

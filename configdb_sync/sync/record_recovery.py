@@ -90,7 +90,7 @@ class RecordResolver:
         if digests is not None:
             file_values = None if source.document is None else source.document.values
             stored_values = remote.get_values(data_source) if digests.overridden else {}
-            record = recover_record(digests, file_values, stored_values, source.file.sha256 if source.file else None)
+            record = recover_record(digests, file_values, stored_values, source.file_digest)
             if local_record is not None:
                 record = reconcile_records(local_record, digests, record, file_values)
             return replace(source, record=record)
@@ -128,10 +128,9 @@ def _merge_foreign_record(source: SourceDocument, foreign_record: Record, file_s
     files or was reinstalled with the same values. Keys that still look overridden by either environment, and keys that
     were ambiguous in the other one, then become ambiguous.
     """
-    file_values = {} if source.document is None else source.document.values
+    file_values = source.file_values
     if file_sha256 in foreign_record.file_digests:
-        values_digest = "" if source.record is None else source.record.values_digest
-        return replace(source, record=replace(foreign_record, values_digest=values_digest))
+        return replace(source, record=replace(foreign_record, values_digest=source.uploaded_digest or ""))
     record = source.record or Record(values_digest="", file_digests=(file_sha256,))
     local_states = _find_overridden_keys(record, file_values)
     foreign_states = _find_overridden_keys(foreign_record, file_values)
