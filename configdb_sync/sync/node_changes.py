@@ -221,14 +221,16 @@ def _discard_edits_of_equal_overrides(
     """Ignore a person's changes to keys whose override equals the node's own value, and therefore has no record."""
     if source.document is None:
         return node_values
-    leaves = (
-        OverriddenLeaf(key, value, (value,), get_value(source.document.values, key))
-        for key, data_source, digest in sorted(ledger.synced)
-        if data_source == source.data_source
-        and digest == compute_digest(value := get_value(stored, key))
-        and not is_json_equal(value, get_value(node_values.values, key))
-    )
-    edited_leaves = [leaf for leaf in leaves if find_origin(leaf, source.evidence) is Origin.PERSON]
+    edited_leaves = []
+    for key, data_source, synced_digest in sorted(ledger.synced):
+        if data_source != source.data_source:
+            continue
+        own_value = get_value(stored, key)
+        is_equal_override = synced_digest == compute_digest(own_value)
+        if is_equal_override and not is_json_equal(own_value, get_value(node_values.values, key)):
+            leaf = OverriddenLeaf(key, own_value, (own_value,), get_value(source.document.values, key))
+            if find_origin(leaf, source.evidence) is Origin.PERSON:
+                edited_leaves.append(leaf)
     if not edited_leaves:
         return node_values
     values = replace_leaves(node_values.values, {leaf.path: leaf.node_value for leaf in edited_leaves}, stored)
@@ -286,6 +288,8 @@ def _undo_edits(
         if _may_be_retired(path, value, values, stored, source.evidence, masker=masker)
     ]
     edits = {path: value for path, value in edits.items() if path not in secret_paths}
+
+    # A secret in doubt changes on neither side: the file keeps its value, and so does ConfigDB.
     file_values = replace_leaves(values, edits, values)
     uploaded = replace_leaves(file_values, {path: get_value(stored, path) for path in secret_paths}, file_values)
     kept_values = None if is_json_equal(uploaded, file_values) else file_values
@@ -294,14 +298,7 @@ def _undo_edits(
     if secret_paths:
         keys = _format_keys(secret_paths, masker)
         notes.append(f"{source.path}: not restored, because Fuel may have replaced the earlier secret: {keys}")
-    # ConfigDB has a Ruby symbol as text, and only a symbol at the same place in the file gives it its type back.
-    symbol_paths = [
-        leaf_path
-        for path, value in edits.items()
-        for leaf_path, leaf in iter_leaves(value, path)
-        if _has_symbol_text(leaf) and not _has_symbol_text(get_value(values, leaf_path))
-    ]
-    if symbol_paths:
+    if symbol_paths := list(_find_lost_symbols(edits, values)):
         keys = _format_keys(symbol_paths, masker)
         notes.append(f"{source.path}: Ruby symbols come back as strings; deploy the node in Fuel to correct: {keys}")
     # A later restore may know more, for example if Nailgun is unavailable now.
@@ -310,6 +307,17 @@ def _undo_edits(
     }
     restored = replace(node_values, values=uploaded, digest=digest, kept_values=kept_values)
     return replace(restored, values_before_edits=remaining_edits), tuple(notes)
+
+
+def _find_lost_symbols(earlier_values: Leaves, values: Document) -> Iterator[KeyPath]:
+    """Yield the leaves that would be restored as strings, although they look like Ruby symbols.
+
+    ConfigDB has a symbol as text, and only a symbol at the same place in the file gives it its type back.
+    """
+    for path, value in earlier_values.items():
+        for leaf_path, leaf in iter_leaves(value, path):
+            if _has_symbol_text(leaf) and not _has_symbol_text(get_value(values, leaf_path)):
+                yield leaf_path
 
 
 def _has_symbol_text(value: JsonOrAbsent) -> bool:
@@ -392,9 +400,14 @@ def remove_unrecorded_overrides(
     """
     if options.accept is Accept.NODE:
         return NodeValues(document.values, document.digest)
-    marker, is_restore = document.marker or Marker(), options.ambiguity_winner is Accept.CONFIGDB
-    leaves = {path: evidence.get_fuel_value(path) if is_restore else ABSENT for path in marker.changed}
-    lost_paths = [path for path, value in leaves.items() if value is ABSENT] if is_restore else marker.keys
+    marker = document.marker or Marker()
+    is_restore = options.ambiguity_winner is Accept.CONFIGDB
+    leaves: dict[KeyPath, JsonOrAbsent] = {}
+    lost_paths = list(marker.keys)
+    if is_restore:
+        # An added key only has to go. A changed one needs its own value, which nobody but Fuel still has.
+        leaves = {path: evidence.get_fuel_value(path) for path in marker.changed}
+        lost_paths = [path for path, value in leaves.items() if value is ABSENT]
     if not lost_paths:
         values = replace_leaves(document.values, leaves | dict.fromkeys(marker.added, ABSENT), document.values)
         return NodeValues(values, compute_values_digest(values, document))
