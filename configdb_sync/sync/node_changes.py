@@ -39,7 +39,7 @@ from configdb_sync.sync.plugin_copies import is_operator_file, may_have_copies
 from configdb_sync.sync.record_recovery import is_changed_externally
 from configdb_sync.sync.remote_node import RemoteNode
 from configdb_sync.sync.run_options import ChangeHandling, RunOptions, Stage
-from configdb_sync.sync.three_way_merge import OverriddenLeaf, replace_leaves
+from configdb_sync.sync.three_way_merge import OverriddenLeaf, iter_written_changes, replace_leaves
 
 _MAX_KEYS_LENGTH = 1000
 
@@ -375,17 +375,11 @@ def find_unrecorded_keys(source: SourceDocument) -> list[KeyPath]:
     if source.document is None or source.document.marker is None or source.is_recorded:
         return []
     record = source.record or EMPTY_RECORD
-    recorded_keys = [record.overridden]
+    recorded_paths = [path for path, _ in iter_written_changes(record.overridden)]
     if may_have_copies(source.data_source) and not source.has_lost_record:
         # Whoever copies the text of a base file copies its marker too.
-        recorded_keys += source.evidence.base_overrides
-    recorded_paths = [
-        path
-        for overridden in recorded_keys
-        for key, state in overridden.items()
-        for value in state.written_values
-        for path in find_changed_paths(state.node_value, value, (key,))
-    ]
+        for overridden in source.evidence.base_overrides:
+            recorded_paths += [path for path, _ in iter_written_changes(overridden)]
     recorded_paths += [(key,) for key in record.ambiguous_keys if key in record.overridden]
     paths = source.document.marker.keys
     return [path for path in paths if not any(is_overlapping(path, other) for other in recorded_paths)]

@@ -8,7 +8,7 @@ from dataclasses import replace
 from datetime import datetime
 from itertools import product
 
-from configdb_sync.common.jsonvalues import Document, JsonOrAbsent, find_changed_paths, hash_value, is_json_equal
+from configdb_sync.common.jsonvalues import Document, JsonOrAbsent, hash_value, is_json_equal
 from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import format_level_path, format_names
 from configdb_sync.hiera.keys import KeyPath, format_key
@@ -20,7 +20,7 @@ from configdb_sync.overrides.derived_values import (
     is_read_by_globals_task,
     is_still_in_globals,
 )
-from configdb_sync.overrides.ledger import HeldBackValue, Ledger
+from configdb_sync.overrides.ledger import CopiedValue, HeldBackValue, Ledger
 from configdb_sync.overrides.node_data import Documents, NodeData
 from configdb_sync.overrides.rendering import Rendering, render
 from configdb_sync.overrides.rules import Rule, RuleSet, select_active_rules
@@ -28,6 +28,7 @@ from configdb_sync.overrides.secrets import build_masker
 from configdb_sync.overrides.storage import OverrideStorage, check_rules_exist
 from configdb_sync.overrides.warnings import OverrideWarning, WarningKind, find_changed_lists, find_held_back_values
 from configdb_sync.store.records import Record
+from configdb_sync.sync.three_way_merge import iter_written_changes
 
 
 class RunRules:
@@ -118,29 +119,39 @@ def add_stale_values_to_ledger(
                 find_held_back_values(data, override, stored_values.get(data_source, data.values[data_source]))
             )
     copies = {copy for copy in data.ledger.copied if is_still_in_globals(copy, data.values)}
-    input_sources = filter(is_read_by_globals_task, records) if GLOBALS in stored_values else ()
-    for data_source in input_sources:
-        for top_key, overridden_key in records[data_source].overridden.items():
-            for block in overridden_key.written_values:
-                for key in find_changed_paths(overridden_key.node_value, block, (top_key,)):
-                    value = get_value(block, key[1:])  # The block is the value of the key's first segment.
-                    copies.update(
-                        find_values_copied_to_globals(
-                            data_source, key, value, stored_values[GLOBALS], data.values[GLOBALS]
-                        )
-                    )
-    for data_source, rule in product(filter(is_read_by_globals_task, stored_values), rules):
-        # If Fuel moves away from a value that a rule repeats, `globals` does not change, but now has it from the rule.
-        was_fuels, is_fuels = (
-            is_json_equal(get_value(values, (data_source, *rule.key)), rule.target)
-            for values in (stored_values, data.values)
-        )
-        if was_fuels and not is_fuels and stored_values[data_source]:
-            copies.update(
-                find_values_copied_to_globals(data_source, rule.key, rule.target, {}, data.values.get(GLOBALS, {}))
-            )
+    copies.update(_find_copies_of_written_values(data, stored_values, records))
+    copies.update(_find_copies_of_repeated_values(data, stored_values, rules))
     lists = frozenset(entry for rule in rules for entry in find_changed_lists(data, rule, stored_values))
     return replace(data.ledger, held_back=frozenset(held_back), copied=frozenset(copies), changed_lists=lists)
+
+
+def _find_copies_of_written_values(
+    data: NodeData, stored_values: Documents, records: Mapping[str, Record]
+) -> Iterator[CopiedValue]:
+    """Yield the overrides that Fuel's task has read from its input files and put into a new ``globals``."""
+    if GLOBALS not in stored_values:
+        return  # The file has not changed, so it has no new copies.
+    old_globals, new_globals = stored_values[GLOBALS], data.values[GLOBALS]
+    for data_source in filter(is_read_by_globals_task, records):
+        for key, value in iter_written_changes(records[data_source].overridden):
+            yield from find_values_copied_to_globals(data_source, key, value, old_globals, new_globals)
+
+
+def _find_copies_of_repeated_values(
+    data: NodeData, stored_values: Documents, rules: Collection[Rule]
+) -> Iterator[CopiedValue]:
+    """Yield the values in ``globals`` that were Fuel's, and that only a rule still holds there.
+
+    Suppose that both Fuel and a rule say ``debug: true``, and Fuel changes to false. ``globals`` does not change, but
+    it now has its value from the rule.
+    """
+    globals_values = data.values.get(GLOBALS, {})
+    for data_source, rule in product(filter(is_read_by_globals_task, stored_values), rules):
+        path = (data_source, *rule.key)
+        was_fuel_value = is_json_equal(get_value(stored_values, path), rule.target)
+        is_fuel_value = is_json_equal(get_value(data.values, path), rule.target)
+        if was_fuel_value and not is_fuel_value and stored_values[data_source]:
+            yield from find_values_copied_to_globals(data_source, rule.key, rule.target, {}, globals_values)
 
 
 def find_orphan_warnings(

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from types import MappingProxyType
 from typing import NamedTuple, TypeAlias
 
-from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, is_json_equal
+from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, find_changed_paths, is_json_equal
 from configdb_sync.inventory.keys import get_value, iter_leaves
 from configdb_sync.store.records import OverriddenKey
 
@@ -21,7 +21,13 @@ LeafPath: TypeAlias = tuple[str, ...]
 
 
 class OverriddenLeaf(NamedTuple):
-    """A leaf that a run has changed, added or removed, and what the file has there now."""
+    """A leaf that a run has changed, added or removed, and what the file has there now.
+
+    Attributes:
+        node_value: The node's own value, which the override replaced.
+        written_values: What we wrote in its place. There are two while a write is unconfirmed; the last is the newer.
+        file_value: What the file has now. Like the others, it is ``ABSENT`` for a missing key.
+    """
 
     path: LeafPath
     node_value: JsonOrAbsent
@@ -45,6 +51,14 @@ def iter_written_leaves(key: str, overridden_key: OverriddenKey) -> Iterator[Ove
     """Yield the overridden leaves of a top-level key, each with a value that a run left there as its ``file_value``."""
     for block in overridden_key.written_values:
         yield from iter_overridden_leaves(key, overridden_key, block)
+
+
+def iter_written_changes(overridden: Mapping[str, OverriddenKey]) -> Iterator[tuple[LeafPath, JsonOrAbsent]]:
+    """Yield each path at which runs changed a file, as its marker names it, and the value that they wrote there."""
+    for key, state in overridden.items():
+        for block in state.written_values:
+            for path in find_changed_paths(state.node_value, block, (key,)):
+                yield path, get_value(block, path[1:])  # The block is the value of the path's first segment.
 
 
 def _split_leaf(leaf: OverriddenLeaf) -> Iterator[OverriddenLeaf]:
