@@ -432,47 +432,76 @@ class NodePlanner:
         data_sources: Collection[str],
         loaded_documents: Mapping[str, LoadedDocument | None],
     ) -> tuple[RuleSet, Rendering | None]:
-        """Render the rules on the values that this run uploads. The rendering is None if nothing is overridden."""
+        """Turn the rules into this node's override documents. The rendering is None if nothing is or was overridden.
+
+        A rule names one leaf, but ConfigDB replaces whole top-level keys. So the rule ``db.port=3307`` on a file with
+        ``db: {host: a, port: 3306}`` is rendered as ``db: {host: a, port: 3307}``. If Fuel changes the host, that block
+        would hide the new one. Rules are therefore rendered in every run, on the values that it is about to upload.
+
+        The node's *ledger* lists the blocks that came from rules, as opposed to raw overrides. Nothing is stored here.
+        """
         rules, remote = self._context.rules, node.remote
         documents = {name: loaded for name, loaded in loaded_documents.items() if loaded}
         records = {name: loaded.source.record for name, loaded in documents.items() if loaded.source.record}
-        has_overrides = any(record.overridden for record in records.values()) or any(
-            map(remote.has_overrides, documents)
-        )
-        ledger = remote.ledger if has_overrides or rules.rule_set.revision or remote.has_etags else Ledger()
+        has_overrides_in_files = any(record.overridden for record in records.values())
+        has_overrides = has_overrides_in_files or any(map(remote.has_overrides, documents))
+
+        # Without ETags, even an empty ledger costs a request, so it is read only if something suggests that it exists.
+        ledger = Ledger()
+        if has_overrides or rules.rule_set.revision or remote.has_etags:
+            ledger = remote.ledger
         rule_set = rules.get_current_rules(ledger)
-        if (
-            not has_overrides
-            # After a restore, this run may take back an override that only the files remember. Readers must follow.
-            and self._context.options.ambiguity_winner is not Accept.CONFIGDB
-            and ledger == Ledger()
-            and not self._context.get_tracked_keys(inventory_node.id)
-            and not select_active_rules(rule_set.rules, inventory_node, rules.now)
-        ):
+        active_rules = select_active_rules(rule_set.rules, inventory_node, rules.now)
+        if not (has_overrides or active_rules or self._may_have_had_overrides(inventory_node, ledger)):
             return rule_set, None
-        # A document that this run cannot read still decides where rules go, so its stored values are used instead.
-        values = {
-            name: documents[name].node_values.values if name in documents else remote.get_values(name)
-            for name in data_sources
-        }
-        base_values = {path.removesuffix(SUFFIX): document.values for path, document in node.base_documents.items()}
-        node_hierarchy = hierarchy.from_json(node.records.hierarchy or remote.hierarchy)
-        order = LayerBuilder(self._context.options.data_sources).order_sources(values | base_values, node_hierarchy)
-        levels_by_source = {
-            name: [*remote.get_outer_levels(name), (values[name], remote.get_overrides(name))] for name in data_sources
-        }
-        can_render = self._context.remote.overrides.can_render
-        data = NodeData.from_documents(
-            inventory_node, order.hierarchy, levels_by_source, ledger, gaps=order.gaps, can_render=can_render
-        )
+
+        data = self._collect_rendering_inputs(node, inventory_node, data_sources, documents, ledger)
+        # Only this run sees both the old and the new values, so it must note what the overrides make stale.
         replaced_values = {
             name: remote.get_values(name)
             for name, loaded in documents.items()
             if loaded.node_values.digest != remote.get_values_digest(name)
         }
-        active_rules = select_active_rules(rule_set.rules, inventory_node, rules.now)
         ledger = add_stale_values_to_ledger(data, replaced_values, records, active_rules)
         return rule_set, render(replace(data, ledger=ledger), rule_set.rules, rules.now)
+
+    def _may_have_had_overrides(self, inventory_node: Node, ledger: Ledger) -> bool:
+        """Return whether a node needs a rendering so that the end of an override is recorded, and then deployed."""
+        if self._context.options.ambiguity_winner is Accept.CONFIGDB:
+            # After a restore, this run may take back an override that only the files remember.
+            return True
+        return ledger != Ledger() or bool(self._context.get_tracked_keys(inventory_node.id))
+
+    def _collect_rendering_inputs(
+        self,
+        node: _NodeInputs,
+        inventory_node: Node,
+        data_sources: Collection[str],
+        documents: Mapping[str, LoadedDocument],
+        ledger: Ledger,
+    ) -> NodeData:
+        """Return the node's documents as ConfigDB will have them after the upload, and Hiera's order of them."""
+        remote = node.remote
+        values: dict[str, Document] = {}
+        for name in data_sources:
+            if name in documents:
+                values[name] = documents[name].node_values.values
+            else:
+                # A document that this run cannot read still decides where rules go, so its stored values stand in.
+                values[name] = remote.get_values(name)
+
+        # The order depends on the node's facts, which Puppet takes from the base files as they are.
+        base_values = {path.removesuffix(SUFFIX): document.values for path, document in node.base_documents.items()}
+        node_hierarchy = hierarchy.from_json(node.records.hierarchy or remote.hierarchy)
+        order = LayerBuilder(self._context.options.data_sources).order_sources(values | base_values, node_hierarchy)
+
+        levels_by_source = {
+            name: [*remote.get_outer_levels(name), (values[name], remote.get_overrides(name))] for name in data_sources
+        }
+        can_render = self._context.remote.overrides.can_render
+        return NodeData.from_documents(
+            inventory_node, order.hierarchy, levels_by_source, ledger, gaps=order.gaps, can_render=can_render
+        )
 
     def _find_override_warnings(
         self, rendering: Rendering, rule_set: RuleSet, documents: Sequence[DocumentWork]
