@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cache, partial
 from typing import TypeVar
@@ -231,25 +230,23 @@ class NodePlanner:
     def _plan_documents(
         self, node: _NodeInputs, node_map: NodeMap, facts: NodeFacts
     ) -> tuple[RuleSet, Rendering | None, tuple[DocumentWork, ...]]:
-        """Derive the node's own values in all documents, render the rules on them, and decide on each document."""
+        """Derive the node's own values in all documents, render the rules on them, and decide on each document.
+
+        Each step covers all documents before the next begins, because the file that a rule goes to depends on the keys
+        of all of them. A document that fails becomes a problem in the plan, and the others go on.
+        """
         plan = node.plan
         source_paths = self._map_sources_to_paths(node, node_map)
         loaded_documents = self._load_documents(node, source_paths)
-        if self._context.options.accept is Accept.NEITHER:
-            # This stops the whole node, because the rules are rendered on the values of all its documents.
-            for loaded in filter(None, loaded_documents.values()):
-                check_recovered_values(loaded.source, node.remote)
-        if self._context.options.accept is not Accept.CONFIGDB and self._has_written_overrides(node, loaded_documents):
-            check_node_is_stored(node.remote, plan.node, self._context.options.environment)
-        own_values = {loaded.source.path: loaded.node_values.values for loaded in loaded_documents.values() if loaded}
-        with suppress(NodeError):
-            # Roles come from Fuel's values, so that a rule cannot change which rules apply.
-            facts = extract_facts(node.guard.layout, {**node.guard.base, **own_values})
+        self._check_stored_data(node, loaded_documents)
+        facts = _extract_own_facts(node, loaded_documents) or facts
         plan.inventory_node, role_warnings = self._identifier.build_node(
             facts, node.remote.levels, self._context.rules.rule_set.rules
         )
         plan.warnings += role_warnings
         plan.uses_hiera_backend = _uses_hiera_backend(facts)
+
+        # Rules are rendered on what ConfigDB will hold, so it must be settled first which uploads are withheld.
         loaded_documents |= self._withhold_shrunken_uploads(node, plan.inventory_node, loaded_documents)
         data_sources = {**node_map.sources, **source_paths}
         rule_set, rendering = self._render_rules(node, plan.inventory_node, data_sources, loaded_documents)
@@ -259,15 +256,8 @@ class NodePlanner:
         if rendering is not None:
             log_rule_outcomes(rendering, rule_set)
 
-        @cache  # Only documents that change need it.
-        def get_masker() -> Masker:
-            masker = self._context.rules.masker
-            for loaded in filter(None, loaded_documents.values()):
-                # The rule that said whether such a key is sensitive may have been lost with the record.
-                if unrecorded_keys := find_unrecorded_keys(loaded.source):
-                    masker = masker.with_secrets(keys=unrecorded_keys)
-            versions = iter_versions(filter(None, loaded_documents.values()), node.remote)
-            return masker.with_secrets_in([*versions, *(rendering.effective.values() if rendering else ())])
+        # Finding the secrets is costly, and only documents that change need it.
+        get_masker = cache(partial(self._build_masker, node, loaded_documents, rendering))
 
         def plan_document(name: str, _path: str) -> DocumentWork | None:
             loaded = loaded_documents[name]
@@ -280,14 +270,35 @@ class NodePlanner:
         if rendering is not None and self._context.source.supports_writes:
             documents = tuple(_inherit_type_marks(rendering, documents))
             plan.warnings += self._find_override_warnings(rendering, rule_set, documents)
-        plan.failed_override_files += [
-            error.file
-            for error in plan.problems
-            if error.file
-            and error.data_source not in work_by_source
-            and _is_affected_by_overrides(node, error, rendering)
-        ]
+        for error in plan.problems:
+            is_unplanned = error.data_source not in work_by_source
+            if error.file and is_unplanned and _is_affected_by_overrides(node, error, rendering):
+                plan.failed_override_files.append(error.file)
         return rule_set, rendering, documents
+
+    def _check_stored_data(self, node: _NodeInputs, loaded_documents: Mapping[str, LoadedDocument | None]) -> None:
+        """Raise ``StaleResponseError`` or ``AmbiguousError`` if ConfigDB lacks what the records say it has (R8)."""
+        if self._context.options.accept is Accept.NEITHER:
+            # This stops the whole node, because the rules are rendered on the values of all its documents.
+            for loaded in filter(None, loaded_documents.values()):
+                check_recovered_values(loaded.source, node.remote)
+        if self._context.options.accept is not Accept.CONFIGDB and self._has_written_overrides(node, loaded_documents):
+            check_node_is_stored(node.remote, node.plan.node, self._context.options.environment)
+
+    def _build_masker(
+        self, node: _NodeInputs, loaded_documents: Mapping[str, LoadedDocument | None], rendering: Rendering | None
+    ) -> Masker:
+        """Return a masker that knows the secrets in every version of the node's documents."""
+        masker = self._context.rules.masker
+        documents = list(filter(None, loaded_documents.values()))
+        for loaded in documents:
+            # The rule that said whether such a key is sensitive may have been lost with the record.
+            if unrecorded_keys := find_unrecorded_keys(loaded.source):
+                masker = masker.with_secrets(keys=unrecorded_keys)
+        versions = list(iter_versions(documents, node.remote))
+        if rendering is not None:
+            versions += rendering.effective.values()
+        return masker.with_secrets_in(versions)
 
     def _can_withhold_upload_alone(self, source: SourceDocument) -> bool:
         """Return whether a file that has lost most keys still gets its overrides. A base file is damaged then (F8)."""
@@ -635,6 +646,18 @@ class NodePlanner:
         if unsafe_change is not None and unsafe_change not in self._context.approved_changes:
             node.plan.unsafe_changes.append(unsafe_change)
             raise build_unsafe_error(unsafe_change)
+
+
+def _extract_own_facts(node: _NodeInputs, loaded_documents: Mapping[str, LoadedDocument | None]) -> NodeFacts | None:
+    """Return the node's facts without overrides, or None if those are invalid.
+
+    Roles come from Fuel's values, so that a rule cannot change which rules apply.
+    """
+    own_values = {loaded.source.path: loaded.node_values.values for loaded in loaded_documents.values() if loaded}
+    try:
+        return extract_facts(node.guard.layout, {**node.guard.base, **own_values})
+    except NodeError:
+        return None
 
 
 def _fetch_outdated_values(documents: Mapping[str, LoadedDocument | None], remote: RemoteNode) -> dict[str, Document]:
