@@ -573,6 +573,8 @@ class NodePlanner:
         data_source, document = source.data_source, source.document
         record = source.record if context.source.supports_writes else None
         stored_digest = remote.get_values_digest(data_source)
+
+        # Nothing is stored yet, so the decision rests on the overrides that ConfigDB will have after this run.
         overrides = remote.get_overrides(data_source)
         updates_overrides = rendering is not None and rendering.is_changed(data_source)
         if rendering is not None and updates_overrides:
@@ -582,20 +584,13 @@ class NodePlanner:
         decision = decide_document(document, node_values, outer_levels, overrides, record, keys_in_force=keys_in_force)
         if context.source.supports_writes:
             node.guard.check(source.path, decision)
-            is_withheld = any(change.data_source == data_source for change in plan.unsafe_changes)
-            if node_values.kept_values is not None and not is_withheld:
-                plan.notes.append(f"{source.path}: the changes made on the node were not uploaded")
+            _report_node_changes(plan, loaded, get_masker)
             plan.notes += _iter_document_notes(loaded, stored_digest, get_masker)
-            for leaf in node_values.edited_leaves:
-                key = get_masker().mask_path(leaf.path)
-                message = (
-                    f"{source.path}: {format_key(key)} was edited on the node while overridden; the edit is discarded"
-                )
-                plan.warnings.append(OverrideWarning(WarningKind.EDITED, key, message, data_source=data_source))
         elif document is not None:
             # There is no file to write: assume that it holds what is uploaded, whatever the overrides are.
             decision = replace(decision, file_action=FileAction.NONE, target=document.values, overridden={})
         self._report_open_questions(plan, source, decision, get_masker)
+
         change = None
         if stored_digest != node_values.digest or decision.file_action is not FileAction.NONE or updates_overrides:
             change = build_document_change(source, remote, decision, get_masker(), self._diff_memo)
@@ -710,6 +705,19 @@ def _may_define_key(content: bytes, key: str) -> bool:
     pattern = rf"""(?<![\w:./-]){re.escape(key)}["']?\s*:(?!:)"""
     text_without_comments = re.sub(r"(?m)^[ \t]*#[^\r\n]*", "", content.decode(errors="replace"))
     return re.search(pattern, text_without_comments) is not None
+
+
+def _report_node_changes(plan: PlanBuilder, loaded: LoadedDocument, get_masker: Callable[[], Masker]) -> None:
+    """Tell the user about the changes in a file that do not reach ConfigDB."""
+    source, node_values = loaded
+    # A withheld upload is already reported as a problem.
+    is_withheld = any(change.data_source == source.data_source for change in plan.unsafe_changes)
+    if node_values.kept_values is not None and not is_withheld:
+        plan.notes.append(f"{source.path}: the changes made on the node were not uploaded")
+    for leaf in node_values.edited_leaves:
+        key = get_masker().mask_path(leaf.path)
+        message = f"{source.path}: {format_key(key)} was edited on the node while overridden; the edit is discarded"
+        plan.warnings.append(OverrideWarning(WarningKind.EDITED, key, message, data_source=source.data_source))
 
 
 def _iter_document_notes(loaded: LoadedDocument, stored_digest: str, get_masker: Callable[[], Masker]) -> Iterator[str]:
