@@ -411,22 +411,7 @@ class NodePlanner:
             ):
                 node.plan.notes.append(f"{path}: the file does not exist yet; the main stage will handle it")
             return None
-        document = node.base_documents.get(path) or self._parse_file(snapshot, path)
-        has_lost_record = node.has_lost_records
-        if data_source not in node.records.local and document is not None:
-            has_lost_record = remote.has_lost_record(
-                data_source, document, is_unknown_node=node.records.is_unknown_node
-            )
-        source = SourceDocument(data_source, path, snapshot.files.get(path), document, None, has_lost_record)
-        source = node.records.attach_record(source, is_stage=context.options.stage is not None)
-        source = replace(
-            source,
-            is_new_node=node.records.is_unknown_node and not node.has_lost_records,
-            is_deploying=context.roster is None or context.roster.is_deploying(node.plan.node),
-            evidence=replace(evidence, is_rewritten=source.is_rewritten, is_globals=data_source == GLOBALS),
-        )
-        if context.options.stage is Stage.MAIN and source.is_rewritten and is_globals_due(source):
-            source = replace(source, evidence=replace(source.evidence, is_regenerated=True))
+        source = self._read_source(node, evidence, data_source, path)
         if node.is_new_document(source):
             node.new_sources.add(data_source)
         node_values, notes = context.source.derive_values(source, remote, context)
@@ -435,6 +420,29 @@ class NodePlanner:
         remote.get_outer_levels(data_source)
         remote.get_overrides(data_source)
         return LoadedDocument(source, node_values)
+
+    def _read_source(self, node: _NodeInputs, evidence: Evidence, data_source: str, path: str) -> SourceDocument:
+        """Parse a file, and add its record and the evidence of who wrote it. ``evidence`` is what files share."""
+        context, snapshot, remote = self._context, node.snapshot, node.remote
+        document = node.base_documents.get(path) or self._parse_file(snapshot, path)
+        has_lost_record = node.has_lost_records
+        if data_source not in node.records.local and document is not None:
+            has_lost_record = remote.has_lost_record(
+                data_source, document, is_unknown_node=node.records.is_unknown_node
+            )
+        source = SourceDocument(data_source, path, snapshot.files.get(path), document, None, has_lost_record)
+        source = node.records.attach_record(source, is_stage=context.options.stage is not None)
+
+        # Only the record shows whether the file is rewritten, so the evidence is completed after it.
+        source = replace(
+            source,
+            is_new_node=node.records.is_unknown_node and not node.has_lost_records,
+            is_deploying=context.roster is None or context.roster.is_deploying(node.plan.node),
+            evidence=replace(evidence, is_rewritten=source.is_rewritten, is_globals=data_source == GLOBALS),
+        )
+        if context.options.stage is Stage.MAIN and source.is_rewritten and is_globals_due(source):
+            source = replace(source, evidence=replace(source.evidence, is_regenerated=True))
+        return source
 
     def _render_rules(
         self,
