@@ -135,6 +135,16 @@ class NodePlanner:
     def _open_remote_node(self, levels: LevelPath) -> RemoteNode:
         return RemoteNode(self._context.client, self._context.remote, self._context.options.environment, levels)
 
+    def _compute_files_digest(self, snapshot: NodeSnapshot) -> str | None:
+        """Return the files' part of the node's fingerprint, or None if this run must examine the node in any case."""
+        context, options = self._context, self._context.options
+        # In a stage, a missing file means something else. Accepting a side or restoring may change a node in sync.
+        is_plain_run = options.stage is None and options.ambiguity_winner is Accept.NEITHER
+        if not context.source.supports_fingerprints or not is_plain_run:
+            return None
+        nailgun_entry = "" if context.roster is None else context.roster.describe_node(snapshot.node_id)
+        return compute_files_digest(snapshot, options.levels, options.data_sources, nailgun_entry)
+
     def _plan_from_fingerprint(self, node_id: str, files_digest: str) -> tuple[NodeWork | None, RemoteNode | None]:
         """Try to plan a node without parsing its files.
 
@@ -173,18 +183,14 @@ class NodePlanner:
         """Identify a node from its files and plan its documents. Raises ``ConfigDBSyncError`` if the node fails."""
         context, options, node_id = self._context, self._context.options, snapshot.node_id
         snapshot = context.source.prepare_snapshot(snapshot, context)
-        files_digest: str | None = None
         remote: RemoteNode | None = None
-        # Accepting a side or restoring may change a node that is in sync.
-        is_plain_run = options.stage is None and options.ambiguity_winner is Accept.NEITHER
-        if context.source.supports_fingerprints and is_plain_run:
-            nailgun_entry = "" if context.roster is None else context.roster.describe_node(node_id)
-            files_digest = compute_files_digest(snapshot, options.levels, options.data_sources, nailgun_entry)
+        files_digest = self._compute_files_digest(snapshot)
         if files_digest is not None:
             work, remote = self._plan_from_fingerprint(node_id, files_digest)
             if work is not None:
                 return work
 
+        # An unreadable file still exists. Taking it for a missing one would empty its values in ConfigDB.
         paths = {*snapshot.files, *(path for path in snapshot.errors if not path.endswith("/"))}
         layout = detect_layout(paths)
         base_documents = {path: self._parse_base_file(snapshot, path) for path in layout.base_files}
@@ -211,6 +217,7 @@ class NodePlanner:
         context.remote.require_data_sources(required_sources)
         rule_set, rendering, documents = self._plan_documents(node, node_map, facts)
         if plan.problems:
+            # The hierarchy lists the files that could not be read, and only now are all of them known.
             hierarchy_record = record_hierarchy(node_hierarchy, snapshot, facts, plan, context.source.parse)
         return NodeWork(
             plan=plan.build(),
