@@ -143,47 +143,62 @@ class LayerBuilder:
 
         A document that belongs to no data source is named after its file. Raises ``NodeError`` if no base document
         identifies the node.
+
+        Each data source appears once, at the first level that reads it. Whatever else Hiera may read becomes a *gap*,
+        whose position is the number of data sources that take precedence over it. In this example, only the node knows
+        ``calling_module``, so a lookup of ``debug`` cannot be sure that ``astute`` wins:
+
+        >>> documents = {"astute": {"uid": "1", "deployment_id": 5}, "globals": {}, "module/nova": {"debug": True}}
+        >>> hierarchy = Hierarchy(("globals", "module/%{calling_module}", "astute"))
+        >>> order = LayerBuilder().order_sources(documents, hierarchy)
+        >>> order.hierarchy
+        ('globals', 'astute')
+        >>> [(gap.position, gap.data_source) for gap in order.gaps]
+        [(1, 'module/nova')]
         """
+        # Hiera's levels name files, whereas the documents are named after data sources.
         layout, facts = identify_node(documents)
         sources = list_data_sources(layout, facts.scope, self.data_sources)
-        other_files = {name: name for name in documents if name.endswith(SUFFIX)}
         node_map = map_data_sources_to_files(sources, facts.scope, [name + SUFFIX for name in documents])
-        names_by_file = other_files | {path: name for name, path in node_map.sources.items() if name in documents}
+        names_by_file = {name: name for name in documents if name.endswith(SUFFIX)}
+        names_by_file |= {path: name for name, path in node_map.sources.items() if name in documents}
+
         hierarchy = self.hierarchy or node_hierarchy
         variables = {**build_variables(facts), **self.caller.variables}
-        levels = (hierarchy if hierarchy.levels else _build_default_hierarchy(sources, node_map)).resolve(variables)
-        unread_files = list(node_hierarchy.unread_files)
-        if self.hierarchy is not None:
-            # A sync looks only for the files that the node's own hierarchy refers to.
-            unread_files += [
-                UnreadFile(f"{level}{SUFFIX}", None)
-                for level in levels
-                if level.template not in node_hierarchy.levels and not node_map.get_data_source(f"{level}{SUFFIX}")
-            ]
+        levels = hierarchy.resolve(variables) or _build_default_hierarchy(sources, node_map).resolve(variables)
+        unread_files = self._list_unread_files(levels, node_hierarchy, node_map)
         resolved_files = {level.file for level in levels if level.is_resolved}
+
         names: list[str] = []
         gaps = [HierarchyGap(f"hiera.yaml: {note}") for note in hierarchy.notes]
         for level in levels:
-            gaps += _find_unread_gaps(level, len(names), unread_files)
-            doubts = {}
-            if not level.is_resolved:
-                files = (file for file in names_by_file if file not in resolved_files and level.may_read(file))
-                doubts = {names_by_file[file]: _describe_candidate(level, file) for file in files}
-            elif level.file in names_by_file and hierarchy.version == 3 and level.has_structured_fact:
-                doubts = {names_by_file[level.file]: f"Hiera 1, as on Fuel's nodes, skips the level {level.template}"}
-            gaps += [
-                HierarchyGap(doubt, len(names), frozenset(documents[name]), data_source=name)
-                for name, doubt in doubts.items()
-            ]
+            position = len(names)
+            gaps += _find_unread_gaps(level, position, unread_files)
+            for name, doubt in _find_doubtful_sources(level, hierarchy, names_by_file, resolved_files).items():
+                gaps.append(HierarchyGap(doubt, position, frozenset(documents[name]), data_source=name))
             if level.file in names_by_file and names_by_file[level.file] not in names:
                 names.append(names_by_file[level.file])
         return SourceOrder(
             facts,
-            tuple(names),
-            tuple(name for name in node_map.sources if name in documents),
-            tuple(gaps),
-            tuple(str(level) for level in levels if not level.is_resolved),
+            hierarchy=tuple(names),
+            data_sources=tuple(name for name in node_map.sources if name in documents),
+            gaps=tuple(gaps),
+            unresolved_levels=tuple(str(level) for level in levels if not level.is_resolved),
         )
+
+    def _list_unread_files(
+        self, levels: Sequence[HieraLevel], node_hierarchy: Hierarchy, node_map: NodeMap
+    ) -> list[UnreadFile]:
+        """Return the files that may exist on the node, but whose values no sync has uploaded."""
+        unread_files = list(node_hierarchy.unread_files)
+        if self.hierarchy is None:
+            return unread_files
+        # A sync looks only for data sources, and for the files that the node's own hierarchy refers to.
+        for level in levels:
+            path = f"{level}{SUFFIX}"
+            if level.template not in node_hierarchy.levels and not node_map.get_data_source(path):
+                unread_files.append(UnreadFile(path, None))
+        return unread_files
 
     def build_from_files(
         self, node_id: str, files: Mapping[str, Document], unreadable_paths: Collection[str], node_hierarchy: Hierarchy
@@ -238,6 +253,19 @@ def _find_unread_gaps(level: HieraLevel, position: int, files: Iterable[UnreadFi
             yield HierarchyGap(description, position, file.keys, unread_file=file.path)
         else:
             yield HierarchyGap(_describe_candidate(level, file.path), position, file.keys)
+
+
+def _find_doubtful_sources(
+    level: HieraLevel, hierarchy: Hierarchy, names_by_file: Mapping[str, str], resolved_files: Collection[str | None]
+) -> dict[str, str]:
+    """Return the data sources that Hiera may or may not read at a level, each with the reason for the doubt."""
+    if not level.is_resolved:
+        # A file that another level names outright is taken to belong there.
+        candidates = [file for file in names_by_file if file not in resolved_files and level.may_read(file)]
+        return {names_by_file[file]: _describe_candidate(level, file) for file in candidates}
+    if level.file and level.file in names_by_file and hierarchy.version == 3 and level.has_structured_fact:
+        return {names_by_file[level.file]: f"Hiera 1, as on Fuel's nodes, skips the level {level.template}"}
+    return {}
 
 
 def _describe_candidate(level: HieraLevel, file: str) -> str:
