@@ -12,7 +12,7 @@ from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.hiera.documents import HieraDocument
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.hiera.marker import replace_marker
-from configdb_sync.hiera.writer import Rewrite, merge_original_texts, render_new_file, rewrite_document
+from configdb_sync.hiera.writer import OriginalText, Rewrite, merge_original_texts, render_new_file, rewrite_document
 from configdb_sync.nailgun.roster import Roster
 from configdb_sync.nodes.node_files import NodeFile, Nodes, NodeSnapshot
 from configdb_sync.overrides.rendering import Rendering
@@ -208,17 +208,30 @@ class PreparedWrite:
 
 
 def prepare_write(work: DocumentWork) -> PreparedWrite:
-    """Render a document's file and records. Raises ``DocumentError`` if Ruby could not read the target data."""
+    """Render a document's file and records.
+
+    The caller stores the pending record, writes the file, and stores the confirmed record. At every moment in between,
+    the stored record describes the file on the node, so a killed run never leaves an override that looks like an edit.
+
+    Raises ``DocumentError`` if Ruby could not read the target data.
+    """
     decision, action = work.decision, work.decision.file_action
     rewrite = _render_file(work)
-    old_digest = None if work.file is None else work.file.sha256
-    old_texts = {} if work.record is None or work.file is None else dict(work.record.original_texts)
+    old_digest: str | None = None
+    old_texts: dict[str, OriginalText] = {}
+    if work.file is not None:
+        old_digest = work.file.sha256
+        if work.record is not None:
+            old_texts = dict(work.record.original_texts)
+
     if action is FileAction.NONE:
-        new_digest, new_texts = old_digest, old_texts
-    elif rewrite is None:
-        new_digest, new_texts = None, {}
+        content, new_digest, new_texts = None, old_digest, old_texts
+    elif rewrite is None:  # The file is removed.
+        content, new_digest, new_texts = None, None, {}
     else:
-        new_digest, new_texts = hashlib.sha256(rewrite.raw).hexdigest(), dict(rewrite.original_texts)
+        content = rewrite.raw
+        new_digest, new_texts = hashlib.sha256(content).hexdigest(), dict(rewrite.original_texts)
+
     overridden = get_keys_overridden_after_write(decision)
     is_created = action is FileAction.CREATE or (action is not FileAction.REMOVE and _was_created(work))
     confirmed_record = Record(
@@ -227,6 +240,7 @@ def prepare_write(work: DocumentWork) -> PreparedWrite:
         overridden=overridden,
         original_texts=new_texts if overridden else {},
         marks=_collect_type_marks(work, overridden),
+        # Once the node has values of its own in a file that we created, it is no longer ours to remove.
         created=is_created and not decision.node_values.values_in_file,
         ambiguous_keys=decision.node_values.ambiguous_keys,
         values_before_edits=decision.node_values.values_before_edits,
@@ -243,7 +257,7 @@ def prepare_write(work: DocumentWork) -> PreparedWrite:
             marks=_collect_type_marks(work, decision.overridden),
             created=confirmed_record.created or _was_created(work),
         )
-    return PreparedWrite(pending_record, confirmed_record, None if rewrite is None else rewrite.raw)
+    return PreparedWrite(pending_record, confirmed_record, content)
 
 
 def _render_file(work: DocumentWork) -> Rewrite | None:
