@@ -68,18 +68,17 @@ def build_document_change(
     stored_digest = remote.get_values_digest(data_source)
     is_first_upload = stored_digest == EMPTY_DIGEST
     if stored_digest != node_values.digest:
-        value_changes = (
-            diff_new_document(node_values.values, masker)
-            if is_first_upload
-            else diff_documents(remote.get_values(data_source), node_values.values, masker, memo)
-        )
+        if is_first_upload:
+            value_changes = diff_new_document(node_values.values, masker)
+        else:
+            value_changes = diff_documents(remote.get_values(data_source), node_values.values, masker, memo)
     if decision.file_action is not FileAction.NONE:
         file_changes = diff_documents(source.file_values, decision.target, masker, memo)
     node_changes = value_changes if node_values.is_changed_on_node else ()
     for leaf in node_values.edited_leaves:
-        written, edited = (
-            replace_leaves({}, {leaf.path: value}, {}) for value in (leaf.written_values[-1], leaf.file_value)
-        )
+        # A discarded edit is not among the uploaded changes, so it is shown against the value that we had written.
+        written = replace_leaves({}, {leaf.path: leaf.written_values[-1]}, {})
+        edited = replace_leaves({}, {leaf.path: leaf.file_value}, {})
         node_changes += diff_documents(written, edited, masker)
     return DocumentChange(
         data_source=data_source,
