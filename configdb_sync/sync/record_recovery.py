@@ -14,6 +14,7 @@ from configdb_sync.errors import AmbiguousError, StaleResponseError
 from configdb_sync.store.records import LOST_RECORD, OverriddenKey, Record
 from configdb_sync.sync.digest_records import (
     NAILGUN_RECORD,
+    DigestRecord,
     parse_digest_record,
     reconcile_records,
     recover_record,
@@ -78,7 +79,16 @@ class RecordResolver:
         return _clear_created_flag_if_rewritten(source)
 
     def _compare_with_published_record(self, source: SourceDocument) -> SourceDocument:
-        """Return the document with the record that follows from its local record and the one in ConfigDB."""
+        """Return the document with the record that follows from its local record and the one in ConfigDB.
+
+        ConfigDB's record has only digests, but every master updates it, so it may be newer than the local one::
+
+            in ConfigDB                 with a local record                   without one
+            the same, or from Nailgun   it applies                            (as in the rows below)
+            other digests               both are reconciled                   one is recovered from the digests
+            damaged or lost             it applies if the file is unchanged   the record counts as lost
+            never stored                it applies                            there is none
+        """
         data_source, local_record, remote = source.data_source, source.record, self.remote
         published_records = remote.get_records()
         published_record = published_records.get(data_source)
@@ -88,12 +98,7 @@ class RecordResolver:
             return source
         digests = parse_digest_record(published_record)
         if digests is not None:
-            file_values = None if source.document is None else source.document.values
-            stored_values = remote.get_values(data_source) if digests.overridden else {}
-            record = recover_record(digests, file_values, stored_values, source.file_digest)
-            if local_record is not None:
-                record = reconcile_records(local_record, digests, record, file_values)
-            return replace(source, record=record)
+            return self._recover_from_digests(source, digests)
         if local_record is None:
             was_recorded = data_source in published_records or data_source in self.local
             return replace(source, has_lost_record=source.has_lost_record or was_recorded)
@@ -101,6 +106,15 @@ class RecordResolver:
             # The lost record may have been newer: another master may have written to the file.
             return _mark_ambiguous_if_changed(source, local_record, remote)
         return source
+
+    def _recover_from_digests(self, source: SourceDocument, digests: DigestRecord) -> SourceDocument:
+        """Return the document with a record that is rebuilt by finding the values that have these digests."""
+        file_values = None if source.document is None else source.document.values
+        stored_values = self.remote.get_values(source.data_source) if digests.overridden else {}
+        record = recover_record(digests, file_values, stored_values, source.file_digest)
+        if source.record is not None:
+            record = reconcile_records(source.record, digests, record, file_values)
+        return replace(source, record=record)
 
 
 def _mark_ambiguous_after_restore(source: SourceDocument, remote: RemoteNode) -> SourceDocument:
