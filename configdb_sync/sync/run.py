@@ -131,16 +131,11 @@ class Run:
         progress = progress or RunProgress(self.run_id, options.environment, self.clock, stage)
         expected_plan = None
         if options.plan_digest is not None:
+            # Nodes are changed as soon as they are planned, so checking the whole plan first takes a pass of its own.
             plan = replace(self, listener=NullListener()).plan()
             expected_plan = pin_plan(plan, options.plan_digest, approved_changes)
-        node_ids = list(self.nodes.list_ids())
-        if self.journal is not None:
-            node_ids = self.journal.sort_by_last_sync(node_ids)
-        context, node_ids = self._create_context_and_select_nodes(node_ids, approved_changes)
-        if self.journal is not None:
-            self.journal.record_selection(node_ids)
-        if self.tracker is not None:
-            context = replace(context, tracked_keys=self.tracker.load_digests())
+
+        context, node_ids = self._prepare_sync(approved_changes)
         planner = NodePlanner(context)
         progress.start(node_ids, lambda: context.remote.applied_change, lambda: context.remote.planned_change)
         context.remote.register_with_owners()
@@ -156,13 +151,37 @@ class Run:
 
         for node_id, outcome in process_nodes(self.nodes, node_ids, sync_node, context.deadline, options.parallel):
             if isinstance(outcome, ConfigDBSyncError):
+                # No new node is started, but those that are under way finish and must still be recorded.
                 progress.stop(outcome)
                 continue
-            self.listener.on_node_done(node_id, len(outcome.problems), has_changes=outcome.plan.has_changes)
-            progress.add_node(node_id, outcome)
-            if not outcome.plan.is_skipped and self.journal is not None:
-                problems = [Problem.from_error(error, options.environment) for error in outcome.failures]
-                self.journal.record_node(outcome.journal_entry, problems)
+            self._record_node(progress, node_id, outcome)
+        self._store_results(context, progress, node_ids)
+        failpoints.hit("run-done")
+        return progress.build_report()
+
+    def _prepare_sync(self, approved_changes: frozenset[UnsafeChange]) -> tuple[RunContext, list[str]]:
+        """Return the run's context, and the IDs of the nodes to sync in order."""
+        node_ids = list(self.nodes.list_ids())
+        if self.journal is not None:
+            # A run may reach its time limit, so the nodes that have waited longest go first.
+            node_ids = self.journal.sort_by_last_sync(node_ids)
+        context, node_ids = self._create_context_and_select_nodes(node_ids, approved_changes)
+        if self.journal is not None:
+            self.journal.record_selection(node_ids)
+        if self.tracker is not None:
+            context = replace(context, tracked_keys=self.tracker.load_digests())
+        return context, node_ids
+
+    def _record_node(self, progress: RunProgress, node_id: str, report: NodeReport) -> None:
+        """Note a finished node at once, so that it counts even if the run is killed."""
+        self.listener.on_node_done(node_id, len(report.problems), has_changes=report.plan.has_changes)
+        progress.add_node(node_id, report)
+        if not report.plan.is_skipped and self.journal is not None:
+            problems = [Problem.from_error(error, self.options.environment) for error in report.failures]
+            self.journal.record_node(report.journal_entry, problems)
+
+    def _store_results(self, context: RunContext, progress: RunProgress, node_ids: list[str]) -> None:
+        """Store what is written once for all nodes: the index, the tracked keys, the fingerprints and the FQDNs."""
         plans = [report.plan for report in progress.reports]
         progress.missing_ids = self._find_missing_ids(context, plans, node_ids)
         self._update_inventory(context, plans, progress, self._collect_found_ids(plans, node_ids))
@@ -175,10 +194,8 @@ class Run:
         }
         context.records.save_fingerprints(fingerprints)
         context.records.save_fqdns({plan.node: plan.fqdn for plan in plans if plan.fqdn})
-        if options.within is not None:  # These are only reported. It takes a full sync to mark a node as missing.
-            progress.missing_ids = tuple(sorted(options.within.difference(node_ids), key=natural_sort_key))
-        failpoints.hit("run-done")
-        return progress.build_report()
+        if self.options.within is not None:  # These are only reported. It takes a full sync to mark a node as missing.
+            progress.missing_ids = tuple(sorted(self.options.within.difference(node_ids), key=natural_sort_key))
 
     def _track_keys(self, tracker: KeyTracker, context: RunContext, progress: RunProgress) -> None:
         """Pass on what the run has left in the files. This must follow its last write to ConfigDB."""
