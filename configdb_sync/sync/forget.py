@@ -128,12 +128,9 @@ class RemovedNodeCleaner:
         nodes, unconfirmed_ids = [], []
         for candidate in candidates:
             removed_node = self._collect_node_data(candidate, rules)
-            has_data = any(document.digests or document.has_record for document in removed_node.documents)
-            has_fqdn_only = any(not self._records[candidate.id][source] for source in removed_node.sources)
-            if not (has_data or has_fqdn_only or removed_node.rules or candidate.id in indexed_ids):
+            if not self._has_data_to_forget(removed_node) and candidate.id not in indexed_ids:
                 continue
-            has_other_source = bool(set(removed_node.other_sources) - {NAILGUN_LOCATION})
-            if self._existing.is_partial and (has_other_source or not removed_node.sources):
+            if self._may_exist_elsewhere(removed_node):
                 unconfirmed_ids.append(candidate.id)
             else:
                 nodes.append(removed_node)
@@ -178,6 +175,17 @@ class RemovedNodeCleaner:
         failed_ids = {error.node for error in errors}
         forgotten_ids = tuple(removed_node.node.id for removed_node in nodes if removed_node.node.id not in failed_ids)
         return replace(result, forgotten_ids=forgotten_ids, errors=tuple(errors))
+
+    def _has_data_to_forget(self, removed_node: RemovedNode) -> bool:
+        """Return whether anything of a node is stored beyond what is always kept."""
+        has_documents = any(document.digests or document.has_record for document in removed_node.documents)
+        has_fqdn_only = any(not self._records[removed_node.node.id][source] for source in removed_node.sources)
+        return has_documents or has_fqdn_only or bool(removed_node.rules)
+
+    def _may_exist_elsewhere(self, removed_node: RemovedNode) -> bool:
+        """Return whether a node's absence proves nothing, because the listed directory was not its only source."""
+        has_other_source = bool(set(removed_node.other_sources) - {NAILGUN_LOCATION})
+        return self._existing.is_partial and (has_other_source or not removed_node.sources)
 
     def _select_missing_nodes(self, node_names: Sequence[str]) -> list[Node]:
         """Return the absent nodes with these names. Raises ``SettingsError`` if one of them still exists."""
