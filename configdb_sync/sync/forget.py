@@ -292,40 +292,50 @@ class RemovedNodeCleaner:
         data_sources = {*self._storage.data_sources, *stored_records}.union(*local_records.values()) - {HIERARCHY_KEY}
         for data_source in sorted(data_sources):
             values, overrides = read_documents(data_source)
-            records: list[Record | DigestRecord | None] = [
-                source_records[data_source]
-                for source_records in local_records.values()
-                if data_source in source_records
-            ]
-            if data_source in stored_records:
-                records.append(parse_digest_record(stored_records[data_source]))
+            records = self._list_records(node, data_source, stored_records)
             retained_keys = _find_overridable_keys(records, values, overrides)
             # Always remove the uid, so that the retained keys are no longer recognized as a node.
             retained_keys.discard("uid")
             removable_keys = values.keys() - retained_keys
-            digests = {OVERRIDES: hash_document(overrides)} if overrides else {}
+
+            # The digests let the removal notice a write that happens after this read.
+            digests = {}
+            if overrides:
+                digests[OVERRIDES] = hash_document(overrides)
             if removable_keys:
                 digests[VALUES] = hash_document(values)
             has_local_record = any(data_source in local_records[source] for source in sources)
             is_recorded = data_source in stored_records or has_local_record
-            if digests or is_recorded:
-                raw_keys = tuple(
-                    key for key, block in overrides.items() if not ledger.is_rendered(data_source, key, block)
-                )
-                last_change = (
-                    self._last_override_changes.get((data_source, format_level_path(node.levels[-1:])))
-                    if raw_keys
-                    else None
-                )
-                yield StaleDocument(
-                    data_source=data_source,
-                    value_count=len(removable_keys),
-                    raw_keys=raw_keys,
-                    last_change=last_change,
-                    retained_keys=tuple(sorted(retained_keys)),
-                    has_record=is_recorded and not retained_keys,
-                    digests=digests,
-                )
+            if not digests and not is_recorded:
+                continue
+
+            # A rendered block can be made again from its rule. A raw override is someone's work, so we say whose.
+            raw_keys = tuple(key for key, block in overrides.items() if not ledger.is_rendered(data_source, key, block))
+            last_change = None
+            if raw_keys:
+                last_change = self._last_override_changes.get((data_source, format_level_path(node.levels[-1:])))
+            yield StaleDocument(
+                data_source=data_source,
+                value_count=len(removable_keys),
+                raw_keys=raw_keys,
+                last_change=last_change,
+                retained_keys=tuple(sorted(retained_keys)),
+                has_record=is_recorded and not retained_keys,
+                digests=digests,
+            )
+
+    def _list_records(
+        self, node: Node, data_source: str, stored_records: Document
+    ) -> list[Record | DigestRecord | None]:
+        """Return a file's local records from every source, and its record in ConfigDB, which is None if damaged."""
+        records: list[Record | DigestRecord | None] = [
+            source_records[data_source]
+            for source_records in self._records.get(node.id, {}).values()
+            if data_source in source_records
+        ]
+        if data_source in stored_records:
+            records.append(parse_digest_record(stored_records[data_source]))
+        return records
 
     def _remove_node(self, removed_node: RemovedNode) -> list[ConfigDBSyncError]:
         """Remove a node's documents and, if none of them fails, its records. Return the failures."""
