@@ -8,7 +8,7 @@ The log is world-readable, so it contains no values. Its last line says what to 
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum
 
@@ -147,27 +147,32 @@ def format_stage_log(report: Report, result: StageResult) -> Iterator[str]:
     for note, node_ids in find_shared_notes(skipped_plans, min_nodes=1).items():
         yield format_note_log_line(node_ids, note)
     warnings = format_warnings(node.plan for node in report.nodes)
-    warnings += group_by_line(
-        (node.plan.node, f"{change.path}: uploaded changes from the node, which this deployment did not make")
-        for node in report.nodes
-        for change in node.plan.changes
-        if change.node_changes and change.data_source in node.uploaded_sources
-    )
-    for warning in warnings[:MAX_LOGGED_PROBLEMS]:
-        yield shorten_message(f"note: {warning}")
-    if len(warnings) > MAX_LOGGED_PROBLEMS:
-        yield f"note: ... and {len(warnings) - MAX_LOGGED_PROBLEMS} more: configdb-sync history show {report.run_id}"
-    problems = format_problems(report.problems)
-    for problem in problems[:MAX_LOGGED_PROBLEMS]:
-        yield shorten_message(problem)
-    if len(problems) > MAX_LOGGED_PROBLEMS:
-        yield f"... and {len(problems) - MAX_LOGGED_PROBLEMS} more: configdb-sync history show {report.run_id}"
+    warnings += group_by_line(_describe_uploaded_edits(report))
+    yield from _limit_lines(warnings, report.run_id, prefix="note: ")
+    yield from _limit_lines(format_problems(report.problems), report.run_id)
     if report.unattempted_nodes:
         yield f"not processed: {shorten_message(format_names(report.unattempted_nodes))}"
     if report.exit_code is ExitCode.OK and len(skipped_plans) == len(report.nodes):
         yield f"warning: no node was synced: check the nodes with `configdb-sync doctor --env {report.environment}`"
     else:
         yield f"{_format_status(result)}: {_suggest_next_step(report, result)}{_format_override_progress(report)}"
+
+
+def _describe_uploaded_edits(report: Report) -> Iterator[tuple[str, str]]:
+    """Yield a node ID and a warning for each edited file that the stage has uploaded along with Fuel's changes."""
+    for node in report.nodes:
+        for change in node.plan.changes:
+            if change.node_changes and change.data_source in node.uploaded_sources:
+                warning = f"{change.path}: uploaded changes from the node, which this deployment did not make"
+                yield node.plan.node, warning
+
+
+def _limit_lines(lines: Sequence[str], run_id: str, prefix: str = "") -> Iterator[str]:
+    """Yield the first lines, and then where to find the rest."""
+    for line in lines[:MAX_LOGGED_PROBLEMS]:
+        yield shorten_message(prefix + line)
+    if len(lines) > MAX_LOGGED_PROBLEMS:
+        yield f"{prefix}... and {len(lines) - MAX_LOGGED_PROBLEMS} more: configdb-sync history show {run_id}"
 
 
 def _format_override_progress(report: Report) -> str:
