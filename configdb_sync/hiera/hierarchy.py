@@ -126,33 +126,57 @@ def parse(raw: bytes) -> Hierarchy:
 
 
 def _parse_version3(config: Mapping[str, Json], levels: list[Json]) -> Hierarchy:
+    """Parse the format that Fuel uses, in which the backends and the data directory apply to all levels."""
     backends = config.get("backends", ["yaml"])
-    backends = backends if isinstance(backends, list) else [backends]
-    # Only a name is shown: a mapping in its place may hold a backend's credentials.
-    notes = [
-        f"the backend {name!r} is ignored" if isinstance(name, str) else "a backend that is not a name is ignored"
-        for name in backends
-        if name not in _BACKENDS
-    ]
-    if not any(name in _BACKENDS for name in backends):
-        raise DocumentError("the hierarchy reads no files because 'yaml' is not one of its backends")
-    yaml_settings = config.get("yaml")
-    directory = yaml_settings.get(":datadir", yaml_settings.get("datadir")) if isinstance(yaml_settings, dict) else None
-    if isinstance(directory, str) and "yaml" in backends and directory.rstrip("/") != HIERA_DATADIR:
-        raise DocumentError(f"the hierarchy reads files in {directory} instead of {HIERA_DATADIR}")
-    if "yaml" in backends and not isinstance(directory, str):
-        notes.append(f"it names no datadir, so {HIERA_DATADIR} is assumed instead of Hiera's default")
+    if not isinstance(backends, list):
+        backends = [backends]
+    notes = _check_backends(backends)
+    if "yaml" in backends:
+        notes += _check_datadir(config.get("yaml"))
     string_levels = [level for level in levels if isinstance(level, str)]
     if len(string_levels) < len(levels):
         notes.append("levels that are not strings are ignored")
-    behavior = str(config.get("merge_behavior")).removeprefix(":")
-    merge_notes = []
-    if behavior == "deep":
-        merge_notes.append("'merge_behavior: deep', with which the lower file wins in hiera_hash, is ignored")
-    if behavior in {"deep", "deeper"} and config.get("deep_merge_options"):
-        merge_notes.append("deep_merge_options, such as a knockout prefix, are ignored; Hiera 1 ignores them too")
-    hash_merge = MergeStrategy.DEEP if behavior in {"deep", "deeper"} else MergeStrategy.HASH
+    hash_merge, merge_notes = _parse_merge_behavior(config)
     return Hierarchy(tuple(string_levels), tuple(notes), hash_merge=hash_merge, merge_notes=tuple(merge_notes))
+
+
+def _check_backends(backends: list[Json]) -> list[str]:
+    """Return a note for each backend that lookups ignore. Raises ``DocumentError`` if that leaves none."""
+    if not any(name in _BACKENDS for name in backends):
+        raise DocumentError("the hierarchy reads no files because 'yaml' is not one of its backends")
+    notes = []
+    for name in backends:
+        if not isinstance(name, str):
+            # Only a name is shown: a mapping in its place may hold a backend's credentials.
+            notes.append("a backend that is not a name is ignored")
+        elif name not in _BACKENDS:
+            notes.append(f"the backend {name!r} is ignored")
+    return notes
+
+
+def _check_datadir(yaml_settings: Json) -> list[str]:
+    """Return a note if the YAML backend names no directory. Raises ``DocumentError`` if it is not the synced one."""
+    directory = None
+    if isinstance(yaml_settings, dict):
+        directory = yaml_settings.get(":datadir", yaml_settings.get("datadir"))
+    if not isinstance(directory, str):
+        return [f"it names no datadir, so {HIERA_DATADIR} is assumed instead of Hiera's default"]
+    if directory.rstrip("/") != HIERA_DATADIR:
+        raise DocumentError(f"the hierarchy reads files in {directory} instead of {HIERA_DATADIR}")
+    return []
+
+
+def _parse_merge_behavior(config: Mapping[str, Json]) -> tuple[MergeStrategy, list[str]]:
+    """Return how ``hiera_hash`` merges, and a note for each merge setting that lookups ignore."""
+    behavior = str(config.get("merge_behavior")).removeprefix(":")
+    if behavior not in {"deep", "deeper"}:
+        return MergeStrategy.HASH, []
+    notes = []
+    if behavior == "deep":
+        notes.append("'merge_behavior: deep', with which the lower file wins in hiera_hash, is ignored")
+    if config.get("deep_merge_options"):
+        notes.append("deep_merge_options, such as a knockout prefix, are ignored; Hiera 1 ignores them too")
+    return MergeStrategy.DEEP, notes
 
 
 def _parse_version5(config: Mapping[str, Json], levels: list[Json]) -> Hierarchy:
