@@ -90,6 +90,16 @@ def rewrite_document(
 
     ``original_texts`` comes from the previous rewrite of the file, if any. ``marks`` has fallback type marks by
     top-level key. Raises ``DocumentError`` if ``target`` cannot be written as YAML for Ruby.
+
+    Every rewrite starts from the node's original, not from our last version. So however many overrides have come and
+    gone, a target with the original's values gives the original's bytes:
+
+    >>> reader = HieraReader()
+    >>> rewrite = rewrite_document(reader.read(b"debug:   no  # quiet"), {"debug": True})
+    >>> rewrite.raw
+    b'debug: true'
+    >>> rewrite_document(reader.read(rewrite.raw), {"debug": False}, rewrite.original_texts).raw
+    b'debug:   no  # quiet'
     """
     reader = current.reader
     check_serializable({key: value for key, value in target.items() if current.values.get(key, ABSENT) is not value})
@@ -99,19 +109,26 @@ def rewrite_document(
         return Rewrite(original.raw, {})
     renderer = _KeyRenderer(reader, target, original, (current.get_type_marks(), marks or {}))
     file_text = current_text if original is current else reader.parse_file_text(original.raw)
-    rewrite = None if file_text is None else _rewrite_by_key(renderer, original, file_text)
     original_text = original.raw.decode("utf-8")
-    if rewrite is not None and ENTIRE_FILE not in rewrite.original_texts:
-        texts_by_key = {key: saved.text for key, saved in rewrite.original_texts.items()}
-        if _render_with_restored_keys(reader.parse_file_text(rewrite.raw), texts_by_key) == original_text:
-            return rewrite
-    if rewrite is None:
-        raw = _render_entire_file(
-            renderer, YamlStyle() if file_text is None else replace(file_text.style, newline="\n")
-        )
+    if file_text is None:
+        # The keys have no lines of their own, so there is no layout to keep.
+        raw = _render_entire_file(renderer, YamlStyle())
+    elif (rewrite := _rewrite_by_key(renderer, original, file_text)) is None:
+        raw = _render_entire_file(renderer, replace(file_text.style, newline="\n"))
+    elif _can_revert_by_key(reader, rewrite, original_text):
+        return rewrite
     else:
+        # The minimal edit is right, but only the entire text can undo it, as when a key was removed.
         raw = rewrite.raw
     return Rewrite(raw, {ENTIRE_FILE: OriginalText.from_replacement(original_text, raw.decode("utf-8"))})
+
+
+def _can_revert_by_key(reader: HieraReader, rewrite: Rewrite, original_text: str) -> bool:
+    """Return whether putting back the saved text of each key gives exactly the original file."""
+    if ENTIRE_FILE in rewrite.original_texts:
+        return False  # The empty string is a changed key, whose text would be taken for the entire file's.
+    texts_by_key = {key: saved.text for key, saved in rewrite.original_texts.items()}
+    return _render_with_restored_keys(reader.parse_file_text(rewrite.raw), texts_by_key) == original_text
 
 
 def _restore_original(
@@ -236,12 +253,14 @@ def _rewrite_by_key(renderer: _KeyRenderer, original: HieraDocument, file_text: 
         for index, section in enumerate(file_text.sections)
         if section.key is not None and section.key not in renderer.target
     }
+
+    # A key with an alias to a changed key must keep its own value, so it is written out too.
     new_texts: dict[int, str] = {}
     original_texts: dict[str, OriginalText] = {}
     for index in sorted(changed_indexes | _find_dependent_sections(file_text, changed_indexes | removed_indexes)):
         key = file_text.sections[index].key
         if key is None or len(file_text.find_section_indexes(key)) > 1:
-            return None
+            return None  # Texts are saved by key, which a merge key or a duplicate does not identify.
         new_texts[index] = renderer.render(key, file_text.style, file_text.key_column)
         original_texts[key] = OriginalText.from_replacement(file_text.sections[index].text, new_texts[index])
     new_file = file_text.replace_sections(new_texts)
@@ -252,6 +271,8 @@ def _rewrite_by_key(renderer: _KeyRenderer, original: HieraDocument, file_text: 
             text = renderer.render(key, file_text.style, file_text.key_column)
             original_texts[key] = OriginalText.from_replacement("", text)
             new_file = new_file.append_section(key, text)
+
+    # In YAML, new lines can change the meaning of their neighbors. Only parsing the result shows that they have not.
     document = _parse_or_none(renderer.reader, new_file.render()) if new_file.sections else None
     if document is None or not renderer.matches_target(document, original.get_type_marks(), set(original_texts)):
         return None
