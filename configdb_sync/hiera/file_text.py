@@ -144,11 +144,19 @@ class FileTextParser:
         for chunk in chunks[1:]:
             layout = self._scan_chunk_cached(chunk)
             offsets = [*(span.start for span in layout.spans), layout.document_end_offset]
-            if tail or (key_column is not None and layout.key_column != key_column) or (sections and offsets[0]):
+            # Each chunk was scanned alone, so it remains to check that together they form one mapping.
+            follows_document_end = bool(tail)
+            is_misaligned = key_column is not None and layout.key_column != key_column
+            has_stray_head = bool(sections) and offsets[0] > 0
+            if follows_document_end or is_misaligned or has_stray_head:
                 raise _UnsupportedLayoutError
             key_column = layout.key_column
+
+            # New text imitates the first chunk that reveals a style. For a dash, an offset of 0 is a style too.
             indent = indent or layout.indent
-            dash_offset = layout.dash_offset if dash_offset is None else dash_offset
+            if dash_offset is None:
+                dash_offset = layout.dash_offset
+
             head += chunk[: offsets[0]]
             tail = chunk[layout.document_end_offset :]
             for span, next_start in zip(layout.spans, offsets[1:], strict=True):
