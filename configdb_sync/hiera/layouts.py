@@ -89,8 +89,14 @@ def extract_facts(layout: Layout, documents: Mapping[str, Document]) -> NodeFact
     if uid is None or len(uid) > MAX_NAME_LENGTH or "/" in uid:
         raise NodeError(f"the fact 'uid' in {file_names} is not a valid node ID", hint=_INSPECT_HINT)
     fqdn = _get_string_fact(scope, "fqdn", file_names)
-    hostname = _get_string_fact(scope, "hostname", file_names) or (fqdn.partition(".")[0] or None if fqdn else None)
-    scope.update(uid=uid, deployment_id=int(environment), **({"hostname": hostname} if hostname else {}))
+    hostname = _get_string_fact(scope, "hostname", file_names)
+    if hostname is None and fqdn is not None:
+        hostname = fqdn.partition(".")[0] or None
+
+    # The files may have either ID as a string or a number, and placeholders must not depend on which.
+    scope.update(uid=uid, deployment_id=int(environment))
+    if hostname is not None:
+        scope["hostname"] = hostname
     return NodeFacts(uid=uid, environment=int(environment), fqdn=fqdn, hostname=hostname, scope=scope)
 
 
