@@ -23,6 +23,7 @@ from configdb_sync.overrides.node_data import Documents
 from configdb_sync.overrides.rendering import Rendering
 from configdb_sync.overrides.states import digest_files, list_pending_keys
 from configdb_sync.store.records import Record
+from configdb_sync.sync.debug_log import log_failure, log_step
 from configdb_sync.sync.decision import Decision, FileAction
 from configdb_sync.sync.digest_records import RecordWriter
 from configdb_sync.sync.fingerprint import NodeFingerprint
@@ -111,6 +112,7 @@ class _NodeApplier:
             if document.change and document.change.uploads_values:
                 with self._catch_document_error(document, "upload"), self.context.deadline.time_step("upload"):
                     self._upload_document(document)
+                    log_step(self.node_id, document.path, "uploaded")
                     self.uploaded_sources.append(document.data_source)
 
     def store_overrides(self) -> None:
@@ -267,8 +269,10 @@ class _NodeApplier:
         if document.decision.file_action is FileAction.REMOVE:
             if document.file is not None:
                 self.context.nodes.remove(self.node_id, document.file)
+                log_step(self.node_id, document.path, "removed")
         elif content is not None:
             self.context.nodes.write(self.node_id, document.path, content, document.file)
+            log_step(self.node_id, document.path, "written")
             self.transferred_bytes += len(content)
 
     def _fail_documents(self, error: ConfigDBSyncError, documents: Sequence[DocumentWork] | None = None) -> None:
@@ -278,6 +282,8 @@ class _NodeApplier:
         """
         self.context.breaker.record_failure(error)
         failed_documents = self.active_documents if documents is None else documents
+        for document in failed_documents:
+            log_failure(self.node_id, document.path, error)
         self.problems.append(error.with_context(node=self.node_id))
         self.active_documents = [document for document in self.active_documents if document not in failed_documents]
 
@@ -290,6 +296,7 @@ class _NodeApplier:
             self.context.breaker.record_failure(error)
             file = document.path if isinstance(error, NodeFileError) or phase == "write" else None
             problem = error.with_context(node=self.node_id, file=file, data_source=document.data_source, phase=phase)
+            log_failure(self.node_id, document.path, error)
             self.problems.append(problem)
             self.active_documents.remove(document)
         else:

@@ -84,6 +84,7 @@ class NodeValues:
         is_changed_on_node: The values differ from the stored ones because the file has changed, not by a deployment.
         kept_values: If the changes on the node are not uploaded, the values with them. ``values`` are the stored ones.
         values_before_edits, awaits_regeneration: As in ``Record``.
+        origins: Who wrote each overridden leaf. Only the debug log uses this.
     """
 
     values: Mapping[str, Json] = field(repr=False)
@@ -96,6 +97,7 @@ class NodeValues:
     kept_values: Mapping[str, Json] | None = field(default=None, repr=False)
     values_before_edits: Mapping[KeyPath, JsonOrAbsent] = field(default_factory=dict, repr=False)
     awaits_regeneration: bool = False
+    origins: Sequence[Origin] = field(default=(), compare=False)
 
     @property
     def values_in_file(self) -> Mapping[str, Json]:
@@ -183,6 +185,7 @@ def derive_node_values(
         unknown_leaves=leaves.unknown,
         edited_leaves=leaves.edited,
         taken_over_leaves=leaves.taken_over,
+        origins=leaves.origins,
     )
 
 
@@ -248,6 +251,7 @@ class _AttributedLeaves:
 
     own_values: dict[KeyPath, JsonOrAbsent] = field(default_factory=dict)
     unknown: dict[KeyPath, JsonOrAbsent] = field(default_factory=dict)
+    origins: list[Origin] = field(default_factory=list)
     edited: list[OverriddenLeaf] = field(default_factory=list)
     taken_over: dict[KeyPath, JsonOrAbsent] = field(default_factory=dict)
 
@@ -265,6 +269,7 @@ def _attribute_leaves(
         for leaf in iter_overridden_leaves(key, state, file.values.get(key, ABSENT)):
             was_unknown = leaf.path in state.unknown_leaves
             origin = find_origin(leaf, key_evidence, was_unknown=was_unknown)
+            leaves.origins.append(origin)
             leaves.own_values[leaf.path] = _choose_node_value(leaf, origin, evidence, accept_unknown)
             if origin is Origin.PERSON:
                 leaves.edited.append(leaf)

@@ -2,7 +2,7 @@
 
 ``origin`` tells a hand edit from Fuel's write for each overridden leaf. This module does so for the rest of the file,
 and goes by when the change is found. Fuel writes files during a deployment, which runs a sync at three *stages*. A file
-that a stage finds rewritten, at the point where Fuel writes it, is Fuel's (``_is_written_by_deployment``). Any other
+that a stage finds rewritten, at the point where Fuel writes it, is Fuel's (``is_written_by_deployment``). Any other
 change counts as an *edit*. By default both are uploaded. The difference is that an edit is reported, and that the
 record keeps the values that it replaced, so that ``node restore`` can put them back.
 """
@@ -65,7 +65,7 @@ def handle_node_changes(
     Raises ``AmbiguousError`` if the changes must be kept or undone, but ConfigDB no longer has what preceded them.
     """
     record, stored_digest = source.record, remote.get_values_digest(source.data_source)
-    if _is_written_by_deployment(source, options.stage):
+    if is_written_by_deployment(source, options.stage):
         return _accept_deployed_file(source, node_values), ()
 
     is_changed = _is_changed_on_node(source, node_values, stored_digest)
@@ -236,11 +236,15 @@ def _discard_edits_of_equal_overrides(
     values = replace_leaves(node_values.values, {leaf.path: leaf.node_value for leaf in edited_leaves}, stored)
     digest = compute_values_digest(values, source.document)
     return replace(
-        node_values, values=values, digest=digest, edited_leaves=[*node_values.edited_leaves, *edited_leaves]
+        node_values,
+        values=values,
+        digest=digest,
+        edited_leaves=[*node_values.edited_leaves, *edited_leaves],
+        origins=[*node_values.origins, *(Origin.PERSON for _ in edited_leaves)],
     )
 
 
-def _is_written_by_deployment(source: SourceDocument, stage: Stage | None) -> bool:
+def is_written_by_deployment(source: SourceDocument, stage: Stage | None) -> bool:
     """Return whether a file counts as the work of the running deployment, which leaves no marker in it.
 
     In general, a stage must find the file rewritten on a node that Nailgun is deploying. The exceptions follow from the

@@ -39,6 +39,7 @@ from configdb_sync.overrides.warnings import (
     find_stale_value_warnings,
     find_state_warnings,
 )
+from configdb_sync.sync.debug_log import log_attribution, log_decision, log_failure, log_step
 from configdb_sync.sync.decision import (
     Accept,
     Decision,
@@ -122,14 +123,17 @@ class NodePlanner:
         see ``CircuitBreaker``.
         """
         if isinstance(snapshot, NodeError):
+            log_failure(snapshot.node or "?", "all files", snapshot)
             return NodeWork(NodePlan(snapshot.node or "?", problems=(snapshot.detach(),)))
         if isinstance(snapshot, SkippedNode):
+            log_step(snapshot.node_id, "skipped", snapshot.reason)
             plan = NodePlan(snapshot.node_id, snapshot.fqdn, notes=(f"skipped: {snapshot.reason}",), is_skipped=True)
             return NodeWork(replace(plan, is_silent=snapshot.is_silent))
         try:
             return self._plan_from_snapshot(snapshot)
         except ConfigDBSyncError as error:
             self._context.breaker.record_failure(error)
+            log_failure(snapshot.node_id, "all files", error)
             return NodeWork(NodePlan(snapshot.node_id, problems=(error.with_context(node=snapshot.node_id),)))
 
     def _open_remote_node(self, levels: LevelPath) -> RemoteNode:
@@ -177,6 +181,7 @@ class NodePlanner:
             warnings=fingerprint.warnings,
             inventory_node=fingerprint.node,
         )
+        log_step(node_id, "skipped", "its files, rules and data in ConfigDB are unchanged since it was last in sync")
         return NodeWork(plan, remote), remote
 
     def _plan_from_snapshot(self, snapshot: NodeSnapshot) -> NodeWork:
@@ -205,6 +210,8 @@ class NodePlanner:
             remote = self._open_remote_node(levels)
 
         plan = PlanBuilder.from_node_map(node_id, facts.fqdn, node_map)
+        for path in node_map.undeclared:
+            log_step(node_id, path, "left alone, because it belongs to no data source")
         local_records = context.records.load(node_id)
         foreign_records = context.records.load_from_other_environments(node_id)
         node_hierarchy = read_hierarchy(snapshot, remote, plan)
@@ -335,6 +342,7 @@ class NodePlanner:
                 continue
             document, change = withheld
             if change not in context.approved_changes or context.options.node_changes is ChangeHandling.KEEP:
+                log_step(plan.node, loaded.source.path, "has lost too many keys to be uploaded without approval")
                 shrunken_documents[name] = document
                 plan.unsafe_changes.append(change)
                 plan.problems.append(build_unsafe_error(change, is_upload_only=True))
@@ -352,6 +360,8 @@ class NodePlanner:
         documents = {name: loaded for name, loaded in loaded_documents.items() if loaded}
         stored_values = _fetch_outdated_values(documents, node.remote)
         copies, corrected = follow_copies(documents, stored_values, rendering, self._context.options.accept)
+        for source, _ in corrected.values():
+            log_step(node.plan.node, source.path, "has a copy of an override that has since changed or ended")
         data = rendering.data
         if not corrected and copies == data.ledger.plugin_copies:
             return rendering, {}
@@ -380,6 +390,7 @@ class NodePlanner:
                 results_by_source[data_source] = step(data_source, path)
             except ConfigDBSyncError as error:
                 self._context.breaker.record_failure(error)
+                log_failure(node.plan.node, path, error)
                 node.plan.problems.append(error.with_context(node=node.plan.node, file=path, data_source=data_source))
             else:
                 self._context.breaker.record_success()
@@ -417,6 +428,7 @@ class NodePlanner:
                 or remote.get_effective_digest(data_source) != EMPTY_DIGEST
             ):
                 node.plan.notes.append(f"{path}: the file does not exist yet; the main stage will handle it")
+            log_step(node.plan.node, path, "left to the main stage, because it does not exist yet")
             return None
         source = self._read_source(node, evidence, data_source, path)
         if node.is_new_document(source):
@@ -426,7 +438,9 @@ class NodePlanner:
         # Fetch these now, so that a failure counts against this document alone.
         remote.get_outer_levels(data_source)
         remote.get_overrides(data_source)
-        return LoadedDocument(source, node_values)
+        loaded = LoadedDocument(source, node_values)
+        log_attribution(node.plan.node, loaded, remote, context)
+        return loaded
 
     def _read_source(self, node: _NodeInputs, evidence: Evidence, data_source: str, path: str) -> SourceDocument:
         """Parse a file, and add its record and the evidence of who wrote it. ``evidence`` is what files share."""
@@ -604,6 +618,7 @@ class NodePlanner:
         elif document is not None:
             # There is no file to write: assume that it holds what is uploaded, whatever the overrides are.
             decision = replace(decision, file_action=FileAction.NONE, target=document.values, overridden={})
+        log_decision(plan.node, source, decision, stored_digest, context)
         self._report_open_questions(plan, source, decision, get_masker)
 
         change = None
