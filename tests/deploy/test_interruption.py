@@ -46,7 +46,7 @@ def test_killed_rollout_is_finished(fuel: FuelCloud, failpoint: str) -> None:
 
 def test_running_transaction_is_followed_and_finished_without_asking_again(fuel: FuelCloud) -> None:
     fuel.env.overrides.set(format_option_key(NEW_OPTION), 600, node=2)
-    interrupt(fuel)
+    interrupt(fuel, redeploy=True)
     plan = fuel.env.plan_rollout()
     assert (["interrupted" in warning for warning in plan.warnings], plan.left_out) == ([True], {})
     with pytest.raises(SettingsError, match="without `noop`"):
