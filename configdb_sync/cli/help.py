@@ -102,7 +102,7 @@ def _create_verbosity_options() -> list[click.Parameter]:
     create_flag = functools.partial(GroupedOption, is_flag=True, expose_value=False, heading=GENERAL_HEADING)
     return [
         create_flag(("--quiet", "-q"), callback=_enable_quiet_mode, help="Print only results and errors."),
-        create_flag(("--debug",), callback=_enable_debug_logging, help="Log requests and bus calls to standard error."),
+        create_flag(("--debug",), callback=_enable_debug_logging, help="Log requests and decisions to standard error."),
     ]
 
 
