@@ -5,7 +5,7 @@
 #   - The first starts with \A^, which matches only in Python. It refuses nothing but braces, after which Fuel 9.0 could
 #     no longer show the environment's settings. For the same reason, no text in this file may contain a brace.
 #   - The second is the field's format.
-# configdb_sync/plugin/fuel_settings.py ignores the invalid values that this lets through.
+# configdb_sync/fuel/plugin/fuel_settings.py ignores the invalid values that this lets through.
 attributes:
   metadata:
     group: other

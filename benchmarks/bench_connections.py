@@ -14,8 +14,8 @@ from dataclasses import replace
 from pathlib import Path
 
 from benchmarks.measurement import Measurement, main
-from tests.web.loads import LOADS, Load, apply_load
-from tests.web.servers import Server, create_certificate, run_service
+from tests.infrastructure.web.loads import LOADS, Load, apply_load
+from tests.infrastructure.web.servers import Server, create_certificate, run_service
 
 REQUEST_COUNT = 10
 DOCUMENT = json.dumps({"a": "x" * 10_000_000}).encode()

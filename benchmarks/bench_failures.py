@@ -9,7 +9,7 @@ from pathlib import Path
 from benchmarks.measurement import Measurement, main
 from benchmarks.processes import CLI, measure_command
 from benchmarks.trees import ENVIRONMENT_ID, build_astute_yaml
-from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.basics.common.exit_codes import ExitCode
 
 _LISTED_NODES_75_KB = 24
 _ALIAS_BOMB = "a0: &a0 x\n" + "".join(f"a{n + 1}: &a{n + 1} [*a{n}, *a{n}]\n" for n in range(40))

@@ -15,13 +15,13 @@ from pathlib import Path
 from benchmarks.measurement import Measurement, Summary, compare_rounds, main, require
 from benchmarks.processes import time_call
 from benchmarks.trees import write_environment
-from configdb_sync.common.clock import SystemClock
-from configdb_sync.mcollective.broker import BrokerConnection
-from configdb_sync.mcollective.bus_settings import BusLimits, BusSettings, Destination, read_config
-from configdb_sync.mcollective.client import BusRpc
-from configdb_sync.nodes.mcollective import MCollectiveNodes
-from configdb_sync.nodes.node_files import NodeSnapshot
-from configdb_sync.nodes.remote.commands import CommandBuilder
+from configdb_sync.basics.common.clock import SystemClock
+from configdb_sync.fuel.mcollective.broker import BrokerConnection
+from configdb_sync.fuel.mcollective.bus_settings import BusLimits, BusSettings, Destination, read_config
+from configdb_sync.fuel.mcollective.client import BusRpc
+from configdb_sync.fuel.nodes.mcollective import MCollectiveNodes
+from configdb_sync.fuel.nodes.node_files import NodeSnapshot
+from configdb_sync.fuel.nodes.remote.commands import CommandBuilder
 from tests.lab import laboratory
 from tests.lab.laboratory import Laboratory
 from tests.support import node_messages

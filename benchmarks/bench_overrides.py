@@ -15,9 +15,9 @@ from benchmarks.measurement import Measurement, Summary, main
 from benchmarks.processes import CLI, Usage, measure_command
 from benchmarks.servers import run_configdb
 from benchmarks.trees import ENVIRONMENT_ID, LISTED_NODES_400_KB, write_environment
-from configdb_sync.common.masking import is_secret_path
-from configdb_sync.hiera.keys import format_key
-from configdb_sync.inventory.keys import iter_leaves
+from configdb_sync.basics.common.masking import is_secret_path
+from configdb_sync.basics.hiera.keys import format_key
+from configdb_sync.core.inventory.keys import iter_leaves
 
 RULE_COUNT = 100
 ROUNDS = 3

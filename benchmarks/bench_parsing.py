@@ -17,7 +17,7 @@ import yaml
 from benchmarks.measurement import Measurement, Summary, main
 from benchmarks.processes import measure_command, time_call
 from benchmarks.trees import ENVIRONMENT_ID, write_environment
-from configdb_sync.hiera.documents import HieraReader
+from configdb_sync.basics.hiera.documents import HieraReader
 from tests.support import fixtures
 
 VARIANT_COUNT = 200

@@ -12,9 +12,9 @@ from benchmarks.measurement import Measurement, main, require
 from benchmarks.processes import CLI, measure_command, time_call
 from benchmarks.servers import Server, run_tenant_service
 from benchmarks.trees import write_environment
-from configdb_sync.status.file_states import MAX_AWAITED_NODES
+from configdb_sync.operations.status.file_states import MAX_AWAITED_NODES
+from tests.operations.status.filled_environment import create_environment_records
 from tests.peers import browser
-from tests.status_page.filled_environment import create_environment_records
 
 SMALL_NODE_COUNT, LARGE_NODE_COUNT = 10, 1000
 """Node counts, which are also the IDs of the two environments."""

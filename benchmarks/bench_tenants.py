@@ -21,7 +21,7 @@ from benchmarks.load import Workload, measure_rates
 from benchmarks.measurement import Measurement, Summary, main, require
 from benchmarks.processes import time_call
 from benchmarks.servers import Server, run_tenant_service
-from configdb_sync.store import tenant_schema
+from configdb_sync.infrastructure.store import tenant_schema
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry, open_registry
 from configdb_sync.tenants.rows import ChangeInfo

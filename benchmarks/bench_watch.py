@@ -21,9 +21,9 @@ from benchmarks.trees import ENVIRONMENT_ID, LISTED_NODES_400_KB, choose_roles, 
 from configdb_sync.api import Environment, Workspace
 from configdb_sync.api.sources import get_provider
 from configdb_sync.api.watch import Watcher
-from configdb_sync.deploy.tracker import DeploymentTracker
-from configdb_sync.mcollective.outcomes import Outcome, Reply, Rpc
-from configdb_sync.nodes.services import NodeServices
+from configdb_sync.core.deploy.tracker import DeploymentTracker
+from configdb_sync.fuel.mcollective.outcomes import Outcome, Reply, Rpc
+from configdb_sync.fuel.nodes.services import NodeServices
 from tests.support.nailgun import create_nailgun, serve_with_login
 
 OPTION_NAMES = [f"option_{number}" for number in range(20)]

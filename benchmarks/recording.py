@@ -12,8 +12,8 @@ from pathlib import Path
 from unittest import mock
 
 from configdb_sync.cli import main as cli
-from configdb_sync.http.connections import HttpTransport
-from configdb_sync.http.transport import HttpRequest, HttpResponse
+from configdb_sync.infrastructure.http.connections import HttpTransport
+from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse
 
 
 def main(request_log: str, *arguments: str) -> None:

@@ -2,7 +2,7 @@
 
 from typing import TYPE_CHECKING
 
-from configdb_sync.common.package import __version__
+from configdb_sync.basics.common.package import __version__
 
 __all__ = ["Workspace", "__version__"]
 

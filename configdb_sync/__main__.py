@@ -2,8 +2,8 @@
 
 import gc
 
+from configdb_sync.basics.common.redaction import redact_tracebacks
 from configdb_sync.cli.main import main
-from configdb_sync.common.redaction import redact_tracebacks
 
 _GC_THRESHOLD = 20_000
 """Allocations between garbage collections. With the default of 700, importing a command triggers about a hundred."""

@@ -15,11 +15,11 @@ import hypothesis
 import pytest
 from xdist.scheduler import LoadFileScheduling
 
-from configdb_sync.common.blocks import SharedDocuments
+from configdb_sync.basics.common.blocks import SharedDocuments
 from tests.support import fixtures, skips
 from tests.support.command_line import CommandLine, create_command_line
 
-pytest.register_assert_rewrite("tests.overrides.outputs")
+pytest.register_assert_rewrite("tests.core.overrides.outputs")
 
 pytest_plugins = (
     "pytester",
@@ -48,11 +48,11 @@ def pytest_configure(config: pytest.Config) -> None:
 
 
 class Scheduler(LoadFileScheduling):  # type: ignore[misc]  # xdist has no types
-    """Sends each file to one worker, and all of ``tests/plugin`` to the same one so that the RPM is built once."""
+    """Sends each file to one worker, and all of ``tests/fuel/plugin`` to the same one so that the RPM is built once."""
 
     def _split_scope(self, nodeid: str) -> str:
         file: str = super()._split_scope(nodeid)
-        return "tests/plugin" if file.startswith("tests/plugin/") else file
+        return "tests/fuel/plugin" if file.startswith("tests/fuel/plugin/") else file
 
 
 @pytest.hookimpl(optionalhook=True)

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple, TypeAlias
 
-from configdb_sync.common.names import MAX_NAME_LENGTH, LevelPath
-from configdb_sync.configdb.changes import parse_levels
+from configdb_sync.basics.common.names import MAX_NAME_LENGTH, LevelPath
+from configdb_sync.configdb.client.changes import parse_levels
+from configdb_sync.core.inventory.nodes import Inventory
+from configdb_sync.core.overrides.rules import ALL_NODES, Scope
 from configdb_sync.errors import SettingsError
-from configdb_sync.inventory.nodes import Inventory
-from configdb_sync.overrides.rules import ALL_NODES, Scope
 
 DEFAULT_BATCH_SIZE = "20%"
 """How many nodes ``deploy`` redeploys at once."""

@@ -5,8 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 
 from configdb_sync.api.session import Session
-from configdb_sync.backup import state_copy
-from configdb_sync.backup.archive import BackupManifest
+from configdb_sync.operations.backup import state_copy
+from configdb_sync.operations.backup.archive import BackupManifest
 
 
 def create_backup(session: Session, path: Path) -> BackupManifest:

@@ -9,20 +9,20 @@ from dataclasses import dataclass, field, replace
 from configdb_sync.api.arguments import Key, Level, Names, parse_level, parse_names
 from configdb_sync.api.override_access import open_editor, open_view
 from configdb_sync.api.session import Session
-from configdb_sync.common.jsonvalues import ABSENT, Document, Json
-from configdb_sync.common.names import BOOKKEEPING_DATA_SOURCE, LevelPath
-from configdb_sync.configdb import changes, edits
-from configdb_sync.configdb.model import OVERRIDES, VALUES, DocumentAddress
+from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json
+from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, LevelPath
+from configdb_sync.basics.hiera.keys import KeyPath, format_key
+from configdb_sync.configdb.client import changes, edits
+from configdb_sync.configdb.client.model import OVERRIDES, VALUES, DocumentAddress
+from configdb_sync.core.inventory.keys import parse_key
+from configdb_sync.core.inventory.nodes import UnknownNodeError
+from configdb_sync.core.overrides import raw_edits
+from configdb_sync.core.overrides.raw_documents import RawDocuments, RawEditor, RawResult
+from configdb_sync.core.overrides.rules import NO_RULES, DamagedRulesError
+from configdb_sync.core.overrides.secrets import mask_bookkeeping
+from configdb_sync.core.overrides.validation import Secret, check_value, unwrap_value
+from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.errors import SettingsError
-from configdb_sync.hiera.keys import KeyPath, format_key
-from configdb_sync.inventory.keys import parse_key
-from configdb_sync.inventory.nodes import UnknownNodeError
-from configdb_sync.overrides import raw_edits
-from configdb_sync.overrides.raw_documents import RawDocuments, RawEditor, RawResult
-from configdb_sync.overrides.rules import NO_RULES, DamagedRulesError
-from configdb_sync.overrides.secrets import mask_bookkeeping
-from configdb_sync.overrides.validation import Secret, check_value, unwrap_value
-from configdb_sync.overrides.view import OverrideView
 
 _DOCUMENT_KINDS = (VALUES, OVERRIDES)
 

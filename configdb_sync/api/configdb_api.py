@@ -13,15 +13,15 @@ from configdb_sync.api.keystone import log_in, register_configdb
 from configdb_sync.api.presets import Preset
 from configdb_sync.api.session import Session, open_service_session
 from configdb_sync.api.systemd import ServiceDefinition, ServiceUpdate
-from configdb_sync.common.names import NAILGUN_CONFIGDB_PATH
-from configdb_sync.configdb.connect import CATALOG
+from configdb_sync.basics.common.names import NAILGUN_CONFIGDB_PATH
+from configdb_sync.basics.settings import loader, parsers
+from configdb_sync.configdb.client.connect import CATALOG
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
-from configdb_sync.http.urls import is_loopback, redact_url
-from configdb_sync.keystone.registration import Registration, list_endpoint_urls, unregister
-from configdb_sync.plugin.certificate import ensure_certificate
-from configdb_sync.settings import loader, parsers
-from configdb_sync.store.runs import RunStore
-from configdb_sync.web.service import ListenAddress, parse_listen_address
+from configdb_sync.fuel.plugin.certificate import ensure_certificate
+from configdb_sync.infrastructure.http.urls import is_loopback, redact_url
+from configdb_sync.infrastructure.keystone.registration import Registration, list_endpoint_urls, unregister
+from configdb_sync.infrastructure.store.runs import RunStore
+from configdb_sync.infrastructure.web.service import ListenAddress, parse_listen_address
 
 DEFAULT_PORT = 8082
 

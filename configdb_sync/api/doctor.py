@@ -14,25 +14,25 @@ from configdb_sync.api.readers import load_reader_map
 from configdb_sync.api.session import Session
 from configdb_sync.api.systemd import ServiceDefinition, check_services
 from configdb_sync.api.workspace import Workspace
-from configdb_sync.backup.state_copy import verify_secrets
-from configdb_sync.backup.verification import CONFIGDB_DATABASE, STATE_DATABASE, verify_database
-from configdb_sync.common.exit_codes import ExitCode, get_exit_code
-from configdb_sync.common.names import natural_sort_key
-from configdb_sync.common.secret_patterns import is_secret_name
-from configdb_sync.common.staging import list_abandoned_directories
-from configdb_sync.configdb.connect import CATALOG
+from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
+from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.basics.common.secret_patterns import is_secret_name
+from configdb_sync.basics.common.staging import list_abandoned_directories
+from configdb_sync.basics.settings.loader import PARSERS
+from configdb_sync.basics.settings.parsers import format_setting
+from configdb_sync.configdb.client.connect import CATALOG
 from configdb_sync.errors import BusError, ConfigDBSyncError, NodeError, StateError
-from configdb_sync.http import urls
-from configdb_sync.keystone.login import read_login
-from configdb_sync.mcollective.broker import check_broker
-from configdb_sync.nailgun.connect import get_keystone_trust, get_nailgun_trust
-from configdb_sync.nailgun.roster import get_skip_reason
-from configdb_sync.nodes.mcollective import MASTER_IDENTITY, NodeCheck, check_over_bus
-from configdb_sync.nodes.node_files import escape_name, is_printable_name
-from configdb_sync.nodes.selection import is_awaiting_deployment
-from configdb_sync.settings.loader import PARSERS
-from configdb_sync.settings.parsers import format_setting
-from configdb_sync.store.engine import parse_database_url, redact_database_url
+from configdb_sync.fuel.mcollective.broker import check_broker
+from configdb_sync.fuel.nailgun.connect import get_keystone_trust, get_nailgun_trust
+from configdb_sync.fuel.nailgun.roster import get_skip_reason
+from configdb_sync.fuel.nodes.mcollective import MASTER_IDENTITY, NodeCheck, check_over_bus
+from configdb_sync.fuel.nodes.node_files import escape_name, is_printable_name
+from configdb_sync.fuel.nodes.selection import is_awaiting_deployment
+from configdb_sync.infrastructure.http import urls
+from configdb_sync.infrastructure.keystone.login import read_login
+from configdb_sync.infrastructure.store.engine import parse_database_url, redact_database_url
+from configdb_sync.operations.backup.state_copy import verify_secrets
+from configdb_sync.operations.backup.verification import CONFIGDB_DATABASE, STATE_DATABASE, verify_database
 
 DISCOVERY_TIMEOUT_SECONDS = 5.0
 _MAX_AGENT_TIMEOUT_SECONDS = 20.0

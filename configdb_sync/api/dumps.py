@@ -9,12 +9,12 @@ from pathlib import Path
 
 from configdb_sync.api.config import Config
 from configdb_sync.api.session import Session
-from configdb_sync.common.names import BOOKKEEPING_DATA_SOURCE
-from configdb_sync.configdb import dump
-from configdb_sync.configdb.dump import DumpEntry, LoadResult
+from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE
+from configdb_sync.configdb.client import dump
+from configdb_sync.configdb.client.dump import DumpEntry, LoadResult
+from configdb_sync.core.inventory.nodes import Inventory
+from configdb_sync.core.overrides.storage import OverrideStorage
 from configdb_sync.errors import SettingsError
-from configdb_sync.inventory.nodes import Inventory
-from configdb_sync.overrides.storage import OverrideStorage
 
 
 def write_dump(

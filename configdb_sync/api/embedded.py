@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.configdb.connect import open_client
-from configdb_sync.configdb.model import ChangeAuthor
-from configdb_sync.http.session import RetryPolicy
-from configdb_sync.http.transport import InProcessTransport, Transport
+from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.configdb.client.connect import open_client
+from configdb_sync.configdb.client.model import ChangeAuthor
+from configdb_sync.infrastructure.http.session import RetryPolicy
+from configdb_sync.infrastructure.http.transport import InProcessTransport, Transport
 
 EMBEDDED = "embedded"
 """The value of the ``configdb`` setting that selects the embedded server."""
@@ -24,7 +24,7 @@ def connect_embedded(
 
 def _create_transport(database_url: str, workers: int) -> Transport:
     # Deferred: commands that use a remote ConfigDB do not need the server.
-    from configdb_sync.configdb_server.app import create_app
+    from configdb_sync.configdb.server.app import create_app
 
     application = create_app(database_url, connections=workers, in_process=True)
     return InProcessTransport(application, application.close)

@@ -13,14 +13,19 @@ from sqlalchemy.exc import DBAPIError
 
 from configdb_sync.api.embedded import EMBEDDED
 from configdb_sync.api.session import Session
-from configdb_sync.backup.verification import CONFIGDB_DATABASE, STATE_DATABASE, DatabaseKind, verify_database
-from configdb_sync.common.staging import remove_abandoned_directories
-from configdb_sync.configdb_server import schema as configdb_schema
+from configdb_sync.basics.common.staging import remove_abandoned_directories
+from configdb_sync.configdb.server import schema as configdb_schema
 from configdb_sync.errors import SettingsError, StateError
-from configdb_sync.store import bootstrap, conversion, keyring
-from configdb_sync.store.database import Database
-from configdb_sync.store.engine import parse_database_url, redact_database_url, split_key_file
-from configdb_sync.store.sqlite_files import has_database
+from configdb_sync.infrastructure.store import bootstrap, conversion, keyring
+from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.engine import parse_database_url, redact_database_url, split_key_file
+from configdb_sync.infrastructure.store.sqlite_files import has_database
+from configdb_sync.operations.backup.verification import (
+    CONFIGDB_DATABASE,
+    STATE_DATABASE,
+    DatabaseKind,
+    verify_database,
+)
 
 _LOG = logging.getLogger(__name__)
 

@@ -14,12 +14,12 @@ from typing import TYPE_CHECKING, Literal
 from configdb_sync.api.arguments import DEFAULT_BATCH_SIZE, Key, Names, parse_names, parse_selection
 from configdb_sync.api.queries import Queries
 from configdb_sync.api.session import Session
-from configdb_sync.common.clock import generate_run_id
-from configdb_sync.hiera.layers import PuppetCaller
-from configdb_sync.inventory.keys import parse_key
-from configdb_sync.queries.results import Comparison, LookupResult, SearchResult
-from configdb_sync.queries.search import KeyMatch, parse_pattern
-from configdb_sync.queries.stored_keys import StoredKey
+from configdb_sync.basics.common.clock import generate_run_id
+from configdb_sync.basics.hiera.layers import PuppetCaller
+from configdb_sync.core.inventory.keys import parse_key
+from configdb_sync.core.queries.results import Comparison, LookupResult, SearchResult
+from configdb_sync.core.queries.search import KeyMatch, parse_pattern
+from configdb_sync.core.queries.stored_keys import StoredKey
 
 if TYPE_CHECKING:
     from configdb_sync.api.config import Config
@@ -27,12 +27,12 @@ if TYPE_CHECKING:
     from configdb_sync.api.nodes import EnvironmentNodes
     from configdb_sync.api.overrides import Overrides
     from configdb_sync.api.runs import SyncJob
-    from configdb_sync.deploy.plan import RolloutPlan
-    from configdb_sync.deploy.report import RolloutReport
-    from configdb_sync.deploy.rollout import RolloutListener
-    from configdb_sync.sync.plan import Plan
-    from configdb_sync.sync.report import ProgressListener, Report
-    from configdb_sync.sync.run_options import Stage
+    from configdb_sync.core.deploy.plan import RolloutPlan
+    from configdb_sync.core.deploy.report import RolloutReport
+    from configdb_sync.core.deploy.rollout import RolloutListener
+    from configdb_sync.core.sync.plan import Plan
+    from configdb_sync.core.sync.report import ProgressListener, Report
+    from configdb_sync.core.sync.run_options import Stage
 
 Side = Literal["node", "configdb"]
 """The side that wins when a change is ambiguous."""
@@ -150,7 +150,7 @@ class Environment:
         are reported instead of raised: check ``Report.exit_code``.
         """
         from configdb_sync.api import rollout, runs
-        from configdb_sync.sync.run_options import Stage
+        from configdb_sync.core.sync.run_options import Stage
 
         session = replace(self.session, run_id=run_id or generate_run_id())
         options = runs.build_run_options(session.settings, self.id, accept=accept, node_changes=node_changes)
@@ -245,7 +245,7 @@ class Environment:
         instead: check ``RolloutReport.exit_code``.
         """
         from configdb_sync.api import rollout
-        from configdb_sync.deploy.rollout import RolloutListener
+        from configdb_sync.core.deploy.rollout import RolloutListener
 
         options = rollout.parse_options(
             quick=quick, task=task, batch=batch, noop=noop, together=together, redeploy=redeploy

@@ -12,9 +12,9 @@ from configdb_sync.api import sources
 from configdb_sync.api.arguments import Names, parse_selection
 from configdb_sync.api.node_selection import select_node_ids
 from configdb_sync.api.session import Session
-from configdb_sync.common.package import PACKAGE_DIRECTORY
+from configdb_sync.basics.common.package import PACKAGE_DIRECTORY
 from configdb_sync.errors import NodeError
-from configdb_sync.nodes.hiera_backend import (
+from configdb_sync.fuel.nodes.hiera_backend import (
     RemovalRequest,
     RemovalResult,
     build_removal_program,

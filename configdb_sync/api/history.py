@@ -11,10 +11,9 @@ from datetime import timedelta
 from configdb_sync.api.arguments import Level, parse_level
 from configdb_sync.api.override_access import build_view, open_editor, open_view
 from configdb_sync.api.session import Session
-from configdb_sync.common.names import MAX_NAME_LENGTH
-from configdb_sync.configdb.model import OVERRIDES, VALUES, DocumentAddress, DocumentVersion
-from configdb_sync.errors import ConfigDBSyncError, SettingsError
-from configdb_sync.history.entries import (
+from configdb_sync.basics.common.names import MAX_NAME_LENGTH
+from configdb_sync.configdb.client.model import OVERRIDES, VALUES, DocumentAddress, DocumentVersion
+from configdb_sync.core.history.entries import (
     ChangeDetails,
     ChangeEntry,
     Log,
@@ -23,12 +22,13 @@ from configdb_sync.history.entries import (
     merge_entries,
     read_change_details,
 )
-from configdb_sync.history.undo import NoSuchEntryError, find_change, undo_change
-from configdb_sync.history.versions import DocumentVersions, VersionDiff
-from configdb_sync.http.session import NO_RETRIES
-from configdb_sync.overrides.expiry import parse_duration
-from configdb_sync.overrides.raw_documents import RawDocuments, RawEditor, RawResult, check_not_bookkeeping
-from configdb_sync.store.runs import RunStore
+from configdb_sync.core.history.undo import NoSuchEntryError, find_change, undo_change
+from configdb_sync.core.history.versions import DocumentVersions, VersionDiff
+from configdb_sync.core.overrides.expiry import parse_duration
+from configdb_sync.core.overrides.raw_documents import RawDocuments, RawEditor, RawResult, check_not_bookkeeping
+from configdb_sync.errors import ConfigDBSyncError, SettingsError
+from configdb_sync.infrastructure.http.session import NO_RETRIES
+from configdb_sync.infrastructure.store.runs import RunStore
 
 LAST = "last"
 _DEFAULT_LIMIT = 20

@@ -6,11 +6,11 @@ import dataclasses
 from collections.abc import Iterator
 
 from configdb_sync.api.session import Session
-from configdb_sync.configdb.connect import CONFIGDB
+from configdb_sync.configdb.client.connect import CONFIGDB
 from configdb_sync.errors import SettingsError
-from configdb_sync.http.transport import TransferLimits
-from configdb_sync.keystone.login import Login, read_login
-from configdb_sync.keystone.registration import INTERFACES, Registration, RegistrationStep, register
+from configdb_sync.infrastructure.http.transport import TransferLimits
+from configdb_sync.infrastructure.keystone.login import Login, read_login
+from configdb_sync.infrastructure.keystone.registration import INTERFACES, Registration, RegistrationStep, register
 
 __all__ = ["INTERFACES", "Registration", "RegistrationStep", "log_in", "register_configdb"]
 

@@ -12,19 +12,19 @@ from configdb_sync.api.override_access import open_editor, open_view
 from configdb_sync.api.session import Session
 from configdb_sync.api.sources import find_last_source, get_provider, list_nailgun_nodes
 from configdb_sync.api.tracking import is_deleted_in_fuel
-from configdb_sync.common.names import format_names
+from configdb_sync.basics.common.names import format_names
+from configdb_sync.core.inventory.discovery import iter_environment_ids
+from configdb_sync.core.inventory.nodes import Inventory, Node, UnknownNodeError
+from configdb_sync.core.overrides import edits
+from configdb_sync.core.overrides.editor import ChangeRequest
+from configdb_sync.core.overrides.node_data import RawAddress
+from configdb_sync.core.overrides.results import ChangeResult, OverrideStatus
+from configdb_sync.core.overrides.rules import Scope
+from configdb_sync.core.overrides.view import OverrideView
+from configdb_sync.core.sync.forget import ExistingNodes, ForgetResult, RemovedNodeCleaner
 from configdb_sync.errors import SettingsError
-from configdb_sync.findings.lifecycle import record_deletion, record_forgotten_nodes
-from configdb_sync.findings.store import FindingStore
-from configdb_sync.inventory.discovery import iter_environment_ids
-from configdb_sync.inventory.nodes import Inventory, Node, UnknownNodeError
-from configdb_sync.overrides import edits
-from configdb_sync.overrides.editor import ChangeRequest
-from configdb_sync.overrides.node_data import RawAddress
-from configdb_sync.overrides.results import ChangeResult, OverrideStatus
-from configdb_sync.overrides.rules import Scope
-from configdb_sync.overrides.view import OverrideView
-from configdb_sync.sync.forget import ExistingNodes, ForgetResult, RemovedNodeCleaner
+from configdb_sync.operations.findings.lifecycle import record_deletion, record_forgotten_nodes
+from configdb_sync.operations.findings.store import FindingStore
 
 
 @dataclass(frozen=True)

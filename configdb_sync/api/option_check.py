@@ -11,19 +11,25 @@ from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar
 
 from configdb_sync.api.session import Session
-from configdb_sync.common.jsonvalues import is_json_equal
+from configdb_sync.basics.common.jsonvalues import is_json_equal
+from configdb_sync.core.overrides import option_check
+from configdb_sync.core.overrides.option_cache import read_name_problems, update_name_problems
+from configdb_sync.core.overrides.results import ChangeResult, OverrideStatus, RemovedOverride
+from configdb_sync.core.overrides.rules import Change, Rule
+from configdb_sync.core.overrides.validation import InvalidRuleError
+from configdb_sync.core.overrides.warnings import OverrideWarning, WarningKind
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
-from configdb_sync.nodes.option_descriptions import OptionQuestion
-from configdb_sync.nodes.option_survey import OptionFacts, OptionQuestions, Survey, build_failed_survey, survey_options
-from configdb_sync.overrides import option_check
-from configdb_sync.overrides.option_cache import read_name_problems, update_name_problems
-from configdb_sync.overrides.results import ChangeResult, OverrideStatus, RemovedOverride
-from configdb_sync.overrides.rules import Change, Rule
-from configdb_sync.overrides.validation import InvalidRuleError
-from configdb_sync.overrides.warnings import OverrideWarning, WarningKind
+from configdb_sync.fuel.nodes.option_descriptions import OptionQuestion
+from configdb_sync.fuel.nodes.option_survey import (
+    OptionFacts,
+    OptionQuestions,
+    Survey,
+    build_failed_survey,
+    survey_options,
+)
 
 if TYPE_CHECKING:
-    from configdb_sync.nodes.services import NodeServices
+    from configdb_sync.fuel.nodes.services import NodeServices
 
 ResultT = TypeVar("ResultT", bound=ChangeResult)
 

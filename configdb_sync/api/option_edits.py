@@ -6,14 +6,14 @@ from collections.abc import Collection
 
 from configdb_sync.api.override_access import open_view
 from configdb_sync.api.session import Session
-from configdb_sync.deploy.changes import ChangeFinder
-from configdb_sync.deploy.journal import RolloutJournal
-from configdb_sync.deploy.option_edits import OptionEditFinder, list_deployed_options
-from configdb_sync.deploy.tracker import DeploymentTracker
-from configdb_sync.deploy.transactions import FuelTransactions
-from configdb_sync.findings.lifecycle import record_option_edits
-from configdb_sync.findings.store import FindingStore
-from configdb_sync.nodes.services import NodeServices
+from configdb_sync.core.deploy.changes import ChangeFinder
+from configdb_sync.core.deploy.journal import RolloutJournal
+from configdb_sync.core.deploy.option_edits import OptionEditFinder, list_deployed_options
+from configdb_sync.core.deploy.tracker import DeploymentTracker
+from configdb_sync.core.deploy.transactions import FuelTransactions
+from configdb_sync.fuel.nodes.services import NodeServices
+from configdb_sync.operations.findings.lifecycle import record_option_edits
+from configdb_sync.operations.findings.store import FindingStore
 
 
 def check_option_edits(

@@ -11,15 +11,15 @@ from functools import cache, partial
 from configdb_sync.api.readers import load_reader_map
 from configdb_sync.api.session import Session
 from configdb_sync.api.tracking import load_checks, load_shown_deployments, track_changes
-from configdb_sync.common.clock import generate_run_id
-from configdb_sync.configdb.client import ConfigDBClient
+from configdb_sync.basics.common.clock import generate_run_id
+from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.core.overrides.editor import OverrideEditor
+from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.errors import ConfigDBSyncError
-from configdb_sync.hiera.keys import KeyPath
-from configdb_sync.overrides.editor import OverrideEditor
-from configdb_sync.overrides.storage import OverrideStorage
-from configdb_sync.overrides.view import OverrideView
-from configdb_sync.store.lease import lock_environment
-from configdb_sync.store.records import load_edited_keys
+from configdb_sync.infrastructure.store.lease import lock_environment
+from configdb_sync.infrastructure.store.records import load_edited_keys
 from configdb_sync.tenants.task import TaskOwners
 
 

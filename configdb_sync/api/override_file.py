@@ -9,20 +9,19 @@ from datetime import datetime
 from pathlib import Path
 
 from configdb_sync.api.arguments import Names, resolve_scopes
-from configdb_sync.common.clock import generate_run_id
-from configdb_sync.common.jsonvalues import ABSENT, Json
-from configdb_sync.common.masking import is_secret_path
-from configdb_sync.common.private_files import read_text_file
-from configdb_sync.common.yaml_input import load_yaml_as_strings
-from configdb_sync.configdb import typed
-from configdb_sync.errors import SettingsError
-from configdb_sync.hiera.keys import KeyPath
-from configdb_sync.inventory.keys import parse_key
-from configdb_sync.inventory.nodes import AmbiguousNodeError, UnknownNodeError
-from configdb_sync.overrides import export
-from configdb_sync.overrides.editor import ChangeRequest, OverrideEditor
-from configdb_sync.overrides.expiry import parse_expiry
-from configdb_sync.overrides.file import (
+from configdb_sync.basics.common.clock import generate_run_id
+from configdb_sync.basics.common.jsonvalues import ABSENT, Json
+from configdb_sync.basics.common.masking import is_secret_path
+from configdb_sync.basics.common.private_files import read_text_file
+from configdb_sync.basics.common.yaml_input import load_yaml_as_strings
+from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.configdb.client import typed
+from configdb_sync.core.inventory.keys import parse_key
+from configdb_sync.core.inventory.nodes import AmbiguousNodeError, UnknownNodeError
+from configdb_sync.core.overrides import export
+from configdb_sync.core.overrides.editor import ChangeRequest, OverrideEditor
+from configdb_sync.core.overrides.expiry import parse_expiry
+from configdb_sync.core.overrides.file import (
     Entry,
     FileContent,
     OverridesFile,
@@ -34,15 +33,16 @@ from configdb_sync.overrides.file import (
     get_copied_fields,
     parse_file,
 )
-from configdb_sync.overrides.file_edit import FileEdit
-from configdb_sync.overrides.node_data import RawOverride
-from configdb_sync.overrides.openstack_config import list_superseded_keys
-from configdb_sync.overrides.rendering import render
-from configdb_sync.overrides.results import ApplyResult, ExportResult
-from configdb_sync.overrides.rules import NO_RULES, Rule, RuleSet, Scope
-from configdb_sync.overrides.service_options import restore_spelling
-from configdb_sync.overrides.validation import InvalidRuleError, Proposal, check_reason, check_target, check_value
-from configdb_sync.overrides.view import OverrideView
+from configdb_sync.core.overrides.file_edit import FileEdit
+from configdb_sync.core.overrides.node_data import RawOverride
+from configdb_sync.core.overrides.openstack_config import list_superseded_keys
+from configdb_sync.core.overrides.rendering import render
+from configdb_sync.core.overrides.results import ApplyResult, ExportResult
+from configdb_sync.core.overrides.rules import NO_RULES, Rule, RuleSet, Scope
+from configdb_sync.core.overrides.service_options import restore_spelling
+from configdb_sync.core.overrides.validation import InvalidRuleError, Proposal, check_reason, check_target, check_value
+from configdb_sync.core.overrides.view import OverrideView
+from configdb_sync.errors import SettingsError
 
 
 @dataclass(frozen=True, kw_only=True)

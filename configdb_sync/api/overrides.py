@@ -20,22 +20,22 @@ from configdb_sync.api.override_file import (
 )
 from configdb_sync.api.session import Session
 from configdb_sync.api.tracking import refresh_deployments
-from configdb_sync.common.jsonvalues import ABSENT, Json
-from configdb_sync.common.names import CONFIGURATION_KEY, LevelPath
-from configdb_sync.configdb.changes import list_versions
-from configdb_sync.configdb.model import OVERRIDES, DocumentVersion
+from configdb_sync.basics.common.jsonvalues import ABSENT, Json
+from configdb_sync.basics.common.names import CONFIGURATION_KEY, LevelPath
+from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.configdb.client.changes import list_versions
+from configdb_sync.configdb.client.model import OVERRIDES, DocumentVersion
+from configdb_sync.core.inventory.keys import parse_key
+from configdb_sync.core.overrides import edits
+from configdb_sync.core.overrides.editor import ChangeRequest, OverrideEditor
+from configdb_sync.core.overrides.expiry import format_time, parse_duration, parse_expiry
+from configdb_sync.core.overrides.file import OverridesFile
+from configdb_sync.core.overrides.node_data import RawOverride
+from configdb_sync.core.overrides.raw_documents import RawDocuments
+from configdb_sync.core.overrides.results import ApplyResult, ChangeResult, ExportResult, OverrideStatus
+from configdb_sync.core.overrides.rules import Rule
+from configdb_sync.core.overrides.validation import Proposal, Secret, unwrap_value
 from configdb_sync.errors import SettingsError
-from configdb_sync.hiera.keys import KeyPath
-from configdb_sync.inventory.keys import parse_key
-from configdb_sync.overrides import edits
-from configdb_sync.overrides.editor import ChangeRequest, OverrideEditor
-from configdb_sync.overrides.expiry import format_time, parse_duration, parse_expiry
-from configdb_sync.overrides.file import OverridesFile
-from configdb_sync.overrides.node_data import RawOverride
-from configdb_sync.overrides.raw_documents import RawDocuments
-from configdb_sync.overrides.results import ApplyResult, ChangeResult, ExportResult, OverrideStatus
-from configdb_sync.overrides.rules import Rule
-from configdb_sync.overrides.validation import Proposal, Secret, unwrap_value
 
 REMOVE = ABSENT
 """The value of a rule that removes its key."""

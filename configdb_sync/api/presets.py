@@ -12,11 +12,11 @@ from typing import Any
 
 from configdb_sync.api.session import Session, open_service_session
 from configdb_sync.api.systemd import ServiceDefinition, ServiceUpdate, apply_services, get_service_statuses
+from configdb_sync.basics.settings.loader import ENABLED_KEY, read_preset, write_preset
 from configdb_sync.errors import SettingsError
-from configdb_sync.plugin.firewall import find_command_to_open
-from configdb_sync.plugin.fuel_settings import build_no_login_error
-from configdb_sync.settings.loader import ENABLED_KEY, read_preset, write_preset
-from configdb_sync.web.service import ListenAddress, parse_listen_address
+from configdb_sync.fuel.plugin.firewall import find_command_to_open
+from configdb_sync.fuel.plugin.fuel_settings import build_no_login_error
+from configdb_sync.infrastructure.web.service import ListenAddress, parse_listen_address
 
 
 @dataclass(frozen=True)

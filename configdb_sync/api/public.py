@@ -6,13 +6,13 @@ from configdb_sync.api.overrides import REMOVE
 from configdb_sync.api.tenants import Tenants
 from configdb_sync.api.watch import Watcher, WatchReport
 from configdb_sync.api.workspace import Workspace
-from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.common.jsonvalues import ABSENT
-from configdb_sync.configdb.edits import NoSuchKeyError, NotOverriddenError
-from configdb_sync.deploy.noop import PropertyChange
-from configdb_sync.deploy.plan import Batch, ChangedKey, RolloutPlan
-from configdb_sync.deploy.quick import UnknownTaskError
-from configdb_sync.deploy.report import (
+from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.basics.common.jsonvalues import ABSENT
+from configdb_sync.configdb.client.edits import NoSuchKeyError, NotOverriddenError
+from configdb_sync.core.deploy.noop import PropertyChange
+from configdb_sync.core.deploy.plan import Batch, ChangedKey, RolloutPlan
+from configdb_sync.core.deploy.quick import UnknownTaskError
+from configdb_sync.core.deploy.report import (
     DegradedClusterError,
     RolloutFailedError,
     RolloutReport,
@@ -20,8 +20,39 @@ from configdb_sync.deploy.report import (
     TaskResult,
     TransactionResult,
 )
-from configdb_sync.deploy.rollout import RolloutListener
-from configdb_sync.deploy.transactions import UndeployedChangesError
+from configdb_sync.core.deploy.rollout import RolloutListener
+from configdb_sync.core.deploy.transactions import UndeployedChangesError
+from configdb_sync.core.history.entries import ChangeDetails, ChangeEntry, Log, RunDetails
+from configdb_sync.core.history.undo import NoSuchEntryError, UndoConflictError
+from configdb_sync.core.inventory.nodes import AmbiguousNodeError, Node, UnknownNodeError
+from configdb_sync.core.overrides.edits import NoSuchRuleError
+from configdb_sync.core.overrides.file import InvalidFileError
+from configdb_sync.core.overrides.file_edit import TakeoverError
+from configdb_sync.core.overrides.node_data import RawOverride
+from configdb_sync.core.overrides.raw_documents import RawResult
+from configdb_sync.core.overrides.results import (
+    ApplyResult,
+    ChangeResult,
+    ExportResult,
+    OverrideStatus,
+    RemovedOverride,
+    ValueChange,
+)
+from configdb_sync.core.overrides.rules import Change, DamagedRulesError, Rule, Scope
+from configdb_sync.core.overrides.states import DeploymentState, NodeState, State
+from configdb_sync.core.overrides.validation import (
+    InvalidRuleError,
+    RuleConflictError,
+    Secret,
+    TypeMismatchError,
+    UnknownKeyError,
+)
+from configdb_sync.core.overrides.warnings import OverrideWarning, WarningKind
+from configdb_sync.core.queries.explanation import Explanation
+from configdb_sync.core.queries.results import Comparison, LookupResult, MissingKeyError, SearchResult
+from configdb_sync.core.queries.stored_keys import StoredKey
+from configdb_sync.core.sync.plan import Plan
+from configdb_sync.core.sync.report import Report
 from configdb_sync.errors import (
     BusyError,
     ConfigDBError,
@@ -33,43 +64,12 @@ from configdb_sync.errors import (
     UnknownNameError,
     UnsafeError,
 )
-from configdb_sync.findings.model import FindingKind, StoredFinding
-from configdb_sync.findings.store import SKIPPED
-from configdb_sync.history.entries import ChangeDetails, ChangeEntry, Log, RunDetails
-from configdb_sync.history.undo import NoSuchEntryError, UndoConflictError
-from configdb_sync.inventory.nodes import AmbiguousNodeError, Node, UnknownNodeError
-from configdb_sync.nailgun.transactions import TaskStatus
-from configdb_sync.overrides.edits import NoSuchRuleError
-from configdb_sync.overrides.file import InvalidFileError
-from configdb_sync.overrides.file_edit import TakeoverError
-from configdb_sync.overrides.node_data import RawOverride
-from configdb_sync.overrides.raw_documents import RawResult
-from configdb_sync.overrides.results import (
-    ApplyResult,
-    ChangeResult,
-    ExportResult,
-    OverrideStatus,
-    RemovedOverride,
-    ValueChange,
-)
-from configdb_sync.overrides.rules import Change, DamagedRulesError, Rule, Scope
-from configdb_sync.overrides.states import DeploymentState, NodeState, State
-from configdb_sync.overrides.validation import (
-    InvalidRuleError,
-    RuleConflictError,
-    Secret,
-    TypeMismatchError,
-    UnknownKeyError,
-)
-from configdb_sync.overrides.warnings import OverrideWarning, WarningKind
-from configdb_sync.queries.explanation import Explanation
-from configdb_sync.queries.results import Comparison, LookupResult, MissingKeyError, SearchResult
-from configdb_sync.queries.stored_keys import StoredKey
-from configdb_sync.status.representations import EnvironmentSummary
-from configdb_sync.store.approvals import APPROVAL_LIFETIME_RUNS
-from configdb_sync.store.runs import RunNode, StoredRun
-from configdb_sync.sync.plan import Plan
-from configdb_sync.sync.report import Report
+from configdb_sync.fuel.nailgun.transactions import TaskStatus
+from configdb_sync.infrastructure.store.approvals import APPROVAL_LIFETIME_RUNS
+from configdb_sync.infrastructure.store.runs import RunNode, StoredRun
+from configdb_sync.operations.findings.model import FindingKind, StoredFinding
+from configdb_sync.operations.findings.store import SKIPPED
+from configdb_sync.operations.status.representations import EnvironmentSummary
 from configdb_sync.tenants.errors import TenantError
 
 __all__ = [

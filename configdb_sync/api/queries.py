@@ -14,30 +14,30 @@ import msgspec
 
 from configdb_sync.api.arguments import Selection
 from configdb_sync.api.session import Session
-from configdb_sync.common.masking import Masker
-from configdb_sync.common.names import LevelPath, format_names
-from configdb_sync.configdb import changes, model
-from configdb_sync.configdb.client import ConfigDBClient
+from configdb_sync.basics.common.masking import Masker
+from configdb_sync.basics.common.names import LevelPath, format_names
+from configdb_sync.basics.hiera import hierarchy
+from configdb_sync.basics.hiera.documents import HieraReader
+from configdb_sync.basics.hiera.keys import KeyPath, format_key, get_option_title
+from configdb_sync.basics.hiera.layers import LayerBuilder, NodeSettings, PuppetCaller
+from configdb_sync.basics.hiera.lookup import HieraLookupError, MergeStrategy
+from configdb_sync.configdb.client import changes, model
+from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.core.inventory.keys import is_overlapping, suggest_keys
+from configdb_sync.core.inventory.nodes import Inventory, Node, UnknownNodeError
+from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.queries import comparison, explanation
+from configdb_sync.core.queries.comparison import Difference
+from configdb_sync.core.queries.key_readers import find_key_readers
+from configdb_sync.core.queries.node_settings import read_node_settings
+from configdb_sync.core.queries.results import Comparison, LookupResult, MatchT, MissingKeyError, SearchResult
+from configdb_sync.core.queries.search import KeyMatch, Pattern, Search, group_matches
+from configdb_sync.core.queries.stored_keys import StoredKey, find_stored_keys
+from configdb_sync.core.readers.model import ReaderMap
 from configdb_sync.errors import ConfigDBSyncError, DocumentError, NodeError, SettingsError, UnknownNameError
-from configdb_sync.findings.model import DIFFERING_FILE_KINDS
-from configdb_sync.findings.store import FindingStore
-from configdb_sync.hiera import hierarchy
-from configdb_sync.hiera.documents import HieraReader
-from configdb_sync.hiera.keys import KeyPath, format_key, get_option_title
-from configdb_sync.hiera.layers import LayerBuilder, NodeSettings, PuppetCaller
-from configdb_sync.hiera.lookup import HieraLookupError, MergeStrategy
-from configdb_sync.http.session import NO_RETRIES
-from configdb_sync.inventory.keys import is_overlapping, suggest_keys
-from configdb_sync.inventory.nodes import Inventory, Node, UnknownNodeError
-from configdb_sync.overrides.storage import OverrideStorage
-from configdb_sync.queries import comparison, explanation
-from configdb_sync.queries.comparison import Difference
-from configdb_sync.queries.key_readers import find_key_readers
-from configdb_sync.queries.node_settings import read_node_settings
-from configdb_sync.queries.results import Comparison, LookupResult, MatchT, MissingKeyError, SearchResult
-from configdb_sync.queries.search import KeyMatch, Pattern, Search, group_matches
-from configdb_sync.queries.stored_keys import StoredKey, find_stored_keys
-from configdb_sync.readers.model import ReaderMap
+from configdb_sync.infrastructure.http.session import NO_RETRIES
+from configdb_sync.operations.findings.model import DIFFERING_FILE_KINDS
+from configdb_sync.operations.findings.store import FindingStore
 
 
 @dataclass
@@ -174,8 +174,8 @@ class Queries:
         """Add what the nodes have for a service option, if its file is known (U38)."""
         # Deferred: other queries read only ConfigDB.
         from configdb_sync.api.option_check import OptionChecker
-        from configdb_sync.overrides.option_check import list_questions
-        from configdb_sync.queries.option_lookup import add_option_facts
+        from configdb_sync.core.overrides.option_check import list_questions
+        from configdb_sync.core.queries.option_lookup import add_option_facts
 
         questions = list_questions(key, None)
         if not questions:
@@ -353,8 +353,8 @@ class Queries:
     ) -> Iterator[NodeSettings]:
         """Yield the settings of each selected node in a directory of node trees."""
         # Deferred: other queries read only ConfigDB.
-        from configdb_sync.inventory.discovery import select_in_source
-        from configdb_sync.nodes.directory import DirectoryNodes
+        from configdb_sync.core.inventory.discovery import select_in_source
+        from configdb_sync.fuel.nodes.directory import DirectoryNodes
 
         layer_builder = LayerBuilder(self.session.settings.data_sources, caller=caller)
         source = DirectoryNodes(directory, env=self.environment_id, writable=self.session.settings.writable)

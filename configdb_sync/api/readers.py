@@ -9,11 +9,11 @@ from pathlib import Path
 import msgspec
 
 from configdb_sync.api.session import Session
+from configdb_sync.core.readers.cache import CachedScan, read_cache, write_cache
+from configdb_sync.core.readers.files import ManifestFiles, ManifestLocations
+from configdb_sync.core.readers.model import ReaderMap
+from configdb_sync.core.readers.tasks import TaskList, build_task_list, read_task_files
 from configdb_sync.errors import ConfigDBSyncError, SettingsError, StateError
-from configdb_sync.readers.cache import CachedScan, read_cache, write_cache
-from configdb_sync.readers.files import ManifestFiles, ManifestLocations
-from configdb_sync.readers.model import ReaderMap
-from configdb_sync.readers.tasks import TaskList, build_task_list, read_task_files
 
 _LOG = logging.getLogger(__name__)
 _NO_PLUGIN_TASKS = "the plugins' tasks are unknown without Nailgun"
@@ -98,7 +98,7 @@ def _scan_if_changed(
     if cached_scan is not None and cached_scan.is_current(locations, nailgun_tasks):
         return cached_scan.reader_map
     # Deferred: it loads Pygments' lexers.
-    from configdb_sync.readers.scan import scan_tasks
+    from configdb_sync.core.readers.scan import scan_tasks
 
     files = ManifestFiles()
     reader_map = scan_tasks(files, locations, nailgun_tasks or read_task_files(files, locations.modules))

@@ -19,41 +19,41 @@ from configdb_sync.api.override_access import open_view
 from configdb_sync.api.readers import load_reader_map
 from configdb_sync.api.session import Session
 from configdb_sync.api.sources import get_provider
-from configdb_sync.common.clock import generate_run_id
-from configdb_sync.common.masking import Masker
-from configdb_sync.deploy.changes import ChangeFinder
-from configdb_sync.deploy.clusters import parse_clusters
-from configdb_sync.deploy.health import SETTLE_SECONDS, HealthMonitor
-from configdb_sync.deploy.journal import RolloutJournal
-from configdb_sync.deploy.new_nodes import NewNodeFinisher
-from configdb_sync.deploy.option_check import PlanOptionCheck
-from configdb_sync.deploy.plan import Batch, BatchSize, NodeChanges, NodeCondition, PlanOptions, RolloutPlan
-from configdb_sync.deploy.planning import build_plan
-from configdb_sync.deploy.probe import CommandProbe
-from configdb_sync.deploy.quick import PLUGIN_TASKS
-from configdb_sync.deploy.report import RolloutReport
-from configdb_sync.deploy.rollout import Rollout, RolloutListener
-from configdb_sync.deploy.runner import run_rollout
-from configdb_sync.deploy.services import ServiceSupervisor
-from configdb_sync.deploy.tracker import DeploymentTracker
-from configdb_sync.deploy.transactions import FuelTransactions
-from configdb_sync.deploy.way_back import find_causes
+from configdb_sync.basics.common.clock import generate_run_id
+from configdb_sync.basics.common.masking import Masker
+from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.core.deploy.changes import ChangeFinder
+from configdb_sync.core.deploy.clusters import parse_clusters
+from configdb_sync.core.deploy.health import SETTLE_SECONDS, HealthMonitor
+from configdb_sync.core.deploy.journal import RolloutJournal
+from configdb_sync.core.deploy.new_nodes import NewNodeFinisher
+from configdb_sync.core.deploy.option_check import PlanOptionCheck
+from configdb_sync.core.deploy.plan import Batch, BatchSize, NodeChanges, NodeCondition, PlanOptions, RolloutPlan
+from configdb_sync.core.deploy.planning import build_plan
+from configdb_sync.core.deploy.probe import CommandProbe
+from configdb_sync.core.deploy.quick import PLUGIN_TASKS
+from configdb_sync.core.deploy.report import RolloutReport
+from configdb_sync.core.deploy.rollout import Rollout, RolloutListener
+from configdb_sync.core.deploy.runner import run_rollout
+from configdb_sync.core.deploy.services import ServiceSupervisor
+from configdb_sync.core.deploy.tracker import DeploymentTracker
+from configdb_sync.core.deploy.transactions import FuelTransactions
+from configdb_sync.core.deploy.way_back import find_causes
+from configdb_sync.core.inventory.nodes import select_nodes
+from configdb_sync.core.overrides.rules import Change
+from configdb_sync.core.readers.model import ReaderMap
+from configdb_sync.core.readers.tasks import build_task_list
+from configdb_sync.core.sync.limits import Deadline
+from configdb_sync.core.sync.report import Report
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
-from configdb_sync.findings.lifecycle import record_deployments, record_outages
-from configdb_sync.findings.store import FindingStore
-from configdb_sync.hiera.keys import KeyPath
-from configdb_sync.inventory.nodes import select_nodes
-from configdb_sync.mcollective.outcomes import Rpc
-from configdb_sync.nailgun.client import NailgunClient
-from configdb_sync.nailgun.roster import FAILED_STATUSES
-from configdb_sync.nodes.services import NodeServices
-from configdb_sync.overrides.rules import Change
-from configdb_sync.plugin.fuel_settings import build_no_nailgun_error
-from configdb_sync.readers.model import ReaderMap
-from configdb_sync.readers.tasks import build_task_list
-from configdb_sync.store.lease import lock_rollout
-from configdb_sync.sync.limits import Deadline
-from configdb_sync.sync.report import Report
+from configdb_sync.fuel.mcollective.outcomes import Rpc
+from configdb_sync.fuel.nailgun.client import NailgunClient
+from configdb_sync.fuel.nailgun.roster import FAILED_STATUSES
+from configdb_sync.fuel.nodes.services import NodeServices
+from configdb_sync.fuel.plugin.fuel_settings import build_no_nailgun_error
+from configdb_sync.infrastructure.store.lease import lock_rollout
+from configdb_sync.operations.findings.lifecycle import record_deployments, record_outages
+from configdb_sync.operations.findings.store import FindingStore
 
 SyncNodes = Callable[[Collection[str]], Report]
 """Syncs the nodes with these IDs."""

@@ -15,23 +15,23 @@ from configdb_sync.api.node_selection import select_node_ids
 from configdb_sync.api.session import Session
 from configdb_sync.api.sources import can_forget_nodes, get_provider, open_source
 from configdb_sync.api.tracking import SyncTracker, log_tracking_errors, refresh_deployments, summarize_deployments
-from configdb_sync.common.masking import is_secret_path
-from configdb_sync.deploy.tracker import DeploymentTracker
+from configdb_sync.basics.common.masking import is_secret_path
+from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.basics.settings.loader import Settings
+from configdb_sync.core.deploy.tracker import DeploymentTracker
+from configdb_sync.core.overrides.progress import DeploymentSummary
+from configdb_sync.core.sync.decision import Accept
+from configdb_sync.core.sync.limits import Deadline, get_stage_limit
+from configdb_sync.core.sync.plan import Plan
+from configdb_sync.core.sync.render.text import render_plan_text, render_report_text
+from configdb_sync.core.sync.report import NullListener, ProgressListener, Report, RunProgress
+from configdb_sync.core.sync.run import Run, RunSession
+from configdb_sync.core.sync.run_options import ChangeHandling, RunOptions, Stage
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
-from configdb_sync.findings.lifecycle import record_sync
-from configdb_sync.hiera.keys import KeyPath
-from configdb_sync.nailgun.roster import Roster
-from configdb_sync.overrides.progress import DeploymentSummary
-from configdb_sync.plugin.dashboard_link import get_page_url, update_link
-from configdb_sync.settings.loader import Settings
-from configdb_sync.store.runs import RunInfo
-from configdb_sync.sync.decision import Accept
-from configdb_sync.sync.limits import Deadline, get_stage_limit
-from configdb_sync.sync.plan import Plan
-from configdb_sync.sync.render.text import render_plan_text, render_report_text
-from configdb_sync.sync.report import NullListener, ProgressListener, Report, RunProgress
-from configdb_sync.sync.run import Run, RunSession
-from configdb_sync.sync.run_options import ChangeHandling, RunOptions, Stage
+from configdb_sync.fuel.nailgun.roster import Roster
+from configdb_sync.fuel.plugin.dashboard_link import get_page_url, update_link
+from configdb_sync.infrastructure.store.runs import RunInfo
+from configdb_sync.operations.findings.lifecycle import record_sync
 from configdb_sync.tenants.task import TaskOwners
 
 _LOG = logging.getLogger(__name__)

@@ -10,17 +10,16 @@ from typing import Any, Literal
 
 from configdb_sync.api.session import Session
 from configdb_sync.api.sync_hooks import SessionHooks
-from configdb_sync.common.private_files import read_private_file
-from configdb_sync.configdb_server import app
-from configdb_sync.configdb_server.messages import ServerLimits
+from configdb_sync.basics.common.private_files import read_private_file
+from configdb_sync.configdb.server import app
+from configdb_sync.configdb.server.messages import ServerLimits
 from configdb_sync.errors import SettingsError
-from configdb_sync.keystone import clouds
-from configdb_sync.policy.enforcer import Policy
-from configdb_sync.policy.rules import build_default_rules
-from configdb_sync.status.gauges import render_gauges
-from configdb_sync.store.bootstrap import open_store
-from configdb_sync.store.database import Database
-from configdb_sync.web.access import (
+from configdb_sync.infrastructure.keystone import clouds
+from configdb_sync.infrastructure.policy.enforcer import Policy
+from configdb_sync.infrastructure.policy.rules import build_default_rules
+from configdb_sync.infrastructure.store.bootstrap import open_store
+from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.web.access import (
     Access,
     KeystoneAccess,
     MetricsAccess,
@@ -28,8 +27,9 @@ from configdb_sync.web.access import (
     TokenAccess,
     limit_invalid_tokens,
 )
-from configdb_sync.web.bulkhead import Bulkhead
-from configdb_sync.web.service import ListenAddress, TransportOptions, parse_listen_address
+from configdb_sync.infrastructure.web.bulkhead import Bulkhead
+from configdb_sync.infrastructure.web.service import ListenAddress, TransportOptions, parse_listen_address
+from configdb_sync.operations.status.gauges import render_gauges
 
 _MIN_TOKEN_LENGTH = 16
 

@@ -11,23 +11,23 @@ from configdb_sync.api.environment import Environment
 from configdb_sync.api.override_access import open_editor, open_view
 from configdb_sync.api.queries import Queries
 from configdb_sync.api.session import Session
-from configdb_sync.common.jsonvalues import ABSENT, Document, Json, is_json_equal
-from configdb_sync.common.masking import Masker, contains_mask
-from configdb_sync.common.names import LevelPath
-from configdb_sync.configdb import changes
-from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.configdb.model import OVERRIDES, DocumentAddress
+from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, is_json_equal
+from configdb_sync.basics.common.masking import Masker, contains_mask
+from configdb_sync.basics.common.names import LevelPath
+from configdb_sync.basics.hiera.keys import format_key
+from configdb_sync.configdb.client import changes
+from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.configdb.client.model import OVERRIDES, DocumentAddress
+from configdb_sync.core.inventory.nodes import Inventory
+from configdb_sync.core.overrides.progress import KeyState
+from configdb_sync.core.overrides.raw_documents import RawDocuments, RawEdit, RawEditor, build_history_only_request
+from configdb_sync.core.overrides.results import OverrideStatus
+from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.queries.explanation import Explanation
+from configdb_sync.core.queries.results import SearchResult
+from configdb_sync.core.queries.search import KeyMatch, Pattern
 from configdb_sync.errors import SettingsError, UnknownNameError
-from configdb_sync.hiera.keys import format_key
-from configdb_sync.inventory.nodes import Inventory
-from configdb_sync.overrides.progress import KeyState
-from configdb_sync.overrides.raw_documents import RawDocuments, RawEdit, RawEditor, build_history_only_request
-from configdb_sync.overrides.results import OverrideStatus
-from configdb_sync.overrides.storage import OverrideStorage
-from configdb_sync.queries.explanation import Explanation
-from configdb_sync.queries.results import SearchResult
-from configdb_sync.queries.search import KeyMatch, Pattern
-from configdb_sync.status.parameters import LookupQuery
+from configdb_sync.operations.status.parameters import LookupQuery
 
 _LOG = logging.getLogger(__name__)
 _MAX_LOCK_WAIT_SECONDS = 5.0

@@ -13,21 +13,26 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from configdb_sync.api.embedded import EMBEDDED, connect_embedded
-from configdb_sync.common.clock import Clock, SystemClock, generate_run_id
-from configdb_sync.common.masking import Masker
-from configdb_sync.common.names import NAILGUN_CONFIGDB_PATH
-from configdb_sync.common.package import PACKAGE_DIRECTORY
-from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.configdb.connect import CATALOG, connect
-from configdb_sync.configdb.model import ChangeAuthor
+from configdb_sync.basics.common.clock import Clock, SystemClock, generate_run_id
+from configdb_sync.basics.common.masking import Masker
+from configdb_sync.basics.common.names import NAILGUN_CONFIGDB_PATH
+from configdb_sync.basics.common.package import PACKAGE_DIRECTORY
+from configdb_sync.basics.settings.loader import Settings, SettingsLayer, read_settings
+from configdb_sync.basics.settings.state_directory import (
+    SYSTEM_STATE_PATH,
+    StateDirectory,
+    check_state_exists,
+    locate_state,
+    open_state,
+)
+from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.configdb.client.connect import CATALOG, connect
+from configdb_sync.configdb.client.model import ChangeAuthor
+from configdb_sync.core.inventory.nodes import Inventory
+from configdb_sync.core.inventory.storage import load_inventory
 from configdb_sync.errors import ConfigDBSyncError
-from configdb_sync.http.session import NO_RETRIES, RetryPolicy
-from configdb_sync.http.transport import TransferLimits
-from configdb_sync.http.trust import Trust
-from configdb_sync.inventory.nodes import Inventory
-from configdb_sync.inventory.storage import load_inventory
-from configdb_sync.nodes.node_files import escape_name
-from configdb_sync.plugin.fuel_settings import (
+from configdb_sync.fuel.nodes.node_files import escape_name
+from configdb_sync.fuel.plugin.fuel_settings import (
     PLUGIN_NAME,
     Master,
     PluginSection,
@@ -36,22 +41,17 @@ from configdb_sync.plugin.fuel_settings import (
     drop_nailgun_without_login,
     load_plugin_layers,
 )
-from configdb_sync.settings.loader import Settings, SettingsLayer, read_settings
-from configdb_sync.settings.state_directory import (
-    SYSTEM_STATE_PATH,
-    StateDirectory,
-    check_state_exists,
-    locate_state,
-    open_state,
-)
-from configdb_sync.store.bootstrap import open_store
-from configdb_sync.store.database import Database
-from configdb_sync.store.engine import with_key_file
-from configdb_sync.store.keyring import Keyring
-from configdb_sync.store.records import load_fqdns
+from configdb_sync.infrastructure.http.session import NO_RETRIES, RetryPolicy
+from configdb_sync.infrastructure.http.transport import TransferLimits
+from configdb_sync.infrastructure.http.trust import Trust
+from configdb_sync.infrastructure.store.bootstrap import open_store
+from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.engine import with_key_file
+from configdb_sync.infrastructure.store.keyring import Keyring
+from configdb_sync.infrastructure.store.records import load_fqdns
 
 if TYPE_CHECKING:
-    from configdb_sync.nailgun.client import NailgunClient
+    from configdb_sync.fuel.nailgun.client import NailgunClient
     from configdb_sync.tenants.registry import Registry
 
 MASTER = Master()
@@ -194,7 +194,7 @@ class Session:
         if settings.nailgun is None:
             return None
         # Deferred: it loads requests.
-        from configdb_sync.nailgun.connect import DEFAULT_LIMITS, connect
+        from configdb_sync.fuel.nailgun.connect import DEFAULT_LIMITS, connect
 
         limits, policy = (_SHORT_TIMEOUTS, NO_RETRIES) if fail_fast else (DEFAULT_LIMITS, None)
         ca_file = settings.get_ca_file("nailgun_ca")
@@ -243,7 +243,7 @@ class Session:
     def get_default_trust(self, url: str) -> Trust:
         """Return the TLS trust settings for a server that has no CA file configured (U12)."""
         # Deferred: it loads requests.
-        from configdb_sync.nailgun.connect import get_nailgun_trust, is_master_web_server
+        from configdb_sync.fuel.nailgun.connect import get_nailgun_trust, is_master_web_server
 
         nailgun_url = self.settings.nailgun
         if is_master_web_server(url, MASTER.find_hosts(nailgun_url), nailgun_url):

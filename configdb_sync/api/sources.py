@@ -18,30 +18,30 @@ from pathlib import Path
 from typing import TYPE_CHECKING, ClassVar, NoReturn
 
 from configdb_sync.api.session import Session
-from configdb_sync.common.jsonvalues import Document
-from configdb_sync.common.names import natural_sort_key, sanitize_line
+from configdb_sync.basics.common.jsonvalues import Document
+from configdb_sync.basics.common.names import natural_sort_key, sanitize_line
+from configdb_sync.basics.settings.loader import Settings
+from configdb_sync.core.inventory.discovery import iter_environment_ids
+from configdb_sync.core.inventory.nodes import Node
+from configdb_sync.core.sync.file_source import FileSource
+from configdb_sync.core.sync.nailgun_source import NailgunSource
+from configdb_sync.core.sync.node_work import DocumentSource
+from configdb_sync.core.sync.run_options import RunOptions
+from configdb_sync.core.sync.stages import format_note_log_line
 from configdb_sync.errors import ConfigDBError, EnvironmentMismatchError, NailgunError, NodeError, SettingsError
-from configdb_sync.inventory.discovery import iter_environment_ids
-from configdb_sync.inventory.nodes import Node
-from configdb_sync.mcollective.bus_settings import BusLimits, BusSettings, read_config
-from configdb_sync.nailgun.client import NailgunClient
-from configdb_sync.nailgun.roster import Roster, get_skip_reason
-from configdb_sync.nodes.directory import DirectoryNodes
-from configdb_sync.nodes.hiera_backend import RemovalRequest, RemovalResult, remove_in_trees, remove_over_bus
-from configdb_sync.nodes.nailgun import NailgunNodes
-from configdb_sync.nodes.node_files import BUS_LOCATION, DIRECTORY_LOCATION_PREFIX, NAILGUN_LOCATION, Nodes
-from configdb_sync.nodes.selection import SelectedNodes
-from configdb_sync.nodes.services import NodeServices
-from configdb_sync.settings.loader import Settings
-from configdb_sync.store.runs import RunStore
-from configdb_sync.sync.file_source import FileSource
-from configdb_sync.sync.nailgun_source import NailgunSource
-from configdb_sync.sync.node_work import DocumentSource
-from configdb_sync.sync.run_options import RunOptions
-from configdb_sync.sync.stages import format_note_log_line
+from configdb_sync.fuel.mcollective.bus_settings import BusLimits, BusSettings, read_config
+from configdb_sync.fuel.nailgun.client import NailgunClient
+from configdb_sync.fuel.nailgun.roster import Roster, get_skip_reason
+from configdb_sync.fuel.nodes.directory import DirectoryNodes
+from configdb_sync.fuel.nodes.hiera_backend import RemovalRequest, RemovalResult, remove_in_trees, remove_over_bus
+from configdb_sync.fuel.nodes.nailgun import NailgunNodes
+from configdb_sync.fuel.nodes.node_files import BUS_LOCATION, DIRECTORY_LOCATION_PREFIX, NAILGUN_LOCATION, Nodes
+from configdb_sync.fuel.nodes.selection import SelectedNodes
+from configdb_sync.fuel.nodes.services import NodeServices
+from configdb_sync.infrastructure.store.runs import RunStore
 
 if TYPE_CHECKING:
-    from configdb_sync.mcollective.client import BusRpc
+    from configdb_sync.fuel.mcollective.client import BusRpc
 
 MCOLLECTIVE = "mcollective"
 """The source that reads the nodes over the message bus. A directory of that name is ``./mcollective``."""
@@ -292,7 +292,7 @@ def _connect_bus_nodes(
 ) -> Nodes:
     """Return the nodes on the bus. See ``MCollectiveNodes`` for ``expected_ids`` and ``awaited_ids``."""
     # Deferred: it loads stomp.py.
-    from configdb_sync.nodes.mcollective import MCollectiveNodes
+    from configdb_sync.fuel.nodes.mcollective import MCollectiveNodes
 
     return MCollectiveNodes(
         bus,
@@ -316,7 +316,7 @@ def _list_expected_ids(roster: Roster, requested_ids: tuple[str, ...]) -> tuple[
 def open_bus(settings: Settings) -> BusRpc:
     """Return a client of the message bus, which connects on first use. Raises ``SettingsError``."""
     # Deferred: it loads stomp.py.
-    from configdb_sync.mcollective.client import BusRpc
+    from configdb_sync.fuel.mcollective.client import BusRpc
 
     return BusRpc(load_bus_settings(settings))
 
@@ -327,7 +327,7 @@ def load_bus_settings(settings: Settings) -> BusSettings:
     Raises ``SettingsError``, also for unusable TLS files: a retry would not help.
     """
     # Deferred: it loads stomp.py.
-    from configdb_sync.mcollective import transport
+    from configdb_sync.fuel.mcollective import transport
 
     settings.get_file("mco_config")  # Raises if the file is missing.
     limits = BusLimits(connect_timeout=settings.mco_connect_limit, attempts=settings.mco_attempts)

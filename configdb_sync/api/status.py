@@ -10,16 +10,16 @@ from configdb_sync.api.override_access import build_view
 from configdb_sync.api.service import ServiceApi
 from configdb_sync.api.session import Session
 from configdb_sync.api.tracking import is_deleted_in_fuel, log_tracking_errors, refresh_deployments
-from configdb_sync.deploy.count_stamp import CountStamp
-from configdb_sync.deploy.tracker import DeploymentTracker
+from configdb_sync.core.deploy.count_stamp import CountStamp
+from configdb_sync.core.deploy.tracker import DeploymentTracker
+from configdb_sync.core.overrides.progress import DeploymentSummary, KeyProgress
+from configdb_sync.core.overrides.states import DeploymentState, State
 from configdb_sync.errors import ConfigDBError, ConfigDBSyncError
-from configdb_sync.findings.store import FindingStore
-from configdb_sync.http.session import NO_RETRIES
-from configdb_sync.overrides.progress import DeploymentSummary, KeyProgress
-from configdb_sync.overrides.states import DeploymentState, State
-from configdb_sync.status.export import StatusExport, build_export
-from configdb_sync.status.history import StatusHistory
-from configdb_sync.store.runs import RunStore
+from configdb_sync.infrastructure.http.session import NO_RETRIES
+from configdb_sync.infrastructure.store.runs import RunStore
+from configdb_sync.operations.findings.store import FindingStore
+from configdb_sync.operations.status.export import StatusExport, build_export
+from configdb_sync.operations.status.history import StatusHistory
 
 
 def export_status(session: Session, environment_id: int | None, *, with_html: bool = False) -> StatusExport:

@@ -11,10 +11,10 @@ from configdb_sync.api.session import Session, open_service_session
 from configdb_sync.api.systemd import ServiceDefinition, ServiceUpdate
 from configdb_sync.api.workspace import Workspace
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
-from configdb_sync.nailgun.connect import MASTER_CERTIFICATE
-from configdb_sync.plugin.dashboard_link import get_page_url, update_link
-from configdb_sync.plugin.fuel_settings import build_no_nailgun_error
-from configdb_sync.web.service import ListenAddress
+from configdb_sync.fuel.nailgun.connect import MASTER_CERTIFICATE
+from configdb_sync.fuel.plugin.dashboard_link import get_page_url, update_link
+from configdb_sync.fuel.plugin.fuel_settings import build_no_nailgun_error
+from configdb_sync.infrastructure.web.service import ListenAddress
 
 DEFAULT_PORT = 8083
 

@@ -8,21 +8,21 @@ from dataclasses import dataclass, replace
 
 from configdb_sync.api.override_access import open_editor
 from configdb_sync.api.session import Session
-from configdb_sync.common.clock import generate_run_id
-from configdb_sync.common.names import LevelPath
-from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.configdb.connect import open_client
-from configdb_sync.configdb.model import ChangeAuthor, DocumentEdit
-from configdb_sync.configdb_server.document_paths import DocumentLocation, Kind
-from configdb_sync.configdb_server.errors import DataConflictError, MissingObjectError, RequestError, RetryLaterError
-from configdb_sync.configdb_server.messages import Authorship
+from configdb_sync.basics.common.clock import generate_run_id
+from configdb_sync.basics.common.names import LevelPath
+from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.configdb.client.connect import open_client
+from configdb_sync.configdb.client.model import ChangeAuthor, DocumentEdit
+from configdb_sync.configdb.server.document_paths import DocumentLocation, Kind
+from configdb_sync.configdb.server.errors import DataConflictError, MissingObjectError, RequestError, RetryLaterError
+from configdb_sync.configdb.server.messages import Authorship
+from configdb_sync.core.inventory.nodes import UnknownNodeError, is_node_id
+from configdb_sync.core.overrides.raw_documents import RawEditor, build_history_only_request
+from configdb_sync.core.overrides.validation import check_reason
 from configdb_sync.errors import BusyError, ConfigDBSyncError, StateError, UnavailableError
-from configdb_sync.http.session import NO_RETRIES
-from configdb_sync.http.transport import InProcessTransport, WSGIApplication
-from configdb_sync.inventory.nodes import UnknownNodeError, is_node_id
-from configdb_sync.overrides.raw_documents import RawEditor, build_history_only_request
-from configdb_sync.overrides.validation import check_reason
-from configdb_sync.web.errors import HTTPError
+from configdb_sync.infrastructure.http.session import NO_RETRIES
+from configdb_sync.infrastructure.http.transport import InProcessTransport, WSGIApplication
+from configdb_sync.infrastructure.web.errors import HTTPError
 
 _ACTION = "API write"
 _MAX_LOCK_WAIT_SECONDS = 10.0

@@ -11,18 +11,18 @@ from typing import Any
 import msgspec
 
 from configdb_sync.api.session import Session, open_service_session
-from configdb_sync.common import formats
-from configdb_sync.common.private_files import write_file_atomically
+from configdb_sync.basics.common import formats
+from configdb_sync.basics.common.private_files import write_file_atomically
+from configdb_sync.basics.settings.loader import ENABLED_KEY
+from configdb_sync.core.overrides.expiry import parse_duration
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
-from configdb_sync.http.session import NO_RETRIES
-from configdb_sync.keystone.login import read_login
-from configdb_sync.overrides.expiry import parse_duration
-from configdb_sync.plugin import sandbox, units
-from configdb_sync.plugin.fuel_settings import build_no_login_error
-from configdb_sync.plugin.units import DesiredUnitState, ServiceError, Systemd, UnitState, UnitStep
-from configdb_sync.settings.loader import ENABLED_KEY
-from configdb_sync.store.engine import parse_database_url
-from configdb_sync.web.service import ListenAddress
+from configdb_sync.fuel.plugin import sandbox, units
+from configdb_sync.fuel.plugin.fuel_settings import build_no_login_error
+from configdb_sync.fuel.plugin.units import DesiredUnitState, ServiceError, Systemd, UnitState, UnitStep
+from configdb_sync.infrastructure.http.session import NO_RETRIES
+from configdb_sync.infrastructure.keystone.login import read_login
+from configdb_sync.infrastructure.store.engine import parse_database_url
+from configdb_sync.infrastructure.web.service import ListenAddress
 
 __all__ = [
     "ServiceDefinition",

@@ -11,8 +11,8 @@ from typing import Any
 import msgspec
 
 from configdb_sync.api.session import Session
-from configdb_sync.common.clock import from_microseconds
-from configdb_sync.configdb.client import ConfigDBClient
+from configdb_sync.basics.common.clock import from_microseconds
+from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.errors import BusyError, SettingsError
 from configdb_sync.tenants.moves import MoveItem, MovePreview, MoveSummary
 from configdb_sync.tenants.outbox_worker import (

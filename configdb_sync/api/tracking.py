@@ -8,20 +8,20 @@ from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass
 
 from configdb_sync.api.session import Session
-from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.deploy.count_stamp import CountStamp
-from configdb_sync.deploy.tracker import Deployments, DeploymentTracker, find_first_usable_id
-from configdb_sync.deploy.tracking import add_sync
+from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.core.deploy.count_stamp import CountStamp
+from configdb_sync.core.deploy.tracker import Deployments, DeploymentTracker, find_first_usable_id
+from configdb_sync.core.deploy.tracking import add_sync
+from configdb_sync.core.overrides.editor import WriteAccess
+from configdb_sync.core.overrides.progress import DeploymentSummary, KeyCheck
+from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.sync.observations import NodeObservation
+from configdb_sync.core.sync.run_options import Stage
 from configdb_sync.errors import ConfigDBSyncError
-from configdb_sync.findings.lifecycle import record_deletion, record_deployments, record_existence
-from configdb_sync.findings.store import FindingStore
-from configdb_sync.hiera.keys import KeyPath
-from configdb_sync.overrides.editor import WriteAccess
-from configdb_sync.overrides.progress import DeploymentSummary, KeyCheck
-from configdb_sync.overrides.storage import OverrideStorage
-from configdb_sync.plugin.fuel_settings import build_no_nailgun_error
-from configdb_sync.sync.observations import NodeObservation
-from configdb_sync.sync.run_options import Stage
+from configdb_sync.fuel.plugin.fuel_settings import build_no_nailgun_error
+from configdb_sync.operations.findings.lifecycle import record_deletion, record_deployments, record_existence
+from configdb_sync.operations.findings.store import FindingStore
 
 _LOG = logging.getLogger(__name__)
 

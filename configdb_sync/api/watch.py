@@ -18,26 +18,26 @@ from configdb_sync.api.runs import build_run_options, open_run
 from configdb_sync.api.session import Session
 from configdb_sync.api.sources import MCOLLECTIVE, find_last_source, get_provider, read_environment_ids
 from configdb_sync.api.tracking import is_deleted_in_fuel, refresh_deployments
-from configdb_sync.common.clock import generate_run_id
-from configdb_sync.common.exit_codes import ExitCode, get_exit_code
-from configdb_sync.deploy.health import HealthMonitor
-from configdb_sync.deploy.journal import RolloutJournal
-from configdb_sync.deploy.tracker import DeploymentTracker
+from configdb_sync.basics.common.clock import generate_run_id
+from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
+from configdb_sync.core.deploy.health import HealthMonitor
+from configdb_sync.core.deploy.journal import RolloutJournal
+from configdb_sync.core.deploy.tracker import DeploymentTracker
+from configdb_sync.core.overrides.view import OverrideView
+from configdb_sync.core.overrides.warnings import WarningKind
+from configdb_sync.core.sync.report import ProgressListener, Report
+from configdb_sync.core.sync.run import Run
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
-from configdb_sync.findings.detection import get_findings_exit_code
-from configdb_sync.findings.lifecycle import record_outages
-from configdb_sync.findings.model import Finding, FindingKind
-from configdb_sync.findings.notifications import update_notifications
-from configdb_sync.findings.store import FORGOTTEN, SKIPPED, FindingStore, WatchRound
-from configdb_sync.overrides.view import OverrideView
-from configdb_sync.overrides.warnings import WarningKind
-from configdb_sync.plugin.dashboard_link import get_page_url, update_link
-from configdb_sync.status.gauges import render_gauges
-from configdb_sync.store.database import Database
-from configdb_sync.store.runs import RunStore
-from configdb_sync.sync.report import ProgressListener, Report
-from configdb_sync.sync.run import Run
-from configdb_sync.watch.round import Watch, WatchLimits, WatchResult
+from configdb_sync.fuel.plugin.dashboard_link import get_page_url, update_link
+from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.runs import RunStore
+from configdb_sync.operations.findings.detection import get_findings_exit_code
+from configdb_sync.operations.findings.lifecycle import record_outages
+from configdb_sync.operations.findings.model import Finding, FindingKind
+from configdb_sync.operations.findings.notifications import update_notifications
+from configdb_sync.operations.findings.store import FORGOTTEN, SKIPPED, FindingStore, WatchRound
+from configdb_sync.operations.status.gauges import render_gauges
+from configdb_sync.operations.watch.round import Watch, WatchLimits, WatchResult
 
 _LOG = logging.getLogger(__name__)
 _DEFAULT_PARALLEL = 2

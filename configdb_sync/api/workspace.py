@@ -10,19 +10,19 @@ from typing import TYPE_CHECKING, Self
 from configdb_sync.api.arguments import Names, Selection, parse_selection
 from configdb_sync.api.environment import Environment
 from configdb_sync.api.session import Session, open_session
-from configdb_sync.common.clock import Clock
+from configdb_sync.basics.common.clock import Clock
+from configdb_sync.basics.settings import parsers
+from configdb_sync.basics.settings.loader import MAX_ENVIRONMENT_ID, check_setting_names
+from configdb_sync.core.inventory.nodes import is_node_id
 from configdb_sync.errors import SettingsError
-from configdb_sync.findings.store import FindingStore
-from configdb_sync.inventory.nodes import is_node_id
-from configdb_sync.settings import parsers
-from configdb_sync.settings.loader import MAX_ENVIRONMENT_ID, check_setting_names
-from configdb_sync.store.approvals import Approvals
-from configdb_sync.store.runs import RunStore
+from configdb_sync.infrastructure.store.approvals import Approvals
+from configdb_sync.infrastructure.store.runs import RunStore
+from configdb_sync.operations.findings.store import FindingStore
 
 if TYPE_CHECKING:
     from configdb_sync.api.history import History
     from configdb_sync.api.tenants import Tenants
-    from configdb_sync.status.representations import EnvironmentSummary
+    from configdb_sync.operations.status.representations import EnvironmentSummary
 
 
 class Workspace:
@@ -142,7 +142,7 @@ class Workspace:
         """Return the MCollective identities of the selected nodes. Node IDs and ``master`` need no environment."""
         from configdb_sync.api.node_selection import select_node_ids
         from configdb_sync.api.sources import MCOLLECTIVE
-        from configdb_sync.nailgun.model import MASTER_UID
+        from configdb_sync.fuel.nailgun.model import MASTER_UID
 
         names, roles = parse_selection(node, role)
         identities = tuple(name for name in names if name == MASTER_UID or is_node_id(name))

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from configdb_sync.common.jsonvalues import Json
-from configdb_sync.common.masking import is_secret_path
-from configdb_sync.configdb import typed
+from configdb_sync.basics.common.jsonvalues import Json
+from configdb_sync.basics.common.masking import is_secret_path
+from configdb_sync.basics.hiera.keys import KeyPath, format_key
+from configdb_sync.configdb.client import typed
+from configdb_sync.core.inventory.keys import parse_assignment
+from configdb_sync.core.overrides.validation import Untyped, unwrap_value
 from configdb_sync.errors import SettingsError
-from configdb_sync.hiera.keys import KeyPath, format_key
-from configdb_sync.inventory.keys import parse_assignment
-from configdb_sync.overrides.validation import Untyped, unwrap_value
 
 
 def parse_non_secret_assignment(assignment: str, secret_hint: str) -> tuple[KeyPath, Untyped]:

@@ -8,6 +8,11 @@ from typing import Any
 import click
 
 from configdb_sync.api.environment import Environment
+from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.basics.common.jsonvalues import Json
+from configdb_sync.basics.common.masking import is_secret_path
+from configdb_sync.basics.common.names import sanitize_line
+from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.cli.assignments import parse_non_secret_assignment, reject_secrets
 from configdb_sync.cli.help import EditGroup
 from configdb_sync.cli.options import (
@@ -25,14 +30,9 @@ from configdb_sync.cli.options import (
 from configdb_sync.cli.output import output_option, show_data, show_masking_note
 from configdb_sync.cli.override_options import dry_run_option
 from configdb_sync.cli.override_output import show_raw_change
-from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.common.jsonvalues import Json
-from configdb_sync.common.masking import is_secret_path
-from configdb_sync.common.names import sanitize_line
-from configdb_sync.configdb import typed
+from configdb_sync.configdb.client import typed
+from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.errors import SettingsError
-from configdb_sync.hiera.keys import KeyPath
-from configdb_sync.inventory.keys import parse_key
 
 _USE_FILE_HINT = "give the secret with --value-file FILE, or --value-file - for standard input"
 _MAX_VALUE_LENGTH = 60

@@ -10,6 +10,9 @@ from msgspec import Struct
 
 from configdb_sync.api import Batch, Environment, Report, RolloutListener, RolloutPlan, RolloutReport
 from configdb_sync.api.arguments import DEFAULT_BATCH_SIZE
+from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.basics.common.wording import format_count, format_node_ids
+from configdb_sync.basics.hiera.keys import KeyedOutput
 from configdb_sync.cli.help import command, replace_parameter_names_in_error
 from configdb_sync.cli.options import (
     PLAN_SETTINGS,
@@ -28,18 +31,15 @@ from configdb_sync.cli.output import (
     show_json_with_hints,
     show_notes,
 )
-from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.common.wording import format_count, format_node_ids
-from configdb_sync.deploy.report import TransactionResult
-from configdb_sync.deploy.text import (
+from configdb_sync.core.deploy.report import TransactionResult
+from configdb_sync.core.deploy.text import (
     format_batch,
     format_progress,
     render_rollout_plan,
     render_rollout_report,
 )
+from configdb_sync.core.sync.render.outputs import ProblemOutput
 from configdb_sync.errors import SettingsError
-from configdb_sync.hiera.keys import KeyedOutput
-from configdb_sync.sync.render.outputs import ProblemOutput
 
 
 class ChangedKeyOutput(KeyedOutput, frozen=True):

@@ -9,6 +9,12 @@ import msgspec
 
 from configdb_sync.api.session import Session
 from configdb_sync.api.workspace import Workspace
+from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.basics.common.jsonvalues import ABSENT, Json
+from configdb_sync.basics.common.names import sanitize_line
+from configdb_sync.basics.common.value_format import format_distinct_values, format_value
+from configdb_sync.basics.common.wording import format_count
+from configdb_sync.basics.hiera.keys import KeyedOutput, KeyPath, format_key
 from configdb_sync.cli.help import command, is_quiet, set_hint_environment
 from configdb_sync.cli.history_output import VERSION_DIFF_TABLE, VersionDiffOutput, show_version_diff
 from configdb_sync.cli.options import (
@@ -22,15 +28,9 @@ from configdb_sync.cli.options import (
 from configdb_sync.cli.output import show_lines, show_masking_note, show_notes
 from configdb_sync.cli.queries import QUERY_SETTINGS
 from configdb_sync.cli.tables import Table, TableOutput, format_table, table_options
-from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.common.jsonvalues import ABSENT, Json
-from configdb_sync.common.names import sanitize_line
-from configdb_sync.common.value_format import format_distinct_values, format_value
-from configdb_sync.common.wording import format_count
+from configdb_sync.core.queries.comparison import Difference
+from configdb_sync.core.queries.results import Comparison, KeyCounts
 from configdb_sync.errors import SettingsError
-from configdb_sync.hiera.keys import KeyedOutput, KeyPath, format_key
-from configdb_sync.queries.comparison import Difference
-from configdb_sync.queries.results import Comparison, KeyCounts
 
 _MAX_LINES_WITHOUT_SUMMARY = 40
 _MAX_SUMMARY_ROWS = 15

@@ -10,11 +10,11 @@ import msgspec
 
 from configdb_sync.api.doctor import DISCOVERY_TIMEOUT_SECONDS, HealthCheck, SettingInfo, list_settings, run_checks
 from configdb_sync.api.session import Session
+from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.cli.admin.services import SERVICE_DEFINITIONS
 from configdb_sync.cli.help import command, replace_parameter_names
 from configdb_sync.cli.options import SETTING_OPTIONS, env_option, selection_options, with_session
 from configdb_sync.cli.output import output_option, show_json_with_hints, show_message
-from configdb_sync.common.exit_codes import ExitCode
 
 _RESULT_LABELS = {"ok": "ok", "failed": "FAIL", "skipped": "-"}
 _VALUE_INDENT = " " * 24

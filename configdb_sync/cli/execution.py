@@ -15,17 +15,16 @@ import click
 
 from configdb_sync.api.environment import Environment, Side
 from configdb_sync.api.runs import SyncJob
+from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
+from configdb_sync.basics.common.hints import add_environment
+from configdb_sync.basics.common.private_files import write_file_atomically
 from configdb_sync.cli.help import add_options_to_suggestions, replace_parameter_names_in_error
 from configdb_sync.cli.output import create_progress, format_json, show_escaped_lines
-from configdb_sync.common.exit_codes import ExitCode, get_exit_code
-from configdb_sync.common.hints import add_environment
-from configdb_sync.common.private_files import write_file_atomically
-from configdb_sync.errors import ConfigDBSyncError, SettingsError
-from configdb_sync.sync.plan import Plan
-from configdb_sync.sync.render.formats import build_output, detect_format, render_result
-from configdb_sync.sync.report import Report
-from configdb_sync.sync.run_options import Stage
-from configdb_sync.sync.stages import (
+from configdb_sync.core.sync.plan import Plan
+from configdb_sync.core.sync.render.formats import build_output, detect_format, render_result
+from configdb_sync.core.sync.report import Report
+from configdb_sync.core.sync.run_options import Stage
+from configdb_sync.core.sync.stages import (
     DEFAULT_POLICY,
     FailureKind,
     FailurePolicy,
@@ -34,6 +33,7 @@ from configdb_sync.sync.stages import (
     format_stage_error,
     format_stage_log,
 )
+from configdb_sync.errors import ConfigDBSyncError, SettingsError
 
 CLEANUP_TIMEOUT_SECONDS = 1.0
 

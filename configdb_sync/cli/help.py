@@ -15,8 +15,8 @@ from typing import Any, TypeAlias, TypeGuard
 import click
 from click.shell_completion import CompletionItem
 
-from configdb_sync.common.hints import SUGGESTED_COMMAND, add_environment
-from configdb_sync.common.names import find_similar_names
+from configdb_sync.basics.common.hints import SUGGESTED_COMMAND, add_environment
+from configdb_sync.basics.common.names import find_similar_names
 from configdb_sync.errors import ConfigDBSyncError
 
 CommandTable: TypeAlias = Mapping[str, Mapping[str, tuple[str, str]]]

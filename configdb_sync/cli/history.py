@@ -11,6 +11,7 @@ from configdb_sync.api.environment import Environment
 from configdb_sync.api.history import DocumentHistory, History
 from configdb_sync.api.session import Session
 from configdb_sync.api.workspace import Workspace
+from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.cli.help import CommandGroup
 from configdb_sync.cli.history_output import (
     ENTRY_TABLE,
@@ -45,7 +46,6 @@ from configdb_sync.cli.override_options import (
 )
 from configdb_sync.cli.override_output import show_change_and_sync, show_raw_change
 from configdb_sync.cli.tables import TableOutput, table_options
-from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.errors import SettingsError
 
 

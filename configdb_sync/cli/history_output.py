@@ -10,23 +10,23 @@ import click
 import msgspec
 
 from configdb_sync.api import RunNode, StoredRun
+from configdb_sync.basics.common.hints import add_environment
+from configdb_sync.basics.common.names import format_level_path, format_names, sanitize_line
+from configdb_sync.basics.common.wording import format_count, format_problems
+from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.cli.help import set_hint_environment
 from configdb_sync.cli.output import DATA_FORMATS, show_escaped_lines, show_json, show_lines, show_message
 from configdb_sync.cli.override_output import format_assignment, format_rule_author
 from configdb_sync.cli.tables import Table, TableOutput
-from configdb_sync.common.hints import add_environment
-from configdb_sync.common.names import format_level_path, format_names, sanitize_line
-from configdb_sync.common.wording import format_count, format_problems
-from configdb_sync.configdb.model import DocumentAddress, DocumentVersion
+from configdb_sync.configdb.client.model import DocumentAddress, DocumentVersion
+from configdb_sync.core.history.entries import ChangeDetails, ChangeEntry, Log, RunDetails
+from configdb_sync.core.history.versions import VersionDiff
+from configdb_sync.core.overrides.expiry import format_time
+from configdb_sync.core.overrides.rules import Change, Rule
+from configdb_sync.core.sync.diff import LeafChange
+from configdb_sync.core.sync.render.outputs import LeafChangeOutput, ReportOutput, convert_leaf_change
+from configdb_sync.core.sync.render.plan_lines import format_leaf_change
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
-from configdb_sync.hiera.keys import KeyPath, format_key
-from configdb_sync.history.entries import ChangeDetails, ChangeEntry, Log, RunDetails
-from configdb_sync.history.versions import VersionDiff
-from configdb_sync.overrides.expiry import format_time
-from configdb_sync.overrides.rules import Change, Rule
-from configdb_sync.sync.diff import LeafChange
-from configdb_sync.sync.render.outputs import LeafChangeOutput, ReportOutput, convert_leaf_change
-from configdb_sync.sync.render.plan_lines import format_leaf_change
 
 SHORT_RUN_ID_LENGTH = 12
 

@@ -10,12 +10,12 @@ from typing import Any
 
 import click
 
+from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
+from configdb_sync.basics.common.jsonvalues import is_valid_unicode
+from configdb_sync.basics.common.names import sanitize_line
+from configdb_sync.basics.common.package import __version__
 from configdb_sync.cli import output, shell
 from configdb_sync.cli.help import SETTINGS_REFERENCE, CommandTable, LazyGroup
-from configdb_sync.common.exit_codes import ExitCode, get_exit_code
-from configdb_sync.common.jsonvalues import is_valid_unicode
-from configdb_sync.common.names import sanitize_line
-from configdb_sync.common.package import __version__
 from configdb_sync.errors import ConfigDBSyncError
 
 COMMANDS: CommandTable = {

@@ -13,6 +13,10 @@ import msgspec
 
 from configdb_sync.api.environment import Environment
 from configdb_sync.api.nodes import KnownNode
+from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.basics.common.names import Note, format_level_path, format_names, sanitize_line
+from configdb_sync.basics.common.wording import format_count, format_problems
+from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.cli import execution
 from configdb_sync.cli.help import CommandGroup, replace_parameter_names
 from configdb_sync.cli.options import (
@@ -40,14 +44,10 @@ from configdb_sync.cli.output import (
 from configdb_sync.cli.override_options import dry_run_option
 from configdb_sync.cli.override_output import format_override_status, format_rule_change, show_errors_or_next_step
 from configdb_sync.cli.tables import Table, TableOutput, table_options
-from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.common.names import Note, format_level_path, format_names, sanitize_line
-from configdb_sync.common.wording import format_count, format_problems
-from configdb_sync.hiera.keys import KeyPath, format_key
-from configdb_sync.overrides.results import OverrideOutput
-from configdb_sync.sync.forget import ForgetResult, RemovedNode
-from configdb_sync.sync.render.outputs import ProblemOutput
-from configdb_sync.sync.report import get_plan_exit_code
+from configdb_sync.core.overrides.results import OverrideOutput
+from configdb_sync.core.sync.forget import ForgetResult, RemovedNode
+from configdb_sync.core.sync.render.outputs import ProblemOutput
+from configdb_sync.core.sync.report import get_plan_exit_code
 
 _CHANGE_SETTINGS = (*CONNECTION_SETTINGS, "tenant", "wait")
 

@@ -14,12 +14,12 @@ import click
 
 from configdb_sync.api.session import Session, open_session
 from configdb_sync.api.workspace import Workspace
+from configdb_sync.basics.common.private_files import read_text_file
+from configdb_sync.basics.settings.loader import FAILURE_POLICY_CHOICES, MAX_ENVIRONMENT_ID, Settings
+from configdb_sync.basics.settings.parsers import format_setting
 from configdb_sync.cli.help import GENERAL_HEADING, TARGET_HEADING, GroupedOption, set_hint_environment
 from configdb_sync.cli.output import set_log_run_id
-from configdb_sync.common.private_files import read_text_file
 from configdb_sync.errors import SettingsError
-from configdb_sync.settings.loader import FAILURE_POLICY_CHOICES, MAX_ENVIRONMENT_ID, Settings
-from configdb_sync.settings.parsers import format_setting
 
 F = TypeVar("F", bound=Callable[..., Any])
 

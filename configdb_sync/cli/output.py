@@ -23,18 +23,18 @@ from typing import TYPE_CHECKING, Any, Self, TextIO, TypeVar
 import click
 import msgspec
 
+from configdb_sync.basics.common.clock import SystemClock
+from configdb_sync.basics.common.hints import add_environment_to_fields
+from configdb_sync.basics.common.jsonvalues import OUTPUT_VERSION
+from configdb_sync.basics.common.masking import contains_mask
+from configdb_sync.basics.common.names import Note, sanitize_line
+from configdb_sync.basics.common.private_files import write_file_atomically
 from configdb_sync.cli.help import add_options_to_suggestions, is_quiet
-from configdb_sync.common.clock import SystemClock
-from configdb_sync.common.hints import add_environment_to_fields
-from configdb_sync.common.jsonvalues import OUTPUT_VERSION
-from configdb_sync.common.masking import contains_mask
-from configdb_sync.common.names import Note, sanitize_line
-from configdb_sync.common.private_files import write_file_atomically
-from configdb_sync.configdb import typed
+from configdb_sync.configdb.client import typed
 from configdb_sync.errors import SettingsError
 
 if TYPE_CHECKING:
-    from configdb_sync.sync.report import ProgressListener
+    from configdb_sync.core.sync.report import ProgressListener
 
 F = TypeVar("F", bound=Callable[..., Any])
 

@@ -12,6 +12,12 @@ import click
 import msgspec
 
 from configdb_sync.api.environment import Environment
+from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.basics.common.jsonvalues import ABSENT
+from configdb_sync.basics.common.names import format_names
+from configdb_sync.basics.common.value_format import format_value
+from configdb_sync.basics.common.wording import format_node_ids
+from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.cli.assignments import parse_non_secret_assignment
 from configdb_sync.cli.help import EditGroup
 from configdb_sync.cli.options import (
@@ -38,18 +44,12 @@ from configdb_sync.cli.override_options import (
 )
 from configdb_sync.cli.override_output import format_override_status, show_change_and_sync, show_rule_change
 from configdb_sync.cli.tables import Table, TableOutput, table_options
-from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.common.jsonvalues import ABSENT
-from configdb_sync.common.names import format_names
-from configdb_sync.common.value_format import format_value
-from configdb_sync.common.wording import format_node_ids
+from configdb_sync.core.inventory.keys import parse_assignment
+from configdb_sync.core.overrides.results import ChangeResult, OverrideOutput
+from configdb_sync.core.overrides.states import DeploymentState
+from configdb_sync.core.overrides.validation import Secret
+from configdb_sync.core.overrides.warnings import CHANGED_LIST_HINT
 from configdb_sync.errors import SettingsError
-from configdb_sync.hiera.keys import KeyPath, format_key
-from configdb_sync.inventory.keys import parse_assignment
-from configdb_sync.overrides.results import ChangeResult, OverrideOutput
-from configdb_sync.overrides.states import DeploymentState
-from configdb_sync.overrides.validation import Secret
-from configdb_sync.overrides.warnings import CHANGED_LIST_HINT
 
 _USE_FILE_HINT = "use --from-file KEY=FILE, or --from-file KEY=- for standard input"
 

@@ -12,6 +12,10 @@ import msgspec
 
 from configdb_sync.api.environment import Environment
 from configdb_sync.api.override_file import check_overrides_file
+from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.basics.common.names import format_names
+from configdb_sync.basics.common.wording import format_count
+from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.cli.help import DocumentedCommand
 from configdb_sync.cli.options import (
     file_option,
@@ -39,15 +43,11 @@ from configdb_sync.cli.override_options import (
     new_node_option,
 )
 from configdb_sync.cli.override_output import show_rule_change
-from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.common.names import format_names
-from configdb_sync.common.wording import format_count
+from configdb_sync.core.overrides.file import OverridesFile, parse_file
+from configdb_sync.core.overrides.file_edit import describe_manager
+from configdb_sync.core.overrides.results import ApplyResult, OverrideOutput
+from configdb_sync.core.overrides.rules import Rule
 from configdb_sync.errors import SettingsError
-from configdb_sync.hiera.keys import KeyPath, format_key
-from configdb_sync.overrides.file import OverridesFile, parse_file
-from configdb_sync.overrides.file_edit import describe_manager
-from configdb_sync.overrides.results import ApplyResult, OverrideOutput
-from configdb_sync.overrides.rules import Rule
 
 
 class ApplyOutput(msgspec.Struct):

@@ -7,22 +7,22 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from configdb_sync.api.environment import Environment
+from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent
+from configdb_sync.basics.common.masking import Masker
+from configdb_sync.basics.common.names import Note, format_names, sanitize_line
+from configdb_sync.basics.common.value_format import format_distinct_values, format_value
+from configdb_sync.basics.common.wording import format_count, format_node_ids, format_problems
+from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.cli.help import replace_parameter_names
 from configdb_sync.cli.output import show_error, show_escaped_lines, show_message, show_notes
-from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.common.jsonvalues import ABSENT, JsonOrAbsent
-from configdb_sync.common.masking import Masker
-from configdb_sync.common.names import Note, format_names, sanitize_line
-from configdb_sync.common.value_format import format_distinct_values, format_value
-from configdb_sync.common.wording import format_count, format_node_ids, format_problems
-from configdb_sync.hiera.keys import format_key
-from configdb_sync.overrides.expiry import format_time
-from configdb_sync.overrides.node_data import RawOverride
-from configdb_sync.overrides.raw_documents import RawResult
-from configdb_sync.overrides.results import ChangeResult, OverrideStatus, RemovedOverride, ValueChange
-from configdb_sync.overrides.rules import Rule, Scope
-from configdb_sync.overrides.states import NodeState, State
-from configdb_sync.overrides.warnings import WarningKind
+from configdb_sync.core.overrides.expiry import format_time
+from configdb_sync.core.overrides.node_data import RawOverride
+from configdb_sync.core.overrides.raw_documents import RawResult
+from configdb_sync.core.overrides.results import ChangeResult, OverrideStatus, RemovedOverride, ValueChange
+from configdb_sync.core.overrides.rules import Rule, Scope
+from configdb_sync.core.overrides.states import NodeState, State
+from configdb_sync.core.overrides.warnings import WarningKind
 
 _MAX_VALUE_CHANGES = 20
 _WARNINGS_OF_SYNC = (WarningKind.BLOCKED, WarningKind.SHADOWED, WarningKind.MAYBE_SHADOWED, WarningKind.GLOBALS_INPUT)

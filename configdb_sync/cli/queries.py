@@ -11,6 +11,12 @@ import click
 import msgspec
 
 from configdb_sync.api.environment import Environment
+from configdb_sync.basics.common.jsonvalues import Json
+from configdb_sync.basics.common.names import format_level_path, sanitize_line
+from configdb_sync.basics.common.value_format import format_value
+from configdb_sync.basics.hiera.keys import KeyedOutput, KeyPath, format_key
+from configdb_sync.basics.hiera.lookup import MergeStrategy
+from configdb_sync.basics.hiera.option_files import FILE_NAMES
 from configdb_sync.cli.help import command
 from configdb_sync.cli.options import (
     CONNECTION_SETTINGS,
@@ -33,18 +39,12 @@ from configdb_sync.cli.output import (
     show_notes,
 )
 from configdb_sync.cli.tables import Table, TableOutput, table_options
-from configdb_sync.common.jsonvalues import Json
-from configdb_sync.common.names import format_level_path, sanitize_line
-from configdb_sync.common.value_format import format_value
-from configdb_sync.configdb import typed
+from configdb_sync.configdb.client import typed
+from configdb_sync.core.inventory.keys import guess_option_key, parse_key
+from configdb_sync.core.queries.explanation import ExplainedOption, Explanation, OtherResult
+from configdb_sync.core.queries.search import KeyMatch
+from configdb_sync.core.queries.stored_keys import StoredKey
 from configdb_sync.errors import SettingsError
-from configdb_sync.hiera.keys import KeyedOutput, KeyPath, format_key
-from configdb_sync.hiera.lookup import MergeStrategy
-from configdb_sync.hiera.option_files import FILE_NAMES
-from configdb_sync.inventory.keys import guess_option_key, parse_key
-from configdb_sync.queries.explanation import ExplainedOption, Explanation, OtherResult
-from configdb_sync.queries.search import KeyMatch
-from configdb_sync.queries.stored_keys import StoredKey
 
 QUERY_SETTINGS = (*CONNECTION_SETTINGS, "data_sources", "levels", "parallel")
 _MAX_LISTED_NODES = 3

@@ -13,6 +13,8 @@ from configdb_sync.api import APPROVAL_LIFETIME_RUNS
 from configdb_sync.api.environment import Environment, Side
 from configdb_sync.api.session import Session
 from configdb_sync.api.workspace import Workspace
+from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.basics.common.wording import format_count
 from configdb_sync.cli import execution
 from configdb_sync.cli.execution import ResultWriter, StageTask
 from configdb_sync.cli.help import command
@@ -25,12 +27,10 @@ from configdb_sync.cli.options import (
     with_session,
 )
 from configdb_sync.cli.output import create_progress, output_option, show_message, show_note
-from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.common.wording import format_count
+from configdb_sync.core.sync.render.outputs import PlanOutput, ReportOutput
+from configdb_sync.core.sync.report import get_plan_exit_code
+from configdb_sync.core.sync.run_options import Stage
 from configdb_sync.errors import SettingsError
-from configdb_sync.sync.render.outputs import PlanOutput, ReportOutput
-from configdb_sync.sync.report import get_plan_exit_code
-from configdb_sync.sync.run_options import Stage
 
 _FORMATS = ("text", "json", "markdown")
 _report_option = file_option("--report", text="Also write the result to FILE, which must end in .json, .md or .txt.")

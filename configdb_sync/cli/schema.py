@@ -14,9 +14,9 @@ from typing import Any
 import click
 import msgspec
 
+from configdb_sync.basics.common.jsonvalues import OUTPUT_VERSION
 from configdb_sync.cli.main import cli
 from configdb_sync.cli.output import FormatOption
-from configdb_sync.common.jsonvalues import OUTPUT_VERSION
 
 
 def build_schema() -> dict[str, Any]:

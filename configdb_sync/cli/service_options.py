@@ -11,10 +11,10 @@ from click.core import ParameterSource
 
 from configdb_sync.api.session import Session
 from configdb_sync.api.systemd import ServiceDefinition, StartupCheck
+from configdb_sync.basics.settings import parsers
+from configdb_sync.basics.settings.loader import ENABLED_KEY, PARSERS
 from configdb_sync.cli.options import F
 from configdb_sync.errors import SettingsError
-from configdb_sync.settings import parsers
-from configdb_sync.settings.loader import ENABLED_KEY, PARSERS
 
 _EXCLUDED_PARAMETERS = frozenset(
     {*PARSERS, "settings_file", "help", "quiet", "debug", "service", "environments", "last", "output_format", "columns"}

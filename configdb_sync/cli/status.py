@@ -11,17 +11,17 @@ import msgspec
 
 from configdb_sync.api.session import Session
 from configdb_sync.api.status import export_status
+from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.basics.common.hints import add_environment
+from configdb_sync.basics.common.names import format_names
+from configdb_sync.basics.common.wording import format_node_ids
 from configdb_sync.cli.help import command
 from configdb_sync.cli.history_output import SHORT_RUN_ID_LENGTH
 from configdb_sync.cli.options import CONNECTION_SETTINGS, READER_SETTINGS, env_option, file_option, with_session
 from configdb_sync.cli.output import show_note, show_notes, write_output_file
 from configdb_sync.cli.tables import Table, TableOutput, table_options
-from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.common.hints import add_environment
-from configdb_sync.common.names import format_names
-from configdb_sync.common.wording import format_node_ids
-from configdb_sync.status.export import StatusExport
-from configdb_sync.status.representations import EnvironmentStatus, EnvironmentSummary
+from configdb_sync.operations.status.export import StatusExport
+from configdb_sync.operations.status.representations import EnvironmentStatus, EnvironmentSummary
 
 
 class StatusOutput(msgspec.Struct):

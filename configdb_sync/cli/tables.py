@@ -15,6 +15,9 @@ from typing import Any
 import click
 import msgspec
 
+from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent, dumps
+from configdb_sync.basics.common.names import sanitize_line
+from configdb_sync.basics.hiera.keys import KeyedOutput, format_key
 from configdb_sync.cli.output import (
     DATA_FORMATS,
     F,
@@ -24,10 +27,7 @@ from configdb_sync.cli.output import (
     show_json,
     show_message,
 )
-from configdb_sync.common.jsonvalues import ABSENT, JsonOrAbsent, dumps
-from configdb_sync.common.names import sanitize_line
 from configdb_sync.errors import SettingsError
-from configdb_sync.hiera.keys import KeyedOutput, format_key
 
 _COLUMN_GAP = "  "
 _ORDINARY_ID_LENGTH = 32

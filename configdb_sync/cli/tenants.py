@@ -20,16 +20,16 @@ from configdb_sync.api.tenant_operations import (
     summarize_usage,
     validate_policy_file,
 )
+from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.basics.common.names import sanitize_line
+from configdb_sync.basics.common.wording import format_count
+from configdb_sync.basics.settings.loader import MAX_ENVIRONMENT_ID
 from configdb_sync.cli.help import CommandGroup
 from configdb_sync.cli.options import CONNECTION_SETTINGS, FiniteRange, target_option, with_session
 from configdb_sync.cli.output import F, output_option, show_error, show_json, show_message
 from configdb_sync.cli.tables import Table, TableOutput, table_options
-from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.common.names import sanitize_line
-from configdb_sync.common.wording import format_count
+from configdb_sync.core.overrides.expiry import format_time
 from configdb_sync.errors import ConfigDBError
-from configdb_sync.overrides.expiry import format_time
-from configdb_sync.settings.loader import MAX_ENVIRONMENT_ID
 from configdb_sync.tenants.results import (
     DEFAULT_RETENTION_DAYS,
     OutboxResult,

@@ -16,6 +16,10 @@ import msgspec
 from configdb_sync.api import SKIPPED, StoredFinding
 from configdb_sync.api.session import Session
 from configdb_sync.api.watch import EnvironmentCheck, Watcher, WatchReport
+from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.basics.common.hints import add_environment
+from configdb_sync.basics.common.names import format_names, sanitize_line
+from configdb_sync.basics.common.wording import format_count, group_by_line
 from configdb_sync.cli.help import (
     command,
     is_quiet,
@@ -27,13 +31,9 @@ from configdb_sync.cli.options import PLAN_SETTINGS, env_option, file_option, ta
 from configdb_sync.cli.output import create_progress, set_log_run_id, show_error, show_lines, write_output_file
 from configdb_sync.cli.service_options import with_service_options
 from configdb_sync.cli.tables import Table, TableOutput, table_options
-from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.common.hints import add_environment
-from configdb_sync.common.names import format_names, sanitize_line
-from configdb_sync.common.wording import format_count, group_by_line
+from configdb_sync.core.overrides.expiry import format_time, parse_duration
 from configdb_sync.errors import identify_cause
-from configdb_sync.overrides.expiry import format_time, parse_duration
-from configdb_sync.watch.round import WatchLimits
+from configdb_sync.operations.watch.round import WatchLimits
 
 
 class FindingRow(StoredFinding, frozen=True, kw_only=True):

@@ -9,10 +9,30 @@ from functools import cached_property
 from http import HTTPStatus
 from wsgiref.types import StartResponse, WSGIEnvironment
 
-from configdb_sync.common.clock import generate_request_id
+from configdb_sync.basics.common.clock import generate_request_id
 from configdb_sync.errors import ConfigDBSyncError
-from configdb_sync.policy.enforcer import Policy
-from configdb_sync.policy.rules import OPERATOR_RULE
+from configdb_sync.infrastructure.policy.enforcer import Policy
+from configdb_sync.infrastructure.policy.rules import OPERATOR_RULE
+from configdb_sync.infrastructure.web.access import ANONYMOUS, Access, Caller, TokenBuckets, build_forbidden_error
+from configdb_sync.infrastructure.web.errors import (
+    INTERNAL_ERROR_MESSAGE,
+    MAX_METHOD_LENGTH,
+    HTTPError,
+    build_method_error,
+    describe_with_causes,
+    http_error,
+)
+from configdb_sync.infrastructure.web.requests import (
+    REPEATED_CALL_KEY,
+    Preconditions,
+    RequestTarget,
+    get_client_address,
+    get_target,
+    parse_query,
+    read_preconditions,
+)
+from configdb_sync.infrastructure.web.responses import ApiResponse
+from configdb_sync.infrastructure.web.service import CURRENT_REQUEST, LoggedRequest
 from configdb_sync.tenant_service.context import ServiceContext
 from configdb_sync.tenant_service.errors import NOT_FOUND_MESSAGE, translate_error
 from configdb_sync.tenant_service.messages import respond
@@ -25,26 +45,6 @@ from configdb_sync.tenants import usage
 from configdb_sync.tenants.errors import ResourceMovedError
 from configdb_sync.tenants.representations import format_microseconds
 from configdb_sync.tenants.rows import MICROSECONDS_PER_SECOND, read_microseconds
-from configdb_sync.web.access import ANONYMOUS, Access, Caller, TokenBuckets, build_forbidden_error
-from configdb_sync.web.errors import (
-    INTERNAL_ERROR_MESSAGE,
-    MAX_METHOD_LENGTH,
-    HTTPError,
-    build_method_error,
-    describe_with_causes,
-    http_error,
-)
-from configdb_sync.web.requests import (
-    REPEATED_CALL_KEY,
-    Preconditions,
-    RequestTarget,
-    get_client_address,
-    get_target,
-    parse_query,
-    read_preconditions,
-)
-from configdb_sync.web.responses import ApiResponse
-from configdb_sync.web.service import CURRENT_REQUEST, LoggedRequest
 
 log = logging.getLogger(__name__)
 

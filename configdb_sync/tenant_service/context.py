@@ -7,9 +7,12 @@ from dataclasses import dataclass, field
 from typing import Protocol
 
 from configdb_sync.api.service import ServiceApi
-from configdb_sync.common.clock import Clock, SystemClock
-from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.status.history import StatusHistory
+from configdb_sync.basics.common.clock import Clock, SystemClock
+from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.infrastructure.web.access import Caller
+from configdb_sync.infrastructure.web.requests import Environ
+from configdb_sync.infrastructure.web.responses import ApiResponse
+from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.tenant_service.metrics import RequestMetrics
 from configdb_sync.tenants.outbox_worker import OutboxWorker
 from configdb_sync.tenants.parameters import PageLimits
@@ -18,9 +21,6 @@ from configdb_sync.tenants.registry import Registry
 from configdb_sync.tenants.results import DEFAULT_RETENTION_DAYS
 from configdb_sync.tenants.rows import MICROSECONDS_PER_DAY
 from configdb_sync.tenants.status_chain import DriverChain
-from configdb_sync.web.access import Caller
-from configdb_sync.web.requests import Environ
-from configdb_sync.web.responses import ApiResponse
 
 
 @dataclass(frozen=True)

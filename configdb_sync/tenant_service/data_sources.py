@@ -9,9 +9,12 @@ from __future__ import annotations
 import msgspec
 
 from configdb_sync.api.service import ServiceApi
-from configdb_sync.common.jsonvalues import Document, hash_document
-from configdb_sync.configdb.model import DocumentAddress
+from configdb_sync.basics.common.jsonvalues import Document, hash_document
+from configdb_sync.configdb.client.model import DocumentAddress
 from configdb_sync.errors import UnavailableError, UnknownNameError
+from configdb_sync.infrastructure.web.errors import http_error
+from configdb_sync.infrastructure.web.requests import compute_etag
+from configdb_sync.infrastructure.web.responses import ApiResponse
 from configdb_sync.tenant_service.handlers import build_request_change_info, refresh_status
 from configdb_sync.tenant_service.messages import encode_body, read_json, respond, respond_conditionally
 from configdb_sync.tenant_service.parameters import LevelQuery
@@ -28,9 +31,6 @@ from configdb_sync.tenants.parameters import DataSourceQuery, Query, parse_level
 from configdb_sync.tenants.queries import build_document_address
 from configdb_sync.tenants.representations import build_data_source_view
 from configdb_sync.tenants.rows import Resource
-from configdb_sync.web.errors import http_error
-from configdb_sync.web.requests import compute_etag
-from configdb_sync.web.responses import ApiResponse
 
 
 def list_nodes(request: Request[Query]) -> ApiResponse:

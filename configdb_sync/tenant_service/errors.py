@@ -5,11 +5,11 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from configdb_sync import errors
-from configdb_sync.inventory.nodes import UnknownNodeError
-from configdb_sync.overrides.rules import DamagedRulesError
-from configdb_sync.status.errors import StatusNotFoundError
+from configdb_sync.core.inventory.nodes import UnknownNodeError
+from configdb_sync.core.overrides.rules import DamagedRulesError
+from configdb_sync.infrastructure.web.errors import HTTPError, http_error
+from configdb_sync.operations.status.errors import StatusNotFoundError
 from configdb_sync.tenants import errors as tenant_errors
-from configdb_sync.web.errors import HTTPError, http_error
 
 NOT_FOUND_MESSAGE = "there is no resource at this URL"
 

@@ -12,7 +12,10 @@ import sqlalchemy as sa
 from msgspec import UNSET
 
 from configdb_sync.errors import ConfigDBSyncError, UnavailableError
-from configdb_sync.status.gauges import render_gauges
+from configdb_sync.infrastructure.web.errors import http_error, quote_value
+from configdb_sync.infrastructure.web.requests import Preconditions, compute_body_etag
+from configdb_sync.infrastructure.web.responses import METRICS_CONTENT_TYPE, ApiResponse
+from configdb_sync.operations.status.gauges import render_gauges
 from configdb_sync.tenant_service import move_xml, representations
 from configdb_sync.tenant_service.messages import (
     encode_body,
@@ -39,9 +42,6 @@ from configdb_sync.tenants.parameters import NumberedPageQuery, PageQuery, Query
 from configdb_sync.tenants.rows import ChangeInfo, Tenant, read_microseconds
 from configdb_sync.tenants.status import format_status
 from configdb_sync.tenants.urls import build_url
-from configdb_sync.web.errors import http_error, quote_value
-from configdb_sync.web.requests import Preconditions, compute_body_etag
-from configdb_sync.web.responses import METRICS_CONTENT_TYPE, ApiResponse
 
 _STATUS_FIELDS = frozenset({"status", "status_details"})
 _NO_STORE = ("Cache-Control", "no-store, no-transform")

@@ -9,11 +9,11 @@ import msgspec
 from werkzeug.datastructures import MIMEAccept
 from werkzeug.http import parse_accept_header
 
-from configdb_sync.common import jsonvalues
+from configdb_sync.basics.common import jsonvalues
+from configdb_sync.infrastructure.web import requests
+from configdb_sync.infrastructure.web.errors import http_error
+from configdb_sync.infrastructure.web.responses import ApiResponse, HeaderLines, encode_json_body
 from configdb_sync.tenant_service.routing import Request
-from configdb_sync.web import requests
-from configdb_sync.web.errors import http_error
-from configdb_sync.web.responses import ApiResponse, HeaderLines, encode_json_body
 
 MAX_UNEXPECTED_BODY_BYTES = 1024 * 1024
 """How much of a body is read in order to tell the client that the route takes none."""

@@ -14,12 +14,12 @@ from typing import Annotated, Any, Literal
 import msgspec
 from msgspec import Meta
 
-from configdb_sync.common.names import MAX_NAME_LENGTH
-from configdb_sync.common.package import __version__
+from configdb_sync.basics.common.names import MAX_NAME_LENGTH
+from configdb_sync.basics.common.package import __version__
+from configdb_sync.infrastructure.web.responses import ApiResponse, json_response
 from configdb_sync.tenant_service.representations import ErrorBody
 from configdb_sync.tenant_service.routing import ENVIRONMENT_PATTERN, Request, Route, Router
 from configdb_sync.tenants.parameters import TENANT_ID_RULES, Query, TenantId
-from configdb_sync.web.responses import ApiResponse, json_response
 
 JsonObject = dict[str, Any]
 

@@ -13,7 +13,8 @@ from typing import Annotated, Literal, TypeVar
 import msgspec
 from msgspec import Meta
 
-from configdb_sync.hiera.lookup import MergeStrategy
+from configdb_sync.basics.hiera.lookup import MergeStrategy
+from configdb_sync.infrastructure.web.errors import http_error
 from configdb_sync.tenants.parameters import (
     Level,
     Limit,
@@ -23,7 +24,6 @@ from configdb_sync.tenants.parameters import (
     TenantId,
     Text,
 )
-from configdb_sync.web.errors import http_error
 
 ResourceMarker = Annotated[
     str,

@@ -8,16 +8,16 @@ from dataclasses import dataclass, field
 
 from oslo_policy.policy import DocumentedRuleDefault, Operation, RuleDefault
 
-from configdb_sync.configdb_server import routes as configdb_routes
-from configdb_sync.policy.rules import build_default_rules
+from configdb_sync.configdb.server import routes as configdb_routes
+from configdb_sync.infrastructure.policy.rules import build_default_rules
+from configdb_sync.infrastructure.web.access import Caller, check_token
+from configdb_sync.infrastructure.web.errors import http_error
+from configdb_sync.infrastructure.web.requests import Environ
 from configdb_sync.tenant_service.routes import ROUTES
 from configdb_sync.tenants.errors import InvalidNameError
 from configdb_sync.tenants.paths import ResourcePath, validate_tenant_id
 from configdb_sync.tenants.registry import Registry
 from configdb_sync.tenants.tokens import derive_token
-from configdb_sync.web.access import Caller, check_token
-from configdb_sync.web.errors import http_error
-from configdb_sync.web.requests import Environ
 
 
 def _iter_guarded_operations() -> Iterator[tuple[str | None, Operation]]:

@@ -8,7 +8,9 @@ from wsgiref.handlers import format_date_time
 import msgspec
 from msgspec import UNSET, Meta, UnsetType
 
-from configdb_sync.common.names import percent_encode
+from configdb_sync.basics.common.names import percent_encode
+from configdb_sync.infrastructure.web.requests import compute_etag
+from configdb_sync.infrastructure.web.responses import HeaderLines
 from configdb_sync.tenants import lifecycle
 from configdb_sync.tenants.moves import MovePreview, MoveSummary
 from configdb_sync.tenants.parameters import TenantId
@@ -28,8 +30,6 @@ from configdb_sync.tenants.representations import (
 from configdb_sync.tenants.rows import MICROSECONDS_PER_SECOND, EnvironmentHolding, Resource, Tenant
 from configdb_sync.tenants.status import StatusName, format_status
 from configdb_sync.tenants.urls import API_ROOT, build_next_url, build_url
-from configdb_sync.web.requests import compute_etag
-from configdb_sync.web.responses import HeaderLines
 
 _WITHOUT_NUL = r"^[^\u0000]*$"
 

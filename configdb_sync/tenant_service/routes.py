@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from configdb_sync.status import representations as views
-from configdb_sync.status.parameters import (
+from configdb_sync.operations.status import representations as views
+from configdb_sync.operations.status.parameters import (
     DocumentQuery,
     FindQuery,
     LookupQuery,

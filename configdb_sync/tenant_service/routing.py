@@ -9,6 +9,10 @@ from typing import Any, Generic
 from werkzeug.exceptions import NotFound
 from werkzeug.routing import BaseConverter, Map, Rule, ValidationError
 
+from configdb_sync.infrastructure.web.access import Caller
+from configdb_sync.infrastructure.web.errors import http_error
+from configdb_sync.infrastructure.web.requests import Environ, Preconditions
+from configdb_sync.infrastructure.web.responses import ApiResponse
 from configdb_sync.tenant_service.context import ServiceContext
 from configdb_sync.tenant_service.errors import NOT_FOUND_MESSAGE
 from configdb_sync.tenant_service.parameters import QueryT
@@ -16,10 +20,6 @@ from configdb_sync.tenants import paths
 from configdb_sync.tenants.parameters import Query
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.urls import quote_path
-from configdb_sync.web.access import Caller
-from configdb_sync.web.errors import http_error
-from configdb_sync.web.requests import Environ, Preconditions
-from configdb_sync.web.responses import ApiResponse
 
 ENVIRONMENT_PATTERN = "0|[1-9][0-9]{0,18}"
 _MAX_ENVIRONMENT_ID = 2**63 - 1

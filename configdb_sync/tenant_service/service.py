@@ -9,13 +9,15 @@ from pathlib import Path
 from wsgiref.types import StartResponse, WSGIApplication, WSGIEnvironment
 
 from configdb_sync.api.service import ServiceApi
-from configdb_sync.common.clock import SystemClock
-from configdb_sync.configdb.client import ConfigDBClient
+from configdb_sync.basics.common.clock import SystemClock
+from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
-from configdb_sync.http.proxy_check import find_proxy_problem
-from configdb_sync.policy.enforcer import Policy
-from configdb_sync.policy.rules import build_default_rules
-from configdb_sync.store.database import close_all_databases
+from configdb_sync.infrastructure.http.proxy_check import find_proxy_problem
+from configdb_sync.infrastructure.policy.enforcer import Policy
+from configdb_sync.infrastructure.policy.rules import build_default_rules
+from configdb_sync.infrastructure.store.database import close_all_databases
+from configdb_sync.infrastructure.web.access import Access, create_rate_limiter
+from configdb_sync.infrastructure.web.service import ListenAddress, TransportOptions, check_exposure, run_service
 from configdb_sync.tenant_service import metrics
 from configdb_sync.tenant_service.app import TenantsApplication
 from configdb_sync.tenant_service.context import ApiLimits, ServiceContext
@@ -25,8 +27,6 @@ from configdb_sync.tenants.outbox_worker import LazyClient, OutboxWorker
 from configdb_sync.tenants.registry import Registry, open_registry
 from configdb_sync.tenants.status_chain import DriverChain
 from configdb_sync.tenants.usage import open_usage_log
-from configdb_sync.web.access import Access, create_rate_limiter
-from configdb_sync.web.service import ListenAddress, TransportOptions, check_exposure, run_service
 
 CreateDrivers = Callable[[Registry, LazyClient, Callable[[str], None]], DriverChain | None]
 """Creates the status drivers. The last argument is the chain's ``on_failure``."""

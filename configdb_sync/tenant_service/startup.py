@@ -11,11 +11,20 @@ from pathlib import Path
 from configdb_sync.api.serve import ServiceOptions, read_token
 from configdb_sync.api.service import ServiceApi
 from configdb_sync.api.session import Session
-from configdb_sync.http.session import RetryPolicy
-from configdb_sync.keystone import clouds
-from configdb_sync.policy.enforcer import Policy
-from configdb_sync.policy.rules import build_default_rules
-from configdb_sync.status.history import StatusHistory
+from configdb_sync.infrastructure.http.session import RetryPolicy
+from configdb_sync.infrastructure.keystone import clouds
+from configdb_sync.infrastructure.policy.enforcer import Policy
+from configdb_sync.infrastructure.policy.rules import build_default_rules
+from configdb_sync.infrastructure.web.access import Access, OpenAccess, TokenAccess
+from configdb_sync.infrastructure.web.bulkhead import Bulkhead
+from configdb_sync.infrastructure.web.service import (
+    JsonFormatter,
+    ListenAddress,
+    TextFormatter,
+    install_formatter,
+    parse_listen_address,
+)
+from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.tenant_service import service
 from configdb_sync.tenant_service.context import ApiLimits
 from configdb_sync.tenant_service.policy import TenantTokenAccess
@@ -27,15 +36,6 @@ from configdb_sync.tenants.results import DEFAULT_RETENTION_DAYS
 from configdb_sync.tenants.rows import MICROSECONDS_PER_DAY
 from configdb_sync.tenants.status_chain import DriverChain
 from configdb_sync.tenants.status_drivers import DEFAULT_DRIVERS, DriverServices, load_drivers
-from configdb_sync.web.access import Access, OpenAccess, TokenAccess
-from configdb_sync.web.bulkhead import Bulkhead
-from configdb_sync.web.service import (
-    JsonFormatter,
-    ListenAddress,
-    TextFormatter,
-    install_formatter,
-    parse_listen_address,
-)
 
 _REQUEST_RETRY_POLICY = RetryPolicy(attempts=2, max_elapsed=5.0)
 """A client is waiting for the response, so give up on ConfigDB quickly. Pending work is retried later."""

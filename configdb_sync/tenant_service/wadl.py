@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from xml.etree import ElementTree as ET
 
-from configdb_sync.common.names import MAX_TENANT_ID_LENGTH
+from configdb_sync.basics.common.names import MAX_TENANT_ID_LENGTH
+from configdb_sync.infrastructure.web.responses import ApiResponse
 from configdb_sync.tenant_service import move_xml
 from configdb_sync.tenant_service.openapi import JsonObject, build_openapi
 from configdb_sync.tenant_service.routing import Request
 from configdb_sync.tenants.parameters import TENANT_ID_RULES, Query
-from configdb_sync.web.responses import ApiResponse
 
 MEDIA_TYPE = "application/vnd.sun.wadl+xml"
 _TYPES_NAMESPACE = "urn:configdb-sync:tenants:v1.0"

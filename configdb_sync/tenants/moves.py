@@ -11,7 +11,7 @@ from dataclasses import dataclass
 import sqlalchemy as sa
 from sqlalchemy import Connection
 
-from configdb_sync.store.tenant_schema import FORMER_HOLDERS, FORMER_HOMES, HOLDINGS, RESOURCES
+from configdb_sync.infrastructure.store.tenant_schema import FORMER_HOLDERS, FORMER_HOMES, HOLDINGS, RESOURCES
 from configdb_sync.tenants import queries
 from configdb_sync.tenants.errors import InvalidMoveError, ResourceBusyError, ResourceMovedError
 from configdb_sync.tenants.paths import ResourcePath

@@ -17,16 +17,16 @@ from typing import Any
 
 import sqlalchemy as sa
 
-from configdb_sync.common import failpoints
-from configdb_sync.common.clock import Clock, from_microseconds, generate_message_id
-from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.configdb_server.schema import open_configdb
+from configdb_sync.basics.common import failpoints
+from configdb_sync.basics.common.clock import Clock, from_microseconds, generate_message_id
+from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.configdb.server.schema import open_configdb
 from configdb_sync.errors import BusyError, ConfigDBSyncError, SettingsError, UnsupportedError
-from configdb_sync.store.engine import parse_database_url
-from configdb_sync.store.erasure import erase_deleted_rows
-from configdb_sync.store.lease import Lease, process_exists
-from configdb_sync.store.sqlite_files import has_database
-from configdb_sync.store.tenant_schema import HOLDINGS, OUTBOX
+from configdb_sync.infrastructure.store.engine import parse_database_url
+from configdb_sync.infrastructure.store.erasure import erase_deleted_rows
+from configdb_sync.infrastructure.store.lease import Lease, process_exists
+from configdb_sync.infrastructure.store.sqlite_files import has_database
+from configdb_sync.infrastructure.store.tenant_schema import HOLDINGS, OUTBOX
 from configdb_sync.tenants.errors import MoveUnsupportedError
 from configdb_sync.tenants.reconcile import purge_definitions, read_desired_owners, reconcile_owners
 from configdb_sync.tenants.registry import Registry

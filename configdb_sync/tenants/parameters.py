@@ -8,8 +8,8 @@ from typing import Annotated
 import msgspec
 from msgspec import Meta
 
-from configdb_sync.common.names import MAX_TENANT_ID_LENGTH, LevelPath
-from configdb_sync.configdb import api_paths, changes
+from configdb_sync.basics.common.names import MAX_TENANT_ID_LENGTH, LevelPath
+from configdb_sync.configdb.client import api_paths, changes
 
 TENANT_ID_RULES = (
     f"A tenant ID is chosen by the operator. It has 1 to {MAX_TENANT_ID_LENGTH} Unicode characters (code points, not"

@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass, replace
 
-from configdb_sync.common.names import MAX_NAME_LENGTH, MAX_TENANT_ID_LENGTH
+from configdb_sync.basics.common.names import MAX_NAME_LENGTH, MAX_TENANT_ID_LENGTH
 from configdb_sync.tenants.errors import InvalidNameError
 
 _SURROGATE = re.compile("[\ud800-\udfff]")

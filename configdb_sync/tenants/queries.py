@@ -14,9 +14,17 @@ from typing import Any, Generic, TypeVar
 import sqlalchemy as sa
 from sqlalchemy import Connection, Row, Select
 
-from configdb_sync.common.names import BOOKKEEPING_DATA_SOURCE, LevelPath
-from configdb_sync.configdb.model import DocumentAddress
-from configdb_sync.store.tenant_schema import AUDIT, FORMER_HOLDERS, FORMER_HOMES, HOLDINGS, OUTBOX, RESOURCES, TENANTS
+from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, LevelPath
+from configdb_sync.configdb.client.model import DocumentAddress
+from configdb_sync.infrastructure.store.tenant_schema import (
+    AUDIT,
+    FORMER_HOLDERS,
+    FORMER_HOMES,
+    HOLDINGS,
+    OUTBOX,
+    RESOURCES,
+    TENANTS,
+)
 from configdb_sync.tenants.errors import ResourceMovedError, ResourceNotFoundError
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.rows import (

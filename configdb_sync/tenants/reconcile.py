@@ -14,19 +14,23 @@ from typing import Any
 import sqlalchemy as sa
 from sqlalchemy import Connection
 
-from configdb_sync.common import failpoints
-from configdb_sync.common.names import BOOKKEEPING_DATA_SOURCE, format_bookkeeping_component_name, format_component_name
-from configdb_sync.configdb import changes
-from configdb_sync.configdb.changes import require_environment
-from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.configdb.model import Component, DocumentAddress, StoredEnvironment
+from configdb_sync.basics.common import failpoints
+from configdb_sync.basics.common.names import (
+    BOOKKEEPING_DATA_SOURCE,
+    format_bookkeeping_component_name,
+    format_component_name,
+)
+from configdb_sync.configdb.client import changes
+from configdb_sync.configdb.client.changes import require_environment
+from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.configdb.client.model import Component, DocumentAddress, StoredEnvironment
+from configdb_sync.core.overrides.purge import purge_rules
+from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.sync.record_purge import purge_records
 from configdb_sync.errors import SettingsError, UnsupportedError
-from configdb_sync.overrides.purge import purge_rules
-from configdb_sync.overrides.storage import OverrideStorage
-from configdb_sync.store.database import Database
-from configdb_sync.store.erasure import delete_stored_diffs
-from configdb_sync.store.tenant_schema import HOLDINGS, RESOURCES, TENANTS
-from configdb_sync.sync.record_purge import purge_records
+from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.erasure import delete_stored_diffs
+from configdb_sync.infrastructure.store.tenant_schema import HOLDINGS, RESOURCES, TENANTS
 from configdb_sync.tenants import ownership
 
 

@@ -11,9 +11,9 @@ from typing import Concatenate, ParamSpec, TypeVar
 
 from sqlalchemy import Connection
 
-from configdb_sync.common import failpoints
-from configdb_sync.store.bootstrap import open_store
-from configdb_sync.store.database import Database
+from configdb_sync.basics.common import failpoints
+from configdb_sync.infrastructure.store.bootstrap import open_store
+from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.tenants import lifecycle, moves, ownership, queries, rows
 from configdb_sync.tenants.errors import RegistryUnavailableError
 from configdb_sync.tenants.moves import MovePreview

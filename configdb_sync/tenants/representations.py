@@ -7,7 +7,7 @@ from typing import Annotated, Any
 import msgspec
 from msgspec import Meta
 
-from configdb_sync.common.clock import from_microseconds
+from configdb_sync.basics.common.clock import from_microseconds
 from configdb_sync.tenants.parameters import TenantId
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.rows import Resource, StatusRow

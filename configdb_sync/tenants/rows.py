@@ -14,9 +14,9 @@ from typing import Any
 import sqlalchemy as sa
 from sqlalchemy import Connection
 
-from configdb_sync.common.clock import Clock, generate_run_id, to_microseconds
-from configdb_sync.store.database import Database
-from configdb_sync.store.tenant_schema import AUDIT, HOLDINGS, OUTBOX, RESOURCES, TENANTS
+from configdb_sync.basics.common.clock import Clock, generate_run_id, to_microseconds
+from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.tenant_schema import AUDIT, HOLDINGS, OUTBOX, RESOURCES, TENANTS
 from configdb_sync.tenants.errors import TenantDeletedError, TenantNotFoundError
 from configdb_sync.tenants.status import Status, StatusCounts
 

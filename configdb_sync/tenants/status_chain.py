@@ -13,9 +13,9 @@ import sqlalchemy as sa
 from cachetools import LRUCache
 from sqlalchemy import Connection
 
-from configdb_sync.common.clock import Clock
-from configdb_sync.store.database import Database
-from configdb_sync.store.tenant_schema import HOLDINGS, STATUS_POLLS, TENANTS
+from configdb_sync.basics.common.clock import Clock
+from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.tenant_schema import HOLDINGS, STATUS_POLLS, TENANTS
 from configdb_sync.tenants.errors import RegistryUnavailableError, TenantError
 from configdb_sync.tenants.ownership import StatusUpdate
 from configdb_sync.tenants.paths import ResourcePath

@@ -16,12 +16,12 @@ from typing import Any, TypeVar
 
 from cachetools import TTLCache
 
-from configdb_sync.common.clock import Clock
-from configdb_sync.configdb.client import ConfigDBClient
+from configdb_sync.basics.common.clock import Clock
+from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.errors import ConfigDBError, SettingsError
-from configdb_sync.store.database import Database
-from configdb_sync.store.runs import RunStore
-from configdb_sync.store.sync_states import SourceState, read_source_states
+from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.runs import RunStore
+from configdb_sync.infrastructure.store.sync_states import SourceState, read_source_states
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.status import Status
 

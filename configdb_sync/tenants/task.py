@@ -11,11 +11,11 @@ from dataclasses import dataclass, field
 import sqlalchemy as sa
 from cachetools import TTLCache
 
-from configdb_sync.common.clock import Clock
+from configdb_sync.basics.common.clock import Clock
 from configdb_sync.errors import ConfigDBSyncError
-from configdb_sync.store.runs import RunStore
-from configdb_sync.store.sync_states import read_source_states
-from configdb_sync.store.tenant_schema import HOLDINGS, RESOURCES, TENANTS
+from configdb_sync.infrastructure.store.runs import RunStore
+from configdb_sync.infrastructure.store.sync_states import read_source_states
+from configdb_sync.infrastructure.store.tenant_schema import HOLDINGS, RESOURCES, TENANTS
 from configdb_sync.tenants import ownership, paths
 from configdb_sync.tenants.errors import InvalidNameError
 from configdb_sync.tenants.registry import Registry

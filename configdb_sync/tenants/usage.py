@@ -14,8 +14,8 @@ from pathlib import Path
 
 import msgspec
 
-from configdb_sync.common import formats
-from configdb_sync.common.private_files import find_path_risk
+from configdb_sync.basics.common import formats
+from configdb_sync.basics.common.private_files import find_path_risk
 from configdb_sync.errors import SettingsError
 
 _LOG = logging.getLogger(__name__)

@@ -19,15 +19,15 @@ from pathlib import Path
 from rich.console import Console
 from rich.text import Text
 
+from configdb_sync.basics.hiera import hierarchy
+from configdb_sync.basics.hiera.data_source_config import DEFAULT_DATA_SOURCES
+from configdb_sync.basics.hiera.data_sources import map_data_sources_to_files
+from configdb_sync.basics.hiera.documents import HieraReader
+from configdb_sync.basics.hiera.layouts import NodeFacts, detect_layout, extract_facts
+from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.errors import ConfigDBSyncError, NodeError
-from configdb_sync.hiera import hierarchy
-from configdb_sync.hiera.data_source_config import DEFAULT_DATA_SOURCES
-from configdb_sync.hiera.data_sources import map_data_sources_to_files
-from configdb_sync.hiera.documents import HieraReader
-from configdb_sync.hiera.layouts import NodeFacts, detect_layout, extract_facts
-from configdb_sync.inventory.nodes import Node
-from configdb_sync.nodes.directory import DirectoryNodes
-from configdb_sync.nodes.node_files import NodeSnapshot
+from configdb_sync.fuel.nodes.directory import DirectoryNodes
+from configdb_sync.fuel.nodes.node_files import NodeSnapshot
 
 ROOT = Path(__file__).resolve().parents[2]
 EXAMPLE = ROOT / "examples/small-cloud"

@@ -9,6 +9,7 @@ from pathlib import Path
 import click
 
 from configdb_sync import __version__
+from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.cli.help import (
     DocumentedCommand,
     collect_shared_options,
@@ -16,7 +17,6 @@ from configdb_sync.cli.help import (
 )
 from configdb_sync.cli.main import COMMANDS, cli
 from configdb_sync.cli.shell import COMPLETION_VARIABLE, PortableBashComplete
-from configdb_sync.common.exit_codes import ExitCode
 
 ROOT = Path(__file__).resolve().parents[2]
 PROGRAM_NAME = "configdb-sync"

@@ -13,11 +13,11 @@ import pytest
 from configdb_sync import Workspace
 from configdb_sync.api import session
 from configdb_sync.api.sources import find_last_source
-from configdb_sync.common.clock import SystemClock, generate_run_id
-from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.basics.common.clock import SystemClock, generate_run_id
+from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.errors import SettingsError
-from configdb_sync.plugin.fuel_settings import Master
-from configdb_sync.store.runs import DONE, RunInfo, RunJournal, RunNode, RunStore
+from configdb_sync.fuel.plugin.fuel_settings import Master
+from configdb_sync.infrastructure.store.runs import DONE, RunInfo, RunJournal, RunNode, RunStore
 from tests.support.command_line import CommandLine
 
 

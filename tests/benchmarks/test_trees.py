@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from benchmarks.trees import Layout, build_astute_yaml, write_environment
-from configdb_sync.hiera.documents import HieraReader
+from configdb_sync.basics.hiera.documents import HieraReader
 
 
 def test_astute_yaml_grows_with_the_node_count() -> None:

@@ -8,7 +8,7 @@ import pytest
 
 from configdb_sync.api.embedded import connect_embedded
 from tests.cli.support import ENV, NODE, ConfigDBCommands
-from tests.configdb.legacy import legacy_url
+from tests.configdb.client.legacy import legacy_url
 
 __all__ = ["legacy_url"]
 

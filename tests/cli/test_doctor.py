@@ -7,10 +7,10 @@ from typing import NamedTuple
 
 import pytest
 
-from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.settings.loader import PARSERS
+from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.basics.settings.loader import PARSERS
 from tests.cli.support import join_wrapped_lines
-from tests.nailgun.conftest import create_small_nailgun
+from tests.fuel.nailgun.conftest import create_small_nailgun
 from tests.support.command_line import CommandLine
 from tests.support.nailgun import serve_with_login
 from tests.support.trees import create_node_trees

@@ -12,11 +12,11 @@ from typing import Any
 
 import pytest
 
-from configdb_sync.common.clock import SystemClock
-from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.basics.common.clock import SystemClock
+from configdb_sync.basics.common.exit_codes import ExitCode
+from tests.fuel.nailgun.conftest import create_small_nailgun
 from tests.lab.certificates import create_authority
 from tests.lab.laboratory import Laboratory
-from tests.nailgun.conftest import create_small_nailgun
 from tests.support.command_line import CommandLine
 from tests.support.nailgun import serve_with_login
 from tests.support.simulator.bus import Simulator

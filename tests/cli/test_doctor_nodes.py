@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from configdb_sync.api import doctor, sources
-from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.basics.common.exit_codes import ExitCode
 from tests.cli.support import get_node_results
 from tests.simulator.direct import SIGNER, DirectRpc
 from tests.support.command_line import CommandLine

@@ -10,10 +10,10 @@ from typing import Any
 import pytest
 
 from configdb_sync.api.embedded import connect_embedded
-from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.configdb.connect import connect
-from configdb_sync.overrides.storage import RENDER_COMMENT
+from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.configdb.client.connect import connect
+from configdb_sync.core.overrides.storage import RENDER_COMMENT
 from tests.support.command_line import SKIP_TYPO_CHECKS, CommandLine, Result
 from tests.support.trees import create_node_trees
 

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from configdb_sync.api.embedded import connect_embedded
-from configdb_sync.configdb.dump import InvalidDumpError, LoadConflictError
+from configdb_sync.configdb.client.dump import InvalidDumpError, LoadConflictError
 from configdb_sync.errors import EnvironmentMismatchError, NotFoundError, SettingsError
 from tests.cli.support import ConfigDBCommands
 from tests.support.addresses import resolve_address
@@ -128,7 +128,7 @@ def test_round_trip_through_tuning_box_0_1_0(
 ) -> None:
     """tuning-box 0.1.0 cannot list its levels, so they must be given."""
     # Accept "node 47" as a level value.
-    monkeypatch.setattr("configdb_sync.configdb.addresses.Addresses.matches_node_template", lambda *_: True)
+    monkeypatch.setattr("configdb_sync.configdb.client.addresses.Addresses.matches_node_template", lambda *_: True)
     on_tuning_box = ConfigDBCommands(run_command.state, ("--configdb", legacy_url))
     assert "4 documents written" in on_tuning_box.without_document("admin load", str(dump_directory)).stdout
     with pytest.raises(SettingsError, match="--level"):

@@ -9,10 +9,10 @@ from pathlib import Path
 import pytest
 import requests
 
-from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.configdb_server.schema import SCHEMA
-from configdb_sync.store import keyring
-from configdb_sync.store.bootstrap import STORE_TABLES
+from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.configdb.server.schema import SCHEMA
+from configdb_sync.infrastructure.store import keyring
+from configdb_sync.infrastructure.store.bootstrap import STORE_TABLES
 from tests.support import processes
 from tests.support.command_line import SKIP_TYPO_CHECKS, CommandLine, create_command_line, snapshot_contents
 from tests.support.service import run_configdb_server
@@ -290,7 +290,7 @@ def test_key_is_not_dropped_while_a_database_is_locked(
     run_ok(encrypted_cli, "sync", "--env", 5, "--from", nodes_dir)
     run_ok(encrypted_cli, "admin", "encryption", "add-key")
     run_ok(encrypted_cli, "admin", "encryption", "convert")
-    monkeypatch.setattr("configdb_sync.store.engine.BUSY_SECONDS", 0.1)
+    monkeypatch.setattr("configdb_sync.infrastructure.store.engine.BUSY_SECONDS", 0.1)
     with closing(sqlite3.connect(encrypted_cli.state / "configdb-sync.sqlite", isolation_level=None)) as connection:
         connection.execute("BEGIN IMMEDIATE")
         result = encrypted_cli("admin", "encryption", "drop-key", old_key.id)

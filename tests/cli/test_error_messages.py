@@ -15,10 +15,10 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.basics.settings.loader import ENVIRON_PREFIX
 from configdb_sync.errors import BusError, NodeFileError
-from configdb_sync.http.transport import HttpRequest, HttpResponse
-from configdb_sync.settings.loader import ENVIRON_PREFIX
+from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse
 from tests.support.command_line import CommandLine, Result, create_command_line
 
 CLOUD = Path(__file__).resolve().parents[2] / "examples/small-cloud"

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.common.exit_codes import ExitCode, get_exit_code
-from configdb_sync.configdb.dump import LoadConflictError
+from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
+from configdb_sync.configdb.client.dump import LoadConflictError
 from configdb_sync.errors import ConcurrentChangeError, ConnectionLostError
-from configdb_sync.http.transport import HttpRequest, HttpResponse
+from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse
 from configdb_sync.tenants.errors import ResourceBusyError
 from tests.cli.test_help import LEAF_COMMANDS
 from tests.support.command_line import SKIP_TYPO_CHECKS, CommandLine, create_command_line

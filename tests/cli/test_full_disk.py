@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.basics.common.exit_codes import ExitCode
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
 from tests.support.command_line import create_command_line
 

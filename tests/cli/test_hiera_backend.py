@@ -13,10 +13,10 @@ import pytest
 
 from configdb_sync.api import sources
 from configdb_sync.api.session import Session
-from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.errors import BusError, ConfigDBSyncError, EnvironmentMismatchError, NailgunError
-from configdb_sync.mcollective.outcomes import NoReply, Outcome, Reply
-from configdb_sync.nailgun.model import NailgunNode
+from configdb_sync.fuel.mcollective.outcomes import NoReply, Outcome, Reply
+from configdb_sync.fuel.nailgun.model import NailgunNode
 from tests.support.command_line import CommandLine, Result, create_command_line
 from tests.support.rpc import SequentialRpc
 

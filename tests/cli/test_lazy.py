@@ -11,7 +11,7 @@ import pytest
 
 from configdb_sync import api
 from configdb_sync.api import public
-from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.basics.common.exit_codes import ExitCode
 from tests.support.command_line import CommandLine
 from tests.support.trees import create_node_trees
 
@@ -66,7 +66,7 @@ def test_single_value_commands_do_not_import_optional_libraries(cli: CommandLine
     for arguments in SINGLE_VALUE_COMMANDS:
         modules = list_imported_modules(*arguments, "--env", "5", "--state", str(cli.state))
         assert "sqlalchemy.dialects.sqlite" in modules, "the command did not get as far as the database"
-        unneeded_packages = (*OPTIONAL_LIBRARIES, "configdb_sync.tenant_service", "configdb_sync.backup")
+        unneeded_packages = (*OPTIONAL_LIBRARIES, "configdb_sync.tenant_service", "configdb_sync.operations.backup")
         assert not select_modules_in_packages(modules, unneeded_packages), arguments
 
 
@@ -74,8 +74,16 @@ def test_single_value_commands_do_not_import_optional_libraries(cli: CommandLine
 def test_lookup_does_not_import_other_operations(cli: CommandLine, tmp_path: Path) -> None:
     assert cli("sync", "--env", 5, "--from", create_node_trees(tmp_path / "trees", "1")).code == ExitCode.OK
     modules = list_imported_modules("lookup", "--node", "1", "use_syslog", "--state", str(cli.state))
-    assert "configdb_sync.configdb_server.documents" in modules, "the command did not get as far as the documents"
-    operations = ("deploy", "history", "mcollective", "nailgun", "sync", "tenants", "watch")
+    assert "configdb_sync.configdb.server.documents" in modules, "the command did not get as far as the documents"
+    operations = (
+        "core.deploy",
+        "core.history",
+        "fuel.mcollective",
+        "fuel.nailgun",
+        "core.sync",
+        "tenants",
+        "operations.watch",
+    )
     assert not select_modules_in_packages(modules, (f"configdb_sync.{package}" for package in operations))
 
 

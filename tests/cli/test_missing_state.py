@@ -7,7 +7,7 @@ from pathlib import Path
 import click
 import pytest
 
-from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.errors import StateError
 from tests.cli.support import walk_commands
 from tests.support.command_line import CommandLine

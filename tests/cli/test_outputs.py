@@ -13,9 +13,9 @@ import click
 import pytest
 from jsonschema import Draft202012Validator  # type: ignore[import-untyped]
 
-from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.common.jsonvalues import OUTPUT_VERSION
-from configdb_sync.common.yaml_input import load_yaml
+from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.basics.common.jsonvalues import OUTPUT_VERSION
+from configdb_sync.basics.common.yaml_input import load_yaml
 from tests.cli.test_help import LEAF_COMMANDS
 from tests.support import outputs
 from tests.support.command_line import CommandLine, Result, create_command_line

@@ -16,7 +16,7 @@ import pytest
 import yaml
 from peers import ensure_tool
 
-from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.basics.common.exit_codes import ExitCode
 from tests.support import processes, service
 
 ROOT = Path(__file__).resolve().parents[2]

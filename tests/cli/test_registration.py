@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 import requests
 
-from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.configdb.connect import connect
+from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.configdb.client.connect import connect
 from tests.lab.certificates import create_authority
 from tests.peers import fuel_master
 from tests.peers import keystone as peer

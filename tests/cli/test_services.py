@@ -18,14 +18,14 @@ from unittest.mock import Mock
 import pytest
 
 from configdb_sync.api import session, systemd
+from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.basics.settings.loader import read_settings
 from configdb_sync.cli.main import main
-from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.plugin.fuel_settings import Master
-from configdb_sync.plugin.units import Systemd
-from configdb_sync.settings.loader import read_settings
+from configdb_sync.fuel.plugin.fuel_settings import Master
+from configdb_sync.fuel.plugin.units import Systemd
 from configdb_sync.tenant_service.startup import TenantServiceOptions, _build_service
+from tests.fuel.nailgun.conftest import create_small_nailgun
 from tests.lab.certificates import create_master_certificate
-from tests.nailgun.conftest import create_small_nailgun
 from tests.peers import fuel_master
 from tests.peers import keystone as peer
 from tests.support.command_line import CommandLine
@@ -110,7 +110,7 @@ def machine(tmp_path: Path, cli: CommandLine, monkeypatch: pytest.MonkeyPatch) -
     fake_machine = FakeMachine(tmp_path / "m", cli)
     monkeypatch.setenv("PATH", f"{fake_machine.directory / 'bin'}{os.pathsep}{os.environ['PATH']}")
     monkeypatch.setattr(systemd, "SYSTEMD", Systemd(fake_machine.directory))
-    monkeypatch.setattr("configdb_sync.settings.loader.DEFAULT_FILE", fake_machine.settings_file)
+    monkeypatch.setattr("configdb_sync.basics.settings.loader.DEFAULT_FILE", fake_machine.settings_file)
     # Services do not inherit the shell's variables, so these must be ignored.
     monkeypatch.setenv("CONFIGDB_SYNC_STATE", "/nonexistent")
     monkeypatch.setenv("CONFIGDB_SYNC_CONFIGDB_DATABASE", "nonsense")
@@ -265,7 +265,9 @@ def test_service_is_not_started_without_its_data(machine: FakeMachine, setting: 
 
 def test_user_who_cannot_read_the_settings_is_told_to_be_root(monkeypatch: pytest.MonkeyPatch) -> None:
     # No mode keeps root out, and the tests may run as root.
-    monkeypatch.setattr("configdb_sync.settings.loader.DEFAULT_FILE", Mock(exists=Mock(side_effect=PermissionError)))
+    monkeypatch.setattr(
+        "configdb_sync.basics.settings.loader.DEFAULT_FILE", Mock(exists=Mock(side_effect=PermissionError))
+    )
     assert "run as root" in run_admin("status-page", code=ExitCode.USAGE)
 
 
@@ -415,7 +417,7 @@ def master(machine: FakeMachine, nailgun: Nailgun, monkeypatch: pytest.MonkeyPat
     (root / "bin/iptables").chmod(0o755)
     monkeypatch.setattr(session, "MASTER", Master(root))
     # This machine does not have the master's address.
-    monkeypatch.setattr("configdb_sync.plugin.sandbox.bind", lambda *_: socket.socket())
+    monkeypatch.setattr("configdb_sync.fuel.plugin.sandbox.bind", lambda *_: socket.socket())
     machine.write_settings(f"nailgun: {nailgun.url}\nlogin: {{auth_url: '{nailgun.url}/keystone/v3'}}\n")
     return machine
 
@@ -551,7 +553,7 @@ def test_printed_and_documented_curl_commands_work(
     cloud = shutil.copytree(ROOT / "examples/small-cloud", root / "cloud", symlinks=True)
     with monkeypatch.context() as patch:  # The master's Nailgun does not know the example cloud.
         patch.setattr(session, "MASTER", Master(cloud))
-        patch.setattr("configdb_sync.settings.loader.DEFAULT_FILE", cloud / "settings.yaml")
+        patch.setattr("configdb_sync.basics.settings.loader.DEFAULT_FILE", cloud / "settings.yaml")
         assert master.command_line("sync", "--env", 1, "--from", cloud).code == ExitCode.OK
     monkeypatch.setattr("configdb_sync.api.configdb_api.is_loopback", lambda _: False)
     printed_lines = [line for line in run_admin("api", "--listen", address).splitlines() if line.startswith("  ")]

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.status.render import html, single_file
-from tests.status_page.filled_environment import create_environment_records
+from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.operations.status.render import html, single_file
+from tests.operations.status.filled_environment import create_environment_records
 from tests.support.command_line import CommandLine
 
 CLOUD = Path(__file__).resolve().parents[2] / "examples/small-cloud"

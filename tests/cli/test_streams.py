@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.basics.common.exit_codes import ExitCode
 from tests.support import processes
 from tests.support.command_line import SKIP_TYPO_CHECKS, CommandLine
 from tests.support.trees import create_node_trees

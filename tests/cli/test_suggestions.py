@@ -17,10 +17,10 @@ from pathlib import Path
 import click
 import pytest
 
+from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.basics.common.hints import add_environment, add_environment_to_fields
 from configdb_sync.cli.main import cli as root_command
 from configdb_sync.cli.output import get_terminal_width
-from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.common.hints import add_environment, add_environment_to_fields
 from tests.cli.test_help import ALL_COMMANDS
 from tests.support.command_line import CommandLine, create_command_line
 from tests.support.trees import create_node_trees

@@ -14,9 +14,9 @@ from click.testing import CliRunner
 from hypothesis import given
 from hypothesis import strategies as st
 
+from configdb_sync.basics.common.jsonvalues import loads
+from configdb_sync.basics.common.yaml_input import load_yaml
 from configdb_sync.cli.tables import Table, TableOutput, format_csv, format_table, table_options
-from configdb_sync.common.jsonvalues import loads
-from configdb_sync.common.yaml_input import load_yaml
 
 
 class Run(msgspec.Struct):

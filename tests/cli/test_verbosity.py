@@ -13,9 +13,9 @@ from pathlib import Path
 
 import pytest
 
+from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.cli import output
 from configdb_sync.cli.main import main
-from configdb_sync.common.exit_codes import ExitCode
 from tests.support import processes
 from tests.support.command_line import CommandLine
 from tests.support.trees import create_node_trees
@@ -82,7 +82,9 @@ def test_debug_log_lines_have_a_time_and_run_id(tmp_path: Path) -> None:
     assert result.returncode == ExitCode.USAGE
     first_line = result.stderr.splitlines()[0]
     assert re.match(
-        r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3} DEBUG req-[0-9a-f-]{36} configdb_sync\.http\.session: GET ", first_line
+        r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3} DEBUG req-[0-9a-f-]{36} "
+        r"configdb_sync\.infrastructure\.http\.session: GET ",
+        first_line,
     )
 
 

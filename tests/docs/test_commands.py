@@ -17,7 +17,7 @@ from pathlib import Path
 import pytest
 from peers import ensure_tool
 
-from configdb_sync.common.clock import SystemClock
+from configdb_sync.basics.common.clock import SystemClock
 from tests.support import packages, processes
 from tests.support.command_line import CommandLine, Result
 from tests.support.documents import Command, find_missing_line, parse_commands

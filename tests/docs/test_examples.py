@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from configdb_sync.hiera.documents import HieraReader
+from configdb_sync.basics.hiera.documents import HieraReader
 from tests.support.fixtures import require_data
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -128,7 +128,7 @@ def test_example_keys_in_docs_and_help_are_real_keys_that_puppet_reads() -> None
     compute_keys = load_keys_read_on_compute_node()
     used_keys, problems = set(), []
     for location, line in read_lines(*USER_TEXTS):
-        if location.startswith("configdb_sync/deploy/hazards.py"):
+        if location.startswith("configdb_sync/core/deploy/hazards.py"):
             continue  # Its keys are no examples, and include some that only a manifest's default defines.
         for key in (key for pattern in KEY_PATTERNS for key in re.findall(pattern, line)):
             used_keys.add(key)

@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import re
+import tomllib
 from dataclasses import MISSING, fields
 
 import click
 
+from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.basics.settings.loader import PARSERS, Settings
 from configdb_sync.cli.main import cli
-from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.findings.model import FindingKind
-from configdb_sync.settings.loader import PARSERS, Settings
+from configdb_sync.operations.findings.model import FindingKind
 from tests.support.fixtures import ROOT
 
 DOCS = ROOT / "docs"
@@ -57,7 +58,14 @@ def test_modules_in_the_design_pages_exist() -> None:
     assert [path for path in paths if not any((root / path).exists() for root in (ROOT, ROOT / "configdb_sync"))] == []
 
 
-def test_architecture_page_names_every_package() -> None:
+def test_architecture_page_has_the_layers_of_the_linter() -> None:
+    """The linter's contracts are exhaustive, so it compares them with the directories itself."""
     text = (DOCS / "design" / "architecture.md").read_text(encoding="utf-8")
-    packages = [path.parent.name for path in (ROOT / "configdb_sync").glob("*/__init__.py")]
-    assert [package for package in packages if f"`{package}`" not in text] == []
+    rows = re.findall(r"^\| (`.*?) \|(.*?)\|", text.partition("## Layers")[2], re.MULTILINE)
+    cells = [[cell.strip().replace("`", "").replace(",", " |") for cell in row] for row in rows]
+    documented = {f"configdb_sync.{layer}": packages.split("; ") for layer, packages in cells if packages}
+    documented["configdb_sync"] = ["__main__", *(layer for layer, _ in cells)]
+    contracts = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["tool"]["importlinter"][
+        "contracts"
+    ]
+    assert documented == {entry["containers"][0]: entry["layers"] for entry in contracts if entry.get("exhaustive")}

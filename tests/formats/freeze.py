@@ -9,7 +9,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from configdb_sync.common.package import __version__
+from configdb_sync.basics.common.package import __version__
 from tests.formats.frozen import GENERATIONS_DIRECTORY, list_generations
 from tests.formats.scenario import build_generation
 from tests.formats.shapes import describe_formats, find_unversioned_changes, read_frozen_formats

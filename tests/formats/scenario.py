@@ -16,12 +16,12 @@ import msgspec
 import pytest
 
 from configdb_sync.api import session
-from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.deploy.journal import JournalEntry, OpenBatch, RolloutJournal
-from configdb_sync.deploy.plan import Batch, ChangedKey
-from configdb_sync.http.transport import HttpResponse
-from configdb_sync.overrides.service_options import ServiceOption
-from configdb_sync.store.bootstrap import open_store
+from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.core.deploy.journal import JournalEntry, OpenBatch, RolloutJournal
+from configdb_sync.core.deploy.plan import Batch, ChangedKey
+from configdb_sync.core.overrides.service_options import ServiceOption
+from configdb_sync.infrastructure.http.transport import HttpResponse
+from configdb_sync.infrastructure.store.bootstrap import open_store
 from configdb_sync.tenants.usage import UsageEntry
 from tests.formats.frozen import NODES_PLACEHOLDER, dump_database, hash_files, thaw
 from tests.support.clocks import ManualClock

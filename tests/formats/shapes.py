@@ -21,24 +21,24 @@ from typing import Any, TypedDict
 import msgspec
 import yaml
 
-from configdb_sync.backup.archive import BackupManifest
-from configdb_sync.common import formats
-from configdb_sync.configdb.dump import DumpEntry, Manifest
-from configdb_sync.configdb_server.schema import SCHEMA
-from configdb_sync.deploy.journal import JournalEntry
-from configdb_sync.deploy.tracker import _TrackedNode
-from configdb_sync.findings.store import _StoredChanges
-from configdb_sync.hiera.hierarchy import Hierarchy
-from configdb_sync.inventory.storage import _Index
-from configdb_sync.overrides.file import FileContent
-from configdb_sync.overrides.ledger import Ledger
-from configdb_sync.overrides.rules import RuleSet
-from configdb_sync.store import keyring
-from configdb_sync.store.bootstrap import STORE_TABLES
-from configdb_sync.store.records import _StoredRecord
-from configdb_sync.sync.digest_records import DigestRecord
-from configdb_sync.sync.fingerprint import NodeFingerprint
-from configdb_sync.sync.render.outputs import ReportOutput
+from configdb_sync.basics.common import formats
+from configdb_sync.basics.hiera.hierarchy import Hierarchy
+from configdb_sync.configdb.client.dump import DumpEntry, Manifest
+from configdb_sync.configdb.server.schema import SCHEMA
+from configdb_sync.core.deploy.journal import JournalEntry
+from configdb_sync.core.deploy.tracker import _TrackedNode
+from configdb_sync.core.inventory.storage import _Index
+from configdb_sync.core.overrides.file import FileContent
+from configdb_sync.core.overrides.ledger import Ledger
+from configdb_sync.core.overrides.rules import RuleSet
+from configdb_sync.core.sync.digest_records import DigestRecord
+from configdb_sync.core.sync.fingerprint import NodeFingerprint
+from configdb_sync.core.sync.render.outputs import ReportOutput
+from configdb_sync.infrastructure.store import keyring
+from configdb_sync.infrastructure.store.bootstrap import STORE_TABLES
+from configdb_sync.infrastructure.store.records import _StoredRecord
+from configdb_sync.operations.backup.archive import BackupManifest
+from configdb_sync.operations.findings.store import _StoredChanges
 from configdb_sync.tenants.usage import UsageEntry
 from tests.formats.frozen import thaw
 

@@ -11,11 +11,11 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.common.package import __version__
-from configdb_sync.findings.store import FindingStore
-from configdb_sync.store import schema
-from configdb_sync.store.bootstrap import open_store
-from configdb_sync.store.encryption import EncryptedBytes
+from configdb_sync.basics.common.package import __version__
+from configdb_sync.infrastructure.store import schema
+from configdb_sync.infrastructure.store.bootstrap import open_store
+from configdb_sync.infrastructure.store.encryption import EncryptedBytes
+from configdb_sync.operations.findings.store import FindingStore
 from tests.formats.frozen import attach_nodes, hash_files, list_generations, thaw
 from tests.formats.scenario import DAY_SECONDS, SECRET, Master
 from tests.formats.shapes import ALL_FORMATS, describe_formats, find_unversioned_changes, read_frozen_formats

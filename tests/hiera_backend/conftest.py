@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.configdb.legacy import legacy_url
+from tests.configdb.client.legacy import legacy_url
 from tests.hiera_backend.backend import Driver, start_driver
 from tests.hiera_backend.fuel_node import FuelNode, create_fuel_nodes
 from tests.hiera_backend.node_ruby import build_node_environ

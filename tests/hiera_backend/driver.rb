@@ -1,12 +1,12 @@
 # Exposes the backend's classes to the Python tests. Each input line is a JSON request, each output line a response.
 require 'json'
-require_relative '../hiera/julian_calendar'
+require_relative '../basics/hiera/julian_calendar'
 
 $LOAD_PATH.unshift(File.expand_path('../../../deployment_scripts/puppet/configdb/lib', __FILE__))
 require 'configdb_hiera'
 require 'configdb_hiera/setup'
 
-# Encodes a value in the format of tests/hiera/ruby_oracle.rb.
+# Encodes a value in the format of tests/basics/hiera/ruby_oracle.rb.
 def encode(value)
   case value
   when nil, true, false then value

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
-from tests.hiera.ruby_oracle import encode_ruby_value
+from tests.basics.hiera.ruby_oracle import encode_ruby_value
 from tests.hiera_backend.backend import Driver, write_settings
 from tests.hiera_backend.servers import ASTUTE, GLOBALS
 

@@ -9,7 +9,7 @@ from typing import Any
 
 import yaml
 
-from configdb_sync.hiera.hierarchy import Hierarchy
+from configdb_sync.basics.hiera.hierarchy import Hierarchy
 from tests.hiera_backend.backend import write_settings
 
 _LEVELS = (

@@ -12,9 +12,9 @@ from typing import Any
 from requests import Response, request
 from werkzeug.serving import make_server
 
-from configdb_sync.configdb_server.app import create_app
-from configdb_sync.http.urls import strip_cache_buster
-from configdb_sync.web.access import OpenAccess
+from configdb_sync.configdb.server.app import create_app
+from configdb_sync.infrastructure.http.urls import strip_cache_buster
+from configdb_sync.infrastructure.web.access import OpenAccess
 
 ASTUTE = {"debug": False, "nova": {"workers": 4, "password": "CANARY"}, "uid": "1"}
 GLOBALS = {"rates": [1, 2.5], "debug": True}

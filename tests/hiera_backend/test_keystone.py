@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 import requests
 
-from tests.hiera.ruby_oracle import encode_ruby_value
+from tests.basics.hiera.ruby_oracle import encode_ruby_value
 from tests.hiera_backend import fake_keystone
 from tests.hiera_backend.backend import Driver, write_settings
 from tests.hiera_backend.fake_keystone import PASSWORD, FakeKeystone

@@ -9,7 +9,7 @@ from urllib.parse import quote
 
 import pytest
 
-from tests.hiera.ruby_oracle import encode_ruby_value
+from tests.basics.hiera.ruby_oracle import encode_ruby_value
 from tests.hiera_backend.backend import Driver
 from tests.hiera_backend.lookup_node import (
     ASTUTE_LEVEL,

@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 from peers import ensure_tool
 
-from configdb_sync.hiera import dumper
-from configdb_sync.nodes.hiera_backend import build_removal_program
+from configdb_sync.basics.hiera import dumper
+from configdb_sync.fuel.nodes.hiera_backend import build_removal_program
 from tests.hiera_backend.backend import LIBRARY, ROOT, SCRIPTS_DIR, TIMEOUT_SECONDS, Driver, run_ruby, write_settings
 from tests.hiera_backend.fuel_node import SCRIPT
 from tests.hiera_backend.node_ruby import build_node_environ

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from tests.hiera.ruby_oracle import encode_ruby_value
+from tests.basics.hiera.ruby_oracle import encode_ruby_value
 from tests.hiera_backend.backend import Driver, start_driver, write_private_file
 from tests.hiera_backend.lookup_node import EXPECTED_DATA, LEVELS, LookupNode
 from tests.hiera_backend.servers import Server

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from configdb_sync.hiera import hierarchy
+from configdb_sync.basics.hiera import hierarchy
 from tests.hiera_backend import fake_keystone
 from tests.hiera_backend.backend import SCRIPTS_DIR, run_ruby, write_settings
 from tests.hiera_backend.fuel_node import SITE_RUBY, FuelNode, find_changed_paths, find_secret_files

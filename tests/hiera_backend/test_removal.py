@@ -10,14 +10,14 @@ from typing import Any
 import pytest
 import yaml
 
-from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.errors import NodeError, SettingsError
-from configdb_sync.mcollective.outcomes import Outcome, Reply
-from configdb_sync.nodes.hiera_backend import RemovalRequest, build_removal_program, remove_over_bus
-from configdb_sync.nodes.remote.commands import MAX_ARGUMENT_BYTES, CommandBuilder
+from configdb_sync.fuel.mcollective.outcomes import Outcome, Reply
+from configdb_sync.fuel.nodes.hiera_backend import RemovalRequest, build_removal_program, remove_over_bus
+from configdb_sync.fuel.nodes.remote.commands import MAX_ARGUMENT_BYTES, CommandBuilder
+from tests.fuel.nodes.shell import ShellRpc
 from tests.hiera_backend.backend import ROOT, require_programs, write_private_file
 from tests.hiera_backend.fuel_node import FUEL_HIERA_YAML, FuelNode, find_changed_paths, find_secret_files
-from tests.nodes.shell import ShellRpc
 from tests.support.command_line import CommandLine, create_command_line, snapshot_contents
 
 REMOVE = ("admin", "hiera-backend", "remove", "--env", 5)

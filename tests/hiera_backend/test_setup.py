@@ -11,11 +11,11 @@ from typing import Any
 import pytest
 import yaml
 
-from configdb_sync.hiera.documents import HieraReader
+from configdb_sync.basics.hiera.documents import HieraReader
+from tests.fuel.plugin import jail as jails
 from tests.hiera_backend.backend import ROOT, TIMEOUT_SECONDS, require_programs, write_private_file
 from tests.hiera_backend.fake_keystone import PASSWORD
 from tests.hiera_backend.fuel_node import FUEL_HIERA_YAML, SCRIPT, FuelNode
-from tests.plugin import jail as jails
 from tests.support.command_line import snapshot_contents
 
 TASKS = {task["id"]: task for task in yaml.safe_load((ROOT / "deployment_tasks.yaml").read_text())}

@@ -8,13 +8,13 @@ from typing import Any
 
 import pytest
 
+from configdb_sync.basics.hiera.data_source_config import DEFAULT_DATA_SOURCES
+from configdb_sync.basics.hiera.data_sources import map_data_sources_to_files
+from configdb_sync.basics.hiera.documents import HieraReader
+from configdb_sync.basics.hiera.type_marks import restore_types
 from configdb_sync.errors import DocumentError
-from configdb_sync.hiera.data_source_config import DEFAULT_DATA_SOURCES
-from configdb_sync.hiera.data_sources import map_data_sources_to_files
-from configdb_sync.hiera.documents import HieraReader
-from configdb_sync.hiera.type_marks import restore_types
-from tests.hiera.ruby_oracle import encode_ruby_value
-from tests.hiera.yaml_generation import generate_yaml_document
+from tests.basics.hiera.ruby_oracle import encode_ruby_value
+from tests.basics.hiera.yaml_generation import generate_yaml_document
 from tests.hiera_backend.backend import Driver
 
 TYPED_YAML = """\

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from configdb_sync.web.access import Caller
-from configdb_sync.web.errors import http_error
-from configdb_sync.web.requests import Environ
+from configdb_sync.infrastructure.web.access import Caller
+from configdb_sync.infrastructure.web.errors import http_error
+from configdb_sync.infrastructure.web.requests import Environ
 
 READ_ROLE = "isolation-reader"
 NODE_ROLE = "configdb-node-1"

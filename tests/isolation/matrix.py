@@ -22,21 +22,21 @@ from werkzeug.test import run_wsgi_app
 
 from configdb_sync.api.service import ServiceApi
 from configdb_sync.api.session import Session
-from configdb_sync.configdb_server import routes as configdb_routes
-from configdb_sync.configdb_server.app import create_app
-from configdb_sync.keystone.clouds import Cloud
-from configdb_sync.policy.enforcer import Policy
-from configdb_sync.policy.rules import build_default_rules
-from configdb_sync.settings.loader import read_settings
-from configdb_sync.status.history import StatusHistory
+from configdb_sync.basics.settings.loader import read_settings
+from configdb_sync.configdb.server import routes as configdb_routes
+from configdb_sync.configdb.server.app import create_app
+from configdb_sync.infrastructure.keystone.clouds import Cloud
+from configdb_sync.infrastructure.policy.enforcer import Policy
+from configdb_sync.infrastructure.policy.rules import build_default_rules
+from configdb_sync.infrastructure.web.access import Access
+from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.tenant_service import routes as tenant_routes
 from configdb_sync.tenant_service.app import TenantsApplication
 from configdb_sync.tenant_service.context import ServiceContext
 from configdb_sync.tenant_service.status_page.pages import StatusPage
 from configdb_sync.tenant_service.status_page.sessions import KeystoneSessions, log_in
-from configdb_sync.web.access import Access
 from tests.isolation.callers import READ_ROLE
-from tests.status_page.test_sessions import create_cookie
+from tests.operations.status.test_sessions import create_cookie
 from tests.support.command_line import CommandLine
 from tests.support.trees import create_node_trees
 from tests.tenants.support import Reply

@@ -9,10 +9,10 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.common.clock import SystemClock
-from configdb_sync.policy.enforcer import Policy
-from configdb_sync.policy.rules import build_default_rules
-from configdb_sync.settings.state_directory import StateDirectory
+from configdb_sync.basics.common.clock import SystemClock
+from configdb_sync.basics.settings.state_directory import StateDirectory
+from configdb_sync.infrastructure.policy.enforcer import Policy
+from configdb_sync.infrastructure.policy.rules import build_default_rules
 from configdb_sync.tenant_service.app import TenantsApplication
 from configdb_sync.tenant_service.context import ServiceContext
 from configdb_sync.tenant_service.policy import TenantTokenAccess

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.configdb_server.routes import OPEN_PATHS
-from configdb_sync.settings.state_directory import StateDirectory
+from configdb_sync.basics.settings.state_directory import StateDirectory
+from configdb_sync.configdb.server.routes import OPEN_PATHS
+from configdb_sync.infrastructure.web.access import TokenAccess
 from configdb_sync.tenant_service.policy import TenantTokenAccess
-from configdb_sync.web.access import TokenAccess
 from tests.isolation.callers import ACCOUNTS, KnownCallers, build_caller
 from tests.isolation.matrix import build_credentials, check_endpoint, open_services, send, to_cookie
 from tests.support.command_line import CommandLine

@@ -12,9 +12,9 @@ from pathlib import Path
 import click
 
 from configdb_sync.api.sources import load_bus_settings
-from configdb_sync.common.exit_codes import get_exit_code
+from configdb_sync.basics.common.exit_codes import get_exit_code
+from configdb_sync.basics.settings.loader import read_settings
 from configdb_sync.errors import ConfigDBSyncError
-from configdb_sync.settings.loader import read_settings
 from tests.lab import laboratory
 from tests.support.simulator.faults import FaultKind
 from tests.support.simulator.runner import build_node_trees, run_simulator

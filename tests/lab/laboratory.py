@@ -16,9 +16,9 @@ from pathlib import Path
 from peers import ensure_tool, find_mcollective_root
 
 from configdb_sync.errors import BusError
-from configdb_sync.mcollective.bus_settings import BrokerHost, BrokerTLS, BusLimits, BusSettings
-from configdb_sync.mcollective.client import BusRpc
-from configdb_sync.mcollective.envelope import Signer
+from configdb_sync.fuel.mcollective.bus_settings import BrokerHost, BrokerTLS, BusLimits, BusSettings
+from configdb_sync.fuel.mcollective.client import BusRpc
+from configdb_sync.fuel.mcollective.envelope import Signer
 from tests.lab import broker as brokers
 from tests.lab.broker import Broker, create_broker
 from tests.lab.nodes import Node, create_node, find_system_ruby

@@ -16,13 +16,13 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.common.clock import SystemClock
+from configdb_sync.basics.common.clock import SystemClock
 from configdb_sync.errors import BusError
-from configdb_sync.mcollective.broker import BrokerUnreachableError, LoginRefusedError
-from configdb_sync.mcollective.bus_settings import BrokerTLS
-from configdb_sync.mcollective.client import BusRpc
-from configdb_sync.mcollective.outcomes import ErrorReply, NoReply, Outcome, Reply
-from configdb_sync.mcollective.transport import BrokerLostError
+from configdb_sync.fuel.mcollective.broker import BrokerUnreachableError, LoginRefusedError
+from configdb_sync.fuel.mcollective.bus_settings import BrokerTLS
+from configdb_sync.fuel.mcollective.client import BusRpc
+from configdb_sync.fuel.mcollective.outcomes import ErrorReply, NoReply, Outcome, Reply
+from configdb_sync.fuel.mcollective.transport import BrokerLostError
 from tests.cli.support import get_node_results, list_unresponsive_node_ids
 from tests.lab.certificates import create_authority
 from tests.lab.laboratory import SILENCE_SECONDS, Laboratory

@@ -6,9 +6,9 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from configdb_sync.mcollective import envelope
-from configdb_sync.mcollective.envelope import Signer
-from configdb_sync.mcollective.outcomes import ErrorReply, NoReply, Outcome, Reply
+from configdb_sync.fuel.mcollective import envelope
+from configdb_sync.fuel.mcollective.envelope import Signer
+from configdb_sync.fuel.mcollective.outcomes import ErrorReply, NoReply, Outcome, Reply
 from tests.support.rpc import SequentialRpc
 from tests.support.simulator.nodes import SimulatedNodes
 

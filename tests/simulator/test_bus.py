@@ -15,18 +15,18 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.common.clock import SystemClock
-from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.basics.common.clock import SystemClock
+from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.errors import NodeError, NodeFileError, SettingsError
-from configdb_sync.mcollective.client import BusRpc
-from configdb_sync.nodes.mcollective import MCollectiveNodes
-from configdb_sync.nodes.node_files import NodeSnapshot
+from configdb_sync.fuel.mcollective.client import BusRpc
+from configdb_sync.fuel.nodes.mcollective import MCollectiveNodes
+from configdb_sync.fuel.nodes.node_files import NodeSnapshot
 from tests.cli.support import list_unresponsive_node_ids
+from tests.fuel.nailgun.conftest import create_small_nailgun
+from tests.fuel.nodes.trees import ASTUTE, create_node
 from tests.lab import laboratory
 from tests.lab.laboratory import SILENCE_SECONDS, Laboratory
 from tests.lab.nodes import build_mcollective_command
-from tests.nailgun.conftest import create_small_nailgun
-from tests.nodes.trees import ASTUTE, create_node
 from tests.support.command_line import CommandLine
 from tests.support.nailgun import serve_with_login
 from tests.support.simulator.bus import Simulator

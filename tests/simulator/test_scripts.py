@@ -14,14 +14,14 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from configdb_sync.errors import ConfigDBSyncError
-from configdb_sync.mcollective import envelope
-from configdb_sync.mcollective.outcomes import ErrorReply, Reply
-from configdb_sync.nodes.hiera_backend import RemovalRequest, RemovalResult, remove_over_bus
-from configdb_sync.nodes.mcollective import MCollectiveNodes
-from configdb_sync.nodes.node_files import NodeSnapshot
-from configdb_sync.nodes.remote.commands import CommandBuilder
-from tests.nodes.shell import ShellRpc
-from tests.nodes.trees import create_node
+from configdb_sync.fuel.mcollective import envelope
+from configdb_sync.fuel.mcollective.outcomes import ErrorReply, Reply
+from configdb_sync.fuel.nodes.hiera_backend import RemovalRequest, RemovalResult, remove_over_bus
+from configdb_sync.fuel.nodes.mcollective import MCollectiveNodes
+from configdb_sync.fuel.nodes.node_files import NodeSnapshot
+from configdb_sync.fuel.nodes.remote.commands import CommandBuilder
+from tests.fuel.nodes.shell import ShellRpc
+from tests.fuel.nodes.trees import create_node
 from tests.simulator.direct import NOW, SIGNER, DirectRpc
 from tests.support.simulator.agents import call_agent
 from tests.support.simulator.nodes import SimulatedNodes

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from configdb_sync.common.names import LevelPath
-from configdb_sync.configdb import changes
-from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.configdb.model import DocumentAddress
+from configdb_sync.basics.common.names import LevelPath
+from configdb_sync.configdb.client import changes
+from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.configdb.client.model import DocumentAddress
 
 
 def resolve_address(client: ConfigDBClient, env_id: int, levels: LevelPath, data_source: str) -> DocumentAddress:

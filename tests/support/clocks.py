@@ -6,7 +6,7 @@ import time
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 
-from configdb_sync.common.clock import SystemClock
+from configdb_sync.basics.common.clock import SystemClock
 
 _START = datetime(2026, 1, 1, tzinfo=UTC)
 

@@ -14,14 +14,14 @@ import pytest
 import yaml
 
 from configdb_sync.api import Environment, Workspace, session
-from configdb_sync.common.names import LevelPath
-from configdb_sync.configdb.api_paths import build_document_path
-from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.hiera.data_source_config import DEFAULT_DATA_SOURCES
-from configdb_sync.hiera.layouts import Layout
-from configdb_sync.http.session import ApiCall
-from configdb_sync.overrides.storage import OverrideStorage
-from configdb_sync.sync.report import Report
+from configdb_sync.basics.common.names import LevelPath
+from configdb_sync.basics.hiera.data_source_config import DEFAULT_DATA_SOURCES
+from configdb_sync.basics.hiera.layouts import Layout
+from configdb_sync.configdb.client.api_paths import build_document_path
+from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.sync.report import Report
+from configdb_sync.infrastructure.http.session import ApiCall
 from tests.support.clocks import ManualClock
 from tests.support.command_line import CommandLine, Result
 

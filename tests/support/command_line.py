@@ -20,8 +20,8 @@ import pytest
 
 from configdb_sync.api import doctor, embedded
 from configdb_sync.cli.main import main
-from configdb_sync.http import session
-from configdb_sync.http.transport import HttpRequest, HttpResponse, Transport
+from configdb_sync.infrastructure.http import session
+from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse, Transport
 from tests.support import outputs
 
 SKIP_TYPO_CHECKS = ("--new-key", "--new-node", "--change-type")

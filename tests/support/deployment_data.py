@@ -1,6 +1,6 @@
 """The deployment data that Nailgun generates for an environment with this plugin enabled.
 
-``tests/plugin/test_recorded_master.py`` compares this double with the output of real Nailguns.
+``tests/fuel/plugin/test_recorded_master.py`` compares this double with the output of real Nailguns.
 """
 
 from __future__ import annotations

@@ -14,10 +14,10 @@ from contextlib import nullcontext
 from pathlib import Path
 from typing import Any
 
-from configdb_sync.hiera.option_files import OPTION_FILES
-from configdb_sync.mcollective.outcomes import NoReply, Outcome
-from configdb_sync.nodes.services import NodeServices
-from tests.nodes.shell import PATH, ShellRpc
+from configdb_sync.basics.hiera.option_files import OPTION_FILES
+from configdb_sync.fuel.mcollective.outcomes import NoReply, Outcome
+from configdb_sync.fuel.nodes.services import NodeServices
+from tests.fuel.nodes.shell import PATH, ShellRpc
 from tests.support.manifests import write_files
 
 _NOVA_PYTHON = os.environ.get("CONFIGDB_SYNC_TEST_NOVA_PYTHON")

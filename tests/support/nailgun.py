@@ -27,7 +27,7 @@ import yaml
 from werkzeug.serving import make_server
 from werkzeug.wrappers import Request, Response
 
-from configdb_sync.http.urls import strip_cache_buster
+from configdb_sync.infrastructure.http.urls import strip_cache_buster
 from tests.support.fixtures import require_data
 from tests.support.keystone import PASSWORD, PROJECT, USER, StubKeystone
 from tests.support.transactions import Reply, StoredTransaction, TransactionEngine

@@ -5,8 +5,14 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from configdb_sync.mcollective.envelope import Envelope, Signer, UnreadableMessageError, build_envelope, parse_envelope
-from configdb_sync.mcollective.marshal import (
+from configdb_sync.fuel.mcollective.envelope import (
+    Envelope,
+    Signer,
+    UnreadableMessageError,
+    build_envelope,
+    parse_envelope,
+)
+from configdb_sync.fuel.mcollective.marshal import (
     MarshalError,
     RpcValue,
     RubyValue,

@@ -1,6 +1,6 @@
 """Nodes with services, which reply to the commands of ``nodes.services`` as the scripts do.
 
-``tests/nodes`` runs the real scripts against the real supervisors.
+``tests/fuel/nodes`` runs the real scripts against the real supervisors.
 """
 
 from __future__ import annotations
@@ -15,12 +15,12 @@ from contextlib import nullcontext
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
+from configdb_sync.basics.hiera.option_files import OPTION_FILES
 from configdb_sync.errors import NodeError
-from configdb_sync.hiera.option_files import OPTION_FILES
-from configdb_sync.mcollective.outcomes import NoReply, Outcome, Reply, Rpc
-from configdb_sync.nodes.health import QUORUM_ITEM, HealthSample, get_program
-from configdb_sync.nodes.option_descriptions import OptionDescription, OptionDescriptions, OptionQuestion
-from configdb_sync.nodes.services import NodeServices
+from configdb_sync.fuel.mcollective.outcomes import NoReply, Outcome, Reply, Rpc
+from configdb_sync.fuel.nodes.health import QUORUM_ITEM, HealthSample, get_program
+from configdb_sync.fuel.nodes.option_descriptions import OptionDescription, OptionDescriptions, OptionQuestion
+from configdb_sync.fuel.nodes.services import NodeServices
 
 _ticks = itertools.count(1)
 """Stands for both time and process IDs."""

@@ -11,9 +11,9 @@ from typing import Any
 import click
 from jsonschema import Draft202012Validator  # type: ignore[import-untyped]
 
+from configdb_sync.basics.common.hints import add_environment
 from configdb_sync.cli.main import cli
 from configdb_sync.cli.schema import build_schema
-from configdb_sync.common.hints import add_environment
 
 MAX_CHECKED_LENGTH = 500_000
 """Longer outputs, such as those of a thousand nodes, take too long to validate."""

@@ -9,11 +9,11 @@ from contextlib import closing, contextmanager
 from prometheus_client.parser import text_string_to_metric_families
 
 from configdb_sync.api.service import ServiceApi
-from configdb_sync.status.gauges import render_gauges
-from configdb_sync.status.history import StatusHistory
-from configdb_sync.status.parameters import MatrixQuery
-from configdb_sync.status.reader import StatusReader
-from configdb_sync.status.representations import NodeView
+from configdb_sync.operations.status.gauges import render_gauges
+from configdb_sync.operations.status.history import StatusHistory
+from configdb_sync.operations.status.parameters import MatrixQuery
+from configdb_sync.operations.status.reader import StatusReader
+from configdb_sync.operations.status.representations import NodeView
 from tests.support.cloud import Cloud
 
 

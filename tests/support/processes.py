@@ -10,7 +10,7 @@ import traceback
 from collections.abc import Callable
 from pathlib import Path
 
-from configdb_sync.common import failpoints
+from configdb_sync.basics.common import failpoints
 
 TIMEOUT_SECONDS = 120
 

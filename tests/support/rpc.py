@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from configdb_sync.mcollective.outcomes import Outcome
+from configdb_sync.fuel.mcollective.outcomes import Outcome
 
 
 class SequentialRpc:

@@ -17,8 +17,8 @@ from typing import Any
 import pytest
 import sqlalchemy
 
-from configdb_sync.store import bootstrap
-from configdb_sync.store.encryption import get_cipher
+from configdb_sync.infrastructure.store import bootstrap
+from configdb_sync.infrastructure.store.encryption import get_cipher
 from tests.peers.selection import get_declared_peers
 
 RAM_DISK = "/dev/shm"

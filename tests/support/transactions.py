@@ -1,7 +1,8 @@
 """The part of the fake Nailgun that runs tasks: its transaction managers, Astute and the nodes.
 
-``tests/nailgun/test_replay.py`` compares it with recordings of the real ones. No thread runs the tasks. A transaction
-advances right after the response to a request about transactions has been built, so the first poll sees it running.
+``tests/fuel/nailgun/test_replay.py`` compares it with recordings of the real ones. No thread runs the tasks. A
+transaction advances right after the response to a request about transactions has been built, so the first poll sees it
+running.
 """
 
 from __future__ import annotations

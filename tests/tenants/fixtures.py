@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.store import tenant_schema
-from configdb_sync.store.database import Database
+from configdb_sync.infrastructure.store import tenant_schema
+from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.tenants.registry import Registry, open_registry
 from tests.peers import postgresql
 

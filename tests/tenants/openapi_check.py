@@ -9,9 +9,9 @@ from typing import Any
 from jsonschema import Draft202012Validator  # type: ignore[import-untyped]
 
 from configdb_sync.errors import ConfigDBSyncError
+from configdb_sync.infrastructure.web.requests import parse_target
 from configdb_sync.tenant_service.openapi import build_openapi
 from configdb_sync.tenant_service.routes import ROUTER
-from configdb_sync.web.requests import parse_target
 
 PROTOCOL_STATUSES = frozenset({405, 411, 414, 417, 431})
 """Statuses that belong to no operation."""

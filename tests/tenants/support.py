@@ -16,13 +16,13 @@ from pathlib import Path
 from typing import Any
 
 from configdb_sync.cli.main import main
+from configdb_sync.infrastructure.web.requests import parse_target
 from configdb_sync.tenant_service.routes import ROUTER
 from configdb_sync.tenant_service.routing import Match
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry, open_registry
 from configdb_sync.tenants.rows import ChangeInfo
 from configdb_sync.tenants.urls import build_url
-from configdb_sync.web.requests import parse_target
 from tests.support import outputs
 from tests.support.command_line import CommandLine, Result
 from tests.support.processes import build_command, build_environ

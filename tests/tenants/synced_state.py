@@ -5,9 +5,13 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from configdb_sync.common.names import BOOKKEEPING_DATA_SOURCE, format_bookkeeping_component_name, format_component_name
-from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.configdb.model import Component
+from configdb_sync.basics.common.names import (
+    BOOKKEEPING_DATA_SOURCE,
+    format_bookkeeping_component_name,
+    format_component_name,
+)
+from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.configdb.client.model import Component
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry
 from tests.support.command_line import CommandLine, Result

@@ -11,13 +11,13 @@ from typing import Any
 import pytest
 from openapi_spec_validator import OpenAPIV31SpecValidator
 
+from configdb_sync.infrastructure.web.errors import HTTPError
 from configdb_sync.tenant_service.openapi import build_openapi
 from configdb_sync.tenant_service.parameters import convert_query
 from configdb_sync.tenant_service.routes import ROUTER, ROUTES
 from configdb_sync.tenant_service.wadl import build_wadl
 from configdb_sync.tenants.errors import InvalidNameError
 from configdb_sync.tenants.paths import validate_tenant_id
-from configdb_sync.web.errors import HTTPError
 from tests.tenants import openapi_check
 from tests.tenants.support import VALID_TENANT_IDS
 

@@ -7,10 +7,10 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from configdb_sync import Workspace
-from configdb_sync.common.clock import SystemClock
-from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.configdb.capabilities import TUNING_BOX_0_1
-from configdb_sync.configdb.client import ConfigDBClient
+from configdb_sync.basics.common.clock import SystemClock
+from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.configdb.client.capabilities import TUNING_BOX_0_1
+from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.errors import UnavailableError
 from configdb_sync.tenant_service.errors import translate_error
 from configdb_sync.tenants.errors import MoveUnsupportedError, TenantExistsError, TenantNotUpdatableError

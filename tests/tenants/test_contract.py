@@ -15,10 +15,11 @@ from unittest.mock import Mock
 import pytest
 from werkzeug.test import run_wsgi_app
 
-from configdb_sync.common.clock import SystemClock
-from configdb_sync.common.names import percent_encode
-from configdb_sync.policy.enforcer import Policy
-from configdb_sync.policy.rules import build_default_rules
+from configdb_sync.basics.common.clock import SystemClock
+from configdb_sync.basics.common.names import percent_encode
+from configdb_sync.infrastructure.policy.enforcer import Policy
+from configdb_sync.infrastructure.policy.rules import build_default_rules
+from configdb_sync.infrastructure.web.access import OpenAccess
 from configdb_sync.tenant_service.app import TenantsApplication
 from configdb_sync.tenant_service.context import ServiceContext
 from configdb_sync.tenants.paths import ResourcePath
@@ -26,7 +27,6 @@ from configdb_sync.tenants.registry import Registry, open_registry
 from configdb_sync.tenants.rows import ChangeInfo
 from configdb_sync.tenants.status import Status
 from configdb_sync.tenants.urls import build_move_url, build_url
-from configdb_sync.web.access import OpenAccess
 from tests.peers import proxies
 from tests.tenants.support import (
     VALID_TENANT_IDS,

@@ -15,8 +15,8 @@ import pytest
 from prometheus_client.parser import text_string_to_metric_families
 from prometheus_client.samples import Sample
 
+from configdb_sync.infrastructure.web.service import CURRENT_REQUEST, LoggedRequest, TextFormatter
 from configdb_sync.tenant_service.metrics import NO_TENANT, OTHER_TENANTS
-from configdb_sync.web.service import CURRENT_REQUEST, LoggedRequest, TextFormatter
 from tests.peers.keystone import Keystone
 from tests.tenants.support import Api, Service, run_service, run_tenant_service, url_for
 

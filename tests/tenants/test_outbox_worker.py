@@ -7,8 +7,8 @@ import signal
 
 import pytest
 
-from configdb_sync.configdb.capabilities import TUNING_BOX_MASTER
-from configdb_sync.configdb.client import ConfigDBClient
+from configdb_sync.configdb.client.capabilities import TUNING_BOX_MASTER
+from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.urls import build_move_url
 from tests.support import processes

@@ -10,13 +10,13 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.configdb_server import routes as configdb_routes
+from configdb_sync.configdb.server import routes as configdb_routes
 from configdb_sync.errors import SettingsError
-from configdb_sync.policy.enforcer import RELOAD_SECONDS, Policy
-from configdb_sync.policy.rules import NAMESPACE, ConfigDBRule, build_default_rules
+from configdb_sync.infrastructure.policy.enforcer import RELOAD_SECONDS, Policy
+from configdb_sync.infrastructure.policy.rules import NAMESPACE, ConfigDBRule, build_default_rules
+from configdb_sync.infrastructure.web.access import METRICS_CALLER, Caller
 from configdb_sync.tenant_service.policy import list_rules
 from configdb_sync.tenant_service.routes import ROUTES
-from configdb_sync.web.access import METRICS_CALLER, Caller
 from tests.support.clocks import ManualClock
 from tests.tenants.support import run_cli_command
 
@@ -191,7 +191,7 @@ def test_changed_file_is_reloaded_unless_it_is_invalid(tmp_path: Path) -> None:
 
 
 def test_decision_cache_is_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("configdb_sync.policy.enforcer._MAX_CACHED_DECISIONS", 10)
+    monkeypatch.setattr("configdb_sync.infrastructure.policy.enforcer._MAX_CACHED_DECISIONS", 10)
     policy = create_policy()
     for number in range(100):
         assert not policy.is_allowed("admin:get", Caller(f"user {number}"), is_owner=False)

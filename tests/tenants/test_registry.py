@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 import sqlalchemy as sa
 
-from configdb_sync.store.tenant_schema import FORMER_HOMES
+from configdb_sync.infrastructure.store.tenant_schema import FORMER_HOMES
 from configdb_sync.tenants.errors import (
     ResourceBusyError,
     ResourceMovedError,

@@ -10,7 +10,9 @@ from hypothesis import assume, given
 from hypothesis import strategies as st
 
 from configdb_sync.errors import ConfigDBSyncError
-from configdb_sync.status.parameters import MatrixQuery
+from configdb_sync.infrastructure.web.errors import HTTPError
+from configdb_sync.infrastructure.web.requests import parse_query, parse_target
+from configdb_sync.operations.status.parameters import MatrixQuery
 from configdb_sync.tenant_service import handlers
 from configdb_sync.tenant_service.errors import translate_error
 from configdb_sync.tenant_service.parameters import convert_query
@@ -18,8 +20,6 @@ from configdb_sync.tenant_service.routes import ROUTES
 from configdb_sync.tenants.parameters import PageQuery
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.urls import build_move_url, build_url
-from configdb_sync.web.errors import HTTPError
-from configdb_sync.web.requests import parse_query, parse_target
 from tests.tenants.support import EXAMPLE_VARIABLES, VALID_TENANT_IDS, match_url
 
 SEGMENTS = st.text(st.characters(exclude_characters="/\0", exclude_categories=["Cs"]), min_size=1, max_size=40)

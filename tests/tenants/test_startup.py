@@ -11,11 +11,11 @@ from typing import Any
 
 import pytest
 
-from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.errors import SettingsError
+from configdb_sync.infrastructure.web.access import OpenAccess
+from configdb_sync.infrastructure.web.service import ListenAddress, TransportOptions
 from configdb_sync.tenant_service.service import TenantsService, check_listeners
-from configdb_sync.web.access import OpenAccess
-from configdb_sync.web.service import ListenAddress, TransportOptions
 from tests.tenants.support import run_cli_command, run_tenant_service
 
 

@@ -11,16 +11,16 @@ from unittest.mock import Mock
 import pytest
 import sqlalchemy as sa
 
-from configdb_sync.common.clock import SystemClock
-from configdb_sync.configdb.client import ConfigDBClient
+from configdb_sync.basics.common.clock import SystemClock
+from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.errors import SettingsError, UnavailableError
-from configdb_sync.store import tenant_schema
+from configdb_sync.infrastructure.store import tenant_schema
+from configdb_sync.infrastructure.web.service import CURRENT_REQUEST, LoggedRequest
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry
 from configdb_sync.tenants.status import Status, StatusCounts, truncate_details
 from configdb_sync.tenants.status_chain import DriverChain
 from configdb_sync.tenants.status_drivers import DriverServices, StatusContext, StatusDriver, load_drivers
-from configdb_sync.web.service import CURRENT_REQUEST, LoggedRequest
 from tests.support.clocks import ManualClock
 from tests.tenants.support import create_change_info
 

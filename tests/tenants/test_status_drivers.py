@@ -15,7 +15,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from configdb_sync.common.clock import SystemClock
+from configdb_sync.basics.common.clock import SystemClock
 from configdb_sync.errors import SettingsError
 from configdb_sync.tenants import status_drivers
 from configdb_sync.tenants.paths import ResourcePath

@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 
 from configdb_sync.api.embedded import connect_embedded
-from configdb_sync.common.clock import SystemClock
-from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.common.names import format_component_name
+from configdb_sync.basics.common.clock import SystemClock
+from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.basics.common.names import format_component_name
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry
 from configdb_sync.tenants.rows import build_change_info

@@ -9,7 +9,7 @@ import pytest
 import yaml
 
 from configdb_sync.api.embedded import connect_embedded
-from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.basics.common.exit_codes import ExitCode
 from tests.support.command_line import CommandLine
 from tests.support.trees import create_node_trees
 

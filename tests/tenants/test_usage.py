@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.tenants.usage import TenantUsage, summarize_usage
 from tests.tenants.support import run_cli_command
 

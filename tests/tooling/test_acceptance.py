@@ -25,11 +25,11 @@ import yaml
 from click.testing import CliRunner, Result
 from werkzeug.wrappers import Request, Response
 
+from tests.fuel.nailgun.conftest import create_small_nailgun
+from tests.fuel.nodes.shell import PATH, run_command
 from tests.lab import nodes as lab_nodes
 from tests.lab.certificates import create_master_certificate
 from tests.lab.laboratory import Laboratory
-from tests.nailgun.conftest import create_small_nailgun
-from tests.nodes.shell import PATH, run_command
 from tests.support.command_line import CommandLine
 from tests.support.keystone import PASSWORD
 from tests.support.manifests import write_files, write_modules

@@ -86,6 +86,6 @@ def test_existing_pages_may_be_cited(tmp_path: Path) -> None:
 )
 def test_ruff_forbids_clocks_randomness_and_print_in_the_sync_package(code: str, rule: str) -> None:
     command = [sys.executable, "-m", "ruff", "check", "--no-cache", "--output-format=concise"]
-    command += ["--stdin-filename=configdb_sync/sync/example.py", "-"]
+    command += ["--stdin-filename=configdb_sync/core/sync/example.py", "-"]
     process = subprocess.run(command, input=code, cwd=ROOT, capture_output=True, text=True, check=False)
     assert rule in process.stdout

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.common.package import PACKAGE_DIRECTORY
+from configdb_sync.basics.common.package import PACKAGE_DIRECTORY
 
 FACADES = {PACKAGE_DIRECTORY / "api/environment.py", PACKAGE_DIRECTORY / "api/workspace.py"}
 """These defer all their operations, and say so in their docstrings."""

@@ -32,7 +32,14 @@ def test_only_failed_linters_are_reported(capsys: pytest.CaptureFixture[str]) ->
 
 @pytest.mark.parametrize(
     ("arguments", "pytest_code", "expected_code"),
-    [([], 0, 1), (["--long"], 0, 1), ([], 5, 5), (["--integration"], 0, 0), (["tests/hiera"], 0, 0), (["tests"], 3, 3)],
+    [
+        ([], 0, 1),
+        (["--long"], 0, 1),
+        ([], 5, 5),
+        (["--integration"], 0, 0),
+        (["tests/basics/hiera"], 0, 0),
+        (["tests"], 3, 3),
+    ],
 )
 def test_linters_run_only_with_the_whole_default_suite(
     monkeypatch: pytest.MonkeyPatch, arguments: list[str], pytest_code: int, expected_code: int
@@ -51,12 +58,12 @@ def test_import_linter_rejects_upward_imports_and_undeclared_packages(tmp_path: 
         ROOT / "configdb_sync", tmp_path / "configdb_sync", ignore=shutil.ignore_patterns("*.pyc")
     )
     shutil.copy(ROOT / "pyproject.toml", tmp_path)
-    (package / "hiera/upward.py").write_text("import configdb_sync.sync.plan\n")
+    (package / "basics/hiera/upward.py").write_text("import configdb_sync.core.sync.plan\n")
     (package / "undeclared.py").write_text("import configdb_sync.errors\n")
     command = [str(Path(sys.executable).with_name("lint-imports")), "--no-cache"]
     process = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False, timeout=300)
     assert process.returncode == 1
-    assert "configdb_sync.hiera.upward" in process.stdout
+    assert "configdb_sync.basics.hiera.upward" in process.stdout
     assert "configdb_sync.undeclared" in process.stdout
 
 

@@ -102,7 +102,7 @@ def test_peer_is_installed_if_any_of_its_programs_is_missing(
 @pytest.mark.parametrize(
     ("arguments", "packages"),
     [
-        (["tests/common"], []),
+        (["tests/basics/common"], []),
         (["--integration"], ["git", "hiera", "openssl", "ruby", "ruby-whitequark-parser"]),
     ],
 )

@@ -8,10 +8,10 @@ import click
 
 from configdb_sync.api.backup import create_backup, restore_backup
 from configdb_sync.api.session import Session
-from configdb_sync.backup.archive import STATE_DATABASE_NAME, BackupManifest
 from configdb_sync.cli.help import command
 from configdb_sync.cli.options import STATE_SETTINGS, NamedPath, with_session
 from configdb_sync.cli.output import show_message
+from configdb_sync.operations.backup.archive import STATE_DATABASE_NAME, BackupManifest
 
 _file_argument = click.argument("file", type=NamedPath(dir_okay=False))
 

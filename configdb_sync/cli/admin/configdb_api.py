@@ -7,6 +7,7 @@ import shlex
 import click
 
 from configdb_sync.api.configdb_api import DEFAULT_PORT, ApiSetup, disable_api, enable_api
+from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.cli.admin.services import (
     SERVICE_DEFINITIONS,
     listen_option,
@@ -16,7 +17,6 @@ from configdb_sync.cli.admin.services import (
 )
 from configdb_sync.cli.help import DocumentedCommand
 from configdb_sync.cli.output import show_error, show_message
-from configdb_sync.common.exit_codes import ExitCode
 
 
 @click.command("api", cls=DocumentedCommand, example="configdb-sync admin api", renamed_flags={"--remove": "--disable"})

@@ -8,10 +8,10 @@ import click
 
 from configdb_sync.api import encryption as api
 from configdb_sync.api.session import Session
+from configdb_sync.basics.common.wording import format_count
 from configdb_sync.cli.help import CommandGroup
 from configdb_sync.cli.options import STATE_SETTINGS, NamedPath, with_session
 from configdb_sync.cli.output import show_message
-from configdb_sync.common.wording import format_count
 
 
 @click.group(cls=CommandGroup)

@@ -11,6 +11,8 @@ import msgspec
 
 from configdb_sync.api.environment import Environment
 from configdb_sync.api.hiera_backend import BackendRemoval, remove_hiera_backend
+from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.cli.help import CommandGroup, replace_parameter_names
 from configdb_sync.cli.options import (
     BUS_SETTINGS,
@@ -21,8 +23,6 @@ from configdb_sync.cli.options import (
     with_environment,
 )
 from configdb_sync.cli.output import output_option, show_json_with_hints, show_message
-from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.common.names import natural_sort_key
 
 
 class BackendRemovalReport(msgspec.Struct):

@@ -10,6 +10,7 @@ import click
 from configdb_sync.api.serve import check_configdb_server
 from configdb_sync.api.status_page import PageSetup, relink_status_page
 from configdb_sync.api.systemd import ServiceUpdate, UnitStep, apply_services, get_service_statuses
+from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.cli.help import CommandGroup
 from configdb_sync.cli.options import F
 from configdb_sync.cli.output import show_error, show_message
@@ -17,7 +18,6 @@ from configdb_sync.cli.serve.configdb import serve_configdb
 from configdb_sync.cli.serve.tenants import check_tenants_options, serve_tenants
 from configdb_sync.cli.service_options import build_service_definition
 from configdb_sync.cli.watch import check_watch_options, watch
-from configdb_sync.common.exit_codes import ExitCode
 
 SERVICE_DEFINITIONS = {
     "configdb": build_service_definition("configdb", serve_configdb, check_configdb_server),

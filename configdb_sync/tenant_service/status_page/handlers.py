@@ -6,7 +6,10 @@ from typing import Any
 
 import msgspec
 
-from configdb_sync.status.parameters import (
+from configdb_sync.infrastructure.web.errors import http_error
+from configdb_sync.infrastructure.web.requests import compute_body_etag
+from configdb_sync.infrastructure.web.responses import ApiResponse, encode_json_body
+from configdb_sync.operations.status.parameters import (
     DocumentQuery,
     FindQuery,
     LookupQuery,
@@ -14,14 +17,11 @@ from configdb_sync.status.parameters import (
     OverridesQuery,
     SearchQuery,
 )
-from configdb_sync.status.reader import StatusReader
+from configdb_sync.operations.status.reader import StatusReader
 from configdb_sync.tenant_service.errors import NOT_FOUND_MESSAGE
 from configdb_sync.tenant_service.messages import respond_conditionally
 from configdb_sync.tenant_service.routing import Request
 from configdb_sync.tenants.parameters import NumberedPageQuery, Query
-from configdb_sync.web.errors import http_error
-from configdb_sync.web.requests import compute_body_etag
-from configdb_sync.web.responses import ApiResponse, encode_json_body
 
 
 def open_status_reader(request: Request[Any]) -> StatusReader:

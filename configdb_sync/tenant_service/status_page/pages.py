@@ -14,8 +14,12 @@ from wsgiref.types import WSGIEnvironment
 import msgspec
 
 from configdb_sync.errors import ConfigDBSyncError
-from configdb_sync.status.history import StatusHistory
-from configdb_sync.status.parameters import (
+from configdb_sync.infrastructure.web.access import Access, Caller, get_request_token
+from configdb_sync.infrastructure.web.errors import HTTPError, http_error
+from configdb_sync.infrastructure.web.requests import Environ, RequestTarget, parse_query, parse_target
+from configdb_sync.infrastructure.web.responses import ApiResponse
+from configdb_sync.operations.status.history import StatusHistory
+from configdb_sync.operations.status.parameters import (
     DocumentQuery,
     FindQuery,
     LookupQuery,
@@ -23,9 +27,9 @@ from configdb_sync.status.parameters import (
     OverridesQuery,
     SearchQuery,
 )
-from configdb_sync.status.render import html
-from configdb_sync.status.render.links import ROOT_URL, SIGN_IN_URL, Links, Navigation, build_navigation
-from configdb_sync.status.representations import HistoryView, LayersView
+from configdb_sync.operations.status.render import html
+from configdb_sync.operations.status.render.links import ROOT_URL, SIGN_IN_URL, Links, Navigation, build_navigation
+from configdb_sync.operations.status.representations import HistoryView, LayersView
 from configdb_sync.tenant_service.context import ServiceContext, SignInFlow
 from configdb_sync.tenant_service.handlers import read_audit_page, read_tenant_page
 from configdb_sync.tenant_service.parameters import LookupFormQuery, SignInQuery, TenantListQuery
@@ -35,10 +39,6 @@ from configdb_sync.tenant_service.status_page.sessions import Sessions
 from configdb_sync.tenant_service.status_page.sign_in import SECURITY_HEADERS, SignIn, html_response
 from configdb_sync.tenants.parameters import NumberedPageQuery, Query
 from configdb_sync.tenants.urls import add_query
-from configdb_sync.web.access import Access, Caller, get_request_token
-from configdb_sync.web.errors import HTTPError, http_error
-from configdb_sync.web.requests import Environ, RequestTarget, parse_query, parse_target
-from configdb_sync.web.responses import ApiResponse
 
 NODES_PER_PAGE = 100
 _NAVIGATION_KEY = "configdb_sync.navigation"

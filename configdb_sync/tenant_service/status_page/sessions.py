@@ -19,12 +19,12 @@ import msgspec
 from cryptography.fernet import Fernet, InvalidToken
 from itsdangerous import BadData, Signer, base64_decode, base64_encode
 
-from configdb_sync.common.clock import generate_message_id
+from configdb_sync.basics.common.clock import generate_message_id
 from configdb_sync.errors import AccessError, ConfigDBSyncError, SettingsError
-from configdb_sync.http.transport import TransferLimits
-from configdb_sync.keystone.clouds import MASTER_DOMAIN, Cloud, Domain
-from configdb_sync.web.access import Access, Caller, TokenAccess
-from configdb_sync.web.errors import HTTPError, http_error
+from configdb_sync.infrastructure.http.transport import TransferLimits
+from configdb_sync.infrastructure.keystone.clouds import MASTER_DOMAIN, Cloud, Domain
+from configdb_sync.infrastructure.web.access import Access, Caller, TokenAccess
+from configdb_sync.infrastructure.web.errors import HTTPError, http_error
 
 log = logging.getLogger(__name__)
 
@@ -221,7 +221,7 @@ class KeystoneSessions(Sessions):
 
 def _create_login(environ: Mapping[str, str], limits: TransferLimits) -> Any:
     # Imported here because keystoneauth is slow to load and only needed with Keystone.
-    from configdb_sync.keystone.login import read_login
+    from configdb_sync.infrastructure.keystone.login import read_login
 
     return read_login(environ, limits=limits)
 

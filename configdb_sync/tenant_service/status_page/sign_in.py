@@ -14,20 +14,20 @@ from cachetools import LRUCache
 from sqlalchemy import Connection
 from werkzeug.http import dump_cookie, parse_cookie
 
-from configdb_sync.common.clock import Clock
-from configdb_sync.status.render import html
-from configdb_sync.status.render.links import ROOT_URL, SIGN_IN_URL
-from configdb_sync.store import tenant_schema
+from configdb_sync.basics.common.clock import Clock
+from configdb_sync.infrastructure.store import tenant_schema
+from configdb_sync.infrastructure.web.access import Caller
+from configdb_sync.infrastructure.web.errors import HTTPError, http_error
+from configdb_sync.infrastructure.web.requests import Environ, check_unique_names, get_media_type, read_body
+from configdb_sync.infrastructure.web.responses import ApiResponse, HeaderLines
+from configdb_sync.operations.status.render import html
+from configdb_sync.operations.status.render.links import ROOT_URL, SIGN_IN_URL
 from configdb_sync.tenant_service.status_page.sessions import (
     SESSION_EXPIRED_MESSAGE,
     Sessions,
     build_unauthorized_error,
 )
 from configdb_sync.tenants.registry import Registry
-from configdb_sync.web.access import Caller
-from configdb_sync.web.errors import HTTPError, http_error
-from configdb_sync.web.requests import Environ, check_unique_names, get_media_type, read_body
-from configdb_sync.web.responses import ApiResponse, HeaderLines
 
 MAX_FAILED_ATTEMPTS = 10
 """How often one address may fail to sign in within ``FAILURE_WINDOW_SECONDS``."""

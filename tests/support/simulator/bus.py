@@ -8,11 +8,11 @@ import math
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from configdb_sync.common.clock import Clock
-from configdb_sync.mcollective.broker import BrokerConnection
-from configdb_sync.mcollective.bus_settings import BusSettings, Destination
-from configdb_sync.mcollective.envelope import decode, encode
-from configdb_sync.mcollective.transport import Message
+from configdb_sync.basics.common.clock import Clock
+from configdb_sync.fuel.mcollective.broker import BrokerConnection
+from configdb_sync.fuel.mcollective.bus_settings import BusSettings, Destination
+from configdb_sync.fuel.mcollective.envelope import decode, encode
+from configdb_sync.fuel.mcollective.transport import Message
 from tests.support.simulator.nodes import OutgoingReply, SimulatedNodes
 
 _POLL_SECONDS = 0.2

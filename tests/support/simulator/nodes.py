@@ -9,9 +9,9 @@ from typing import Any
 
 from cachetools import LRUCache
 
-from configdb_sync.mcollective import envelope
-from configdb_sync.mcollective.envelope import Envelope, Signer, UnreadableMessageError
-from configdb_sync.mcollective.marshal import dumps
+from configdb_sync.fuel.mcollective import envelope
+from configdb_sync.fuel.mcollective.envelope import Envelope, Signer, UnreadableMessageError
+from configdb_sync.fuel.mcollective.marshal import dumps
 from tests.support import node_messages
 from tests.support.simulator import agents
 from tests.support.simulator.agents import AgentReply

@@ -9,11 +9,11 @@ from pathlib import Path
 
 import click
 
-from configdb_sync.common.clock import SystemClock
-from configdb_sync.common.names import natural_sort_key
+from configdb_sync.basics.common.clock import SystemClock
+from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.errors import SettingsError
-from configdb_sync.mcollective.bus_settings import BusSettings
-from configdb_sync.mcollective.client import BusRpc
+from configdb_sync.fuel.mcollective.bus_settings import BusSettings
+from configdb_sync.fuel.mcollective.client import BusRpc
 from tests.support.simulator.bus import Simulator
 from tests.support.simulator.faults import parse_faults
 from tests.support.simulator.nodes import SimulatedNodes

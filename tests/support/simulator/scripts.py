@@ -15,8 +15,8 @@ import shlex
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 
-from configdb_sync.nodes.remote.command_output import CommandOutput
-from configdb_sync.nodes.remote.commands import load_script
+from configdb_sync.fuel.nodes.remote.command_output import CommandOutput
+from configdb_sync.fuel.nodes.remote.commands import load_script
 from tests.support.simulator.tree import Directory, File, Link, Tree
 
 _YAML_SUFFIX = ".yaml"

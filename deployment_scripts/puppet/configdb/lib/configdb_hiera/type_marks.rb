@@ -2,7 +2,7 @@
 require 'date'
 
 module ConfigdbHiera
-  # Restores the Ruby types that JSON lacks (docs/design/files.md). Mirrors configdb_sync/hiera/type_marks.py.
+  # Restores the Ruby types that JSON lacks (docs/design/files.md). Mirrors configdb_sync/basics/hiera/type_marks.py.
   #
   # ConfigDB stores Symbols, integer keys, dates and times as strings. Type marks, taken from the node's file, record
   # their positions. A marked string gets its type back only if it is that type's canonical text. New keys and items

@@ -6,7 +6,7 @@ module ConfigdbHiera
     # The node's side of `configdb-sync admin hiera-backend remove`. That command concatenates this file with its
     # dependencies, and runs the result on each node.
     module Removal
-      # Prints a one-line report for `configdb_sync.nodes.hiera_backend`.
+      # Prints a one-line report for `configdb_sync.fuel.nodes.hiera_backend`.
       #
       # Nodes outside `environment` are skipped. A node whose environment is unknown is changed only if `explicit` is
       # "yes", which means that the user named it. Any `action` other than "remove" is a dry run.

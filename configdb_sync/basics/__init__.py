@@ -1,0 +1,1 @@
+"""YAML as Ruby reads it, settings, masking and shared phrases."""

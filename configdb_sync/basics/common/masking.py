@@ -1,0 +1,262 @@
+"""Masking of secrets in a cloud's settings (U3, U20, Y20).
+
+A secret is displayed as a short HMAC under a key from the state directory. Equal secrets look equal, but cannot be
+guessed without that key. ``secret_patterns`` recognizes secrets, and ``overrides.secrets`` builds the masker for an
+environment.
+"""
+
+from __future__ import annotations
+
+import functools
+import hashlib
+import hmac
+import re
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from typing import NamedTuple
+
+from configdb_sync.basics.common.blocks import BlockMemo
+from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, dumps_canonical
+from configdb_sync.basics.common.names import CONFIGURATION_KEY
+from configdb_sync.basics.common.secret_patterns import (
+    find_labeled_secrets,
+    is_distinctive,
+    is_generated_word,
+    is_secret_name,
+    is_secret_option,
+    iter_secrets_in_text,
+)
+
+_PLACEHOLDER = re.compile(r"<masked [0-9a-f]+>")
+MIN_COPY_LENGTH = 6
+"""Shorter secrets would match inside unrelated strings by chance."""
+_MAX_COMPARED_LENGTH = 64
+"""A text that contains this much of the start of a secret counts as containing the secret."""
+_MAX_SCANNED_SECRETS = 64
+"""Up to this many secrets, one native search for each is faster than a lookup in the index at every character."""
+
+Path = tuple[str, ...]
+"""The keys, and list indexes as strings, that lead from the top of a document to a value."""
+
+
+def is_secret_path(path: Sequence[str]) -> bool:
+    """Return whether any key on the path has a secret-like name."""
+    return any(_ends_with_secret_name(path[:length]) for length in range(1, len(path) + 1))
+
+
+def _ends_with_secret_name(path: Sequence[str]) -> bool:
+    """Return whether the last key of a path has a secret-like name. A service's option is judged by its own name."""
+    match path:
+        case [root, _resource_type, title] if root == CONFIGURATION_KEY and "/" in title:
+            return is_secret_option(title)
+    return bool(path) and is_secret_name(path[-1])
+
+
+def contains_mask(value: Json) -> bool:
+    """Return whether a value contains a placeholder produced by ``Masker``, in any string or key."""
+    if isinstance(value, dict):
+        return any(map(contains_mask, value.items()))
+    if isinstance(value, list | tuple):
+        return any(map(contains_mask, value))
+    return isinstance(value, str) and _PLACEHOLDER.search(value) is not None
+
+
+class _ScannedBlock(NamedTuple):
+    """The paths of the labeled secrets, and the distinctive secrets, in the value of a top-level key."""
+
+    paths: set[Path]
+    values: set[str]
+
+
+@dataclass(frozen=True)
+class Masker:
+    """Replaces secrets with placeholders. Thread-safe.
+
+    Attributes:
+        secret_keys: Paths that are secret regardless of their names, such as the keys of sensitive rules.
+        secret_fields: Like ``secret_keys``, but of one or two segments that may occur at any depth. Fuel repeats the
+            attributes of a node in several lists of nodes.
+        secret_values: Strings that are secret wherever they occur.
+        show_secrets: Mask nothing.
+    """
+
+    key: bytes = field(repr=False)
+    secret_keys: frozenset[Path] = frozenset()
+    secret_fields: frozenset[Path] = frozenset()
+    secret_values: frozenset[str] = field(default=frozenset(), repr=False)
+    show_secrets: bool = False
+    _scanned_blocks: BlockMemo[_ScannedBlock] = field(default_factory=BlockMemo, repr=False, compare=False)
+
+    def with_secrets(
+        self, *, keys: Iterable[Path] = (), fields: Iterable[Path] = (), values: Iterable[str] = ()
+    ) -> Masker:
+        """Return a masker with these additional ``secret_keys``, ``secret_fields`` and ``secret_values``."""
+        return replace(
+            self,
+            secret_keys=self.secret_keys.union(keys),
+            secret_fields=self.secret_fields.union(fields),
+            secret_values=self.secret_values.union(values),
+            _scanned_blocks=BlockMemo(),
+        )
+
+    def with_secrets_in(self, documents: Iterable[Document]) -> Masker:
+        """Return a masker that recognizes the secrets of these documents out of context too.
+
+        That covers copies under other keys, and single leaves that only their neighbors label as secret.
+        """
+        if self.show_secrets:
+            return self
+        paths: set[Path] = set()
+        values: set[str] = set()
+        latest_blocks: dict[str, Json] = {}
+        for document in documents:
+            for key, block in document.items():
+                # The versions of a document share most of their blocks.
+                if latest_blocks.get(key, ABSENT) is not block:
+                    latest_blocks[key] = block
+                    scanned_block = self._scanned_blocks.compute(key, functools.partial(self._scan_block, key), block)
+                    paths |= scanned_block.paths
+                    values |= scanned_block.values
+        if paths <= self.secret_keys and values <= self.secret_values:
+            return self
+        return replace(self, secret_keys=self.secret_keys | paths, secret_values=self.secret_values | values)
+
+    def with_keys_of_copies(self, value: Json, path: Path = ()) -> Masker:
+        """Return a masker for which the keys that hold a copy of a secret in the ``value`` at ``path`` are secret.
+
+        In other versions and on other nodes, those keys hold copies of passwords that this masker may not know.
+        """
+        paths = [copy_path for copy_path in self._iter_paths_of_copies(path, value) if not self.is_secret(copy_path)]
+        return self.with_secrets(keys=paths) if paths else self
+
+    def is_secret(self, path: Sequence[str]) -> bool:
+        """Return whether everything at and below a key is secret."""
+        return not self.show_secrets and any(
+            self._starts_secret(tuple(path[:length])) for length in range(len(path) + 1)
+        )
+
+    def format_placeholder(self, value: Json) -> str:
+        """Return the placeholder for a secret value. Equal values have equal placeholders."""
+        digest = hmac.new(self.key, dumps_canonical(value).encode("ascii"), hashlib.sha256).hexdigest()
+        return f"<masked {digest[:8]}>"
+
+    def mask(self, path: Sequence[str], value: Json) -> Json:
+        """Return the ``value`` at ``path`` with a placeholder for each leaf and mapping key that contains a secret.
+
+        Null, booleans, empty strings and ``ABSENT`` reveal nothing, so they are not masked.
+        """
+        return value if self.show_secrets else self._mask_leaves(tuple(path), value, secret=self.is_secret(path))
+
+    def mask_path(self, path: Sequence[str]) -> Path:
+        """Return a path with a placeholder for each key that is itself a secret."""
+        if self.show_secrets:
+            return tuple(path)
+        masked_keys, is_below_secret = [], False
+        for length, key in enumerate(path, 1):
+            masked_keys.append(self._mask_key(key, is_below_secret=is_below_secret))
+            is_below_secret = is_below_secret or self._starts_secret(tuple(path[:length]))
+        return tuple(masked_keys)
+
+    def mask_sensitive(self, path: Path, value: Json) -> Json:
+        """Like ``mask``, but mask only ``secret_keys`` and ``secret_values``, not values that merely look secret."""
+        if path in self.secret_keys or (isinstance(value, str) and self.contains_secret_value(value)):
+            return self._mask_leaves(path, value, secret=True)
+        if isinstance(value, dict):
+            return {key: self.mask_sensitive((*path, key), child) for key, child in value.items()}
+        return [self.mask_sensitive(path, child) for child in value] if isinstance(value, list) else value
+
+    def _starts_secret(self, path: Path) -> bool:
+        """Return whether the last segment of a path makes it secret."""
+        return (
+            path in self.secret_keys
+            or path[-2:] in self.secret_fields
+            or path[-1:] in self.secret_fields
+            or _ends_with_secret_name(path)
+        )
+
+    def _mask_leaves(self, path: Path, value: Json, *, secret: bool) -> Json:
+        """Mask the secret leaves of the ``value`` at ``path``. If ``secret`` is true, all its leaves are secret."""
+        if isinstance(value, dict | list):
+            labeled_keys, masked_children = find_labeled_secrets(value), {}
+            for key, child in _iter_children(value):
+                is_secret = secret or key in labeled_keys or self._starts_secret((*path, key))
+                masked_children[key] = self._mask_leaves((*path, key), child, secret=is_secret)
+            if isinstance(value, list):
+                return list(masked_children.values())
+            return {self._mask_key(key, is_below_secret=secret): child for key, child in masked_children.items()}
+        if value is None or value is ABSENT or isinstance(value, bool):
+            return value
+        if isinstance(value, str) and (not value or _PLACEHOLDER.fullmatch(value)):
+            return value
+        is_secret = secret or (isinstance(value, str) and self._contains_secret(value))
+        return self.format_placeholder(value) if is_secret else value
+
+    def _mask_key(self, key: str, *, is_below_secret: bool) -> str:
+        # Below a secret name, a key is either the name of a field or, as in `tokens: {TOKEN: user}`, the secret.
+        is_secret = (is_below_secret and is_generated_word(key)) or self._contains_secret(key)
+        return self.format_placeholder(key) if key and is_secret and not _PLACEHOLDER.fullmatch(key) else key
+
+    def _contains_secret(self, text: str) -> bool:
+        return self.contains_secret_value(text) or next(iter_secrets_in_text(text), None) is not None
+
+    def contains_secret_value(self, text: str) -> bool:
+        """Return whether a text is or contains one of ``secret_values``."""
+        if text in self.secret_values:
+            return True
+        lengths_by_prefix, compared_parts = self._secret_index
+        if len(compared_parts) <= _MAX_SCANNED_SECRETS:
+            return any(part in text for part in compared_parts)
+        return any(
+            text[start : start + length] in compared_parts
+            for start in range(len(text) - MIN_COPY_LENGTH + 1)
+            for length in lengths_by_prefix.get(text[start : start + MIN_COPY_LENGTH], ())
+        )
+
+    @functools.cached_property
+    def _secret_index(self) -> tuple[dict[str, set[int]], set[str]]:
+        """The lengths of the embeddable secrets by their first characters, and the parts of them that are compared.
+
+        With these, the time to search a text does not grow with the number of secrets.
+        """
+        parts = {secret[:_MAX_COMPARED_LENGTH] for secret in self.secret_values if len(secret) >= MIN_COPY_LENGTH}
+        lengths_by_prefix = defaultdict(set)
+        for part in parts:
+            lengths_by_prefix[part[:MIN_COPY_LENGTH]].add(len(part))
+        return lengths_by_prefix, parts
+
+    def _iter_paths_of_copies(self, path: Path, value: Json) -> Iterator[Path]:
+        if isinstance(value, dict | list):
+            for key, child in _iter_children(value):
+                yield from self._iter_paths_of_copies((*path, key), child)
+        elif isinstance(value, str) and self.contains_secret_value(value):
+            yield path
+
+    def _scan_block(self, key: str, block: Json) -> _ScannedBlock:
+        """Find the secrets in the value of a top-level key."""
+        scanned_block = _ScannedBlock(set(), set())
+        self._collect_secrets((key,), block, scanned_block, secret=self._starts_secret((key,)))
+        return scanned_block
+
+    def _collect_secrets(self, path: Path, value: Json, result: _ScannedBlock, *, secret: bool) -> None:
+        """Add the secrets in the ``value`` at ``path`` to ``result``."""
+        if isinstance(value, str):
+            result.values.update(filter(is_distinctive, [*iter_secrets_in_text(value), *([value] if secret else ())]))
+        elif isinstance(value, dict | list):
+            labeled_keys = find_labeled_secrets(value)
+            result.paths.update((*path, key) for key in labeled_keys)
+            # The user and host in `credentials: {user, host, password}` are masked there, but are no secret elsewhere.
+            is_secret_list = secret and isinstance(value, list)
+            for key, child in _iter_children(value):
+                is_secret = is_secret_list or key in labeled_keys or self._starts_secret((*path, key))
+                self._collect_secrets((*path, key), child, result, secret=is_secret or (secret and _is_token(child)))
+
+
+def _is_token(value: Json) -> bool:
+    return isinstance(value, str) and is_generated_word(value)
+
+
+def _iter_children(container: dict[str, Json] | list[Json]) -> Iterator[tuple[str, Json]]:
+    if isinstance(container, dict):
+        return iter(container.items())
+    return ((str(index), item) for index, item in enumerate(container))

@@ -1,0 +1,60 @@
+"""Phrases for counts, nodes and problems, which all outputs share."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
+
+from configdb_sync.basics.common.names import format_names
+from configdb_sync.errors import ConfigDBSyncError
+
+_MAX_NAMED_FILES = 3
+
+
+def format_count(count: int, noun: str) -> str:
+    """Return a number with a noun, such as ``1 node`` or ``2 nodes``."""
+    return f"{count} {noun}" if count == 1 else f"{count} {noun}s"
+
+
+def format_node_ids(node_ids: Sequence[str]) -> str:
+    """Return ``node 7`` or ``nodes 1, 2, ... (12)``."""
+    return f"node{'' if len(node_ids) == 1 else 's'} {format_names(node_ids)}"
+
+
+def append_node_ids(node_ids_by_line: Mapping[str, Sequence[str]]) -> list[str]:
+    """Append to each line the IDs of the nodes that it concerns."""
+    return [f"{text} ({format_node_ids(node_ids)})" for text, node_ids in node_ids_by_line.items()]
+
+
+def group_by_line(lines_of_nodes: Iterable[tuple[str, str]]) -> list[str]:
+    """Return each distinct line of the ``(node ID, line)`` pairs once, with its nodes."""
+    node_ids_by_line = defaultdict(list)
+    for node_id, line in dict.fromkeys(lines_of_nodes):
+        node_ids_by_line[line].append(node_id)
+    return append_node_ids(node_ids_by_line)
+
+
+def format_problems(problems: Iterable[ConfigDBSyncError]) -> list[str]:
+    """Return one line for each cause, with the nodes and files that it affects (U14)."""
+    problems_by_cause = defaultdict(list)
+    for problem in problems:
+        problems_by_cause[problem.cause_id].append(problem)
+    return [_format_cause(group) if group[1:] else str(group[0]) for group in problems_by_cause.values()]
+
+
+def _format_cause(problems: Sequence[ConfigDBSyncError]) -> str:
+    node_ids = list(dict.fromkeys(problem.node for problem in problems if problem.node))
+    files = [(problem.node or "", name) for problem in problems if (name := problem.file or problem.data_source)]
+    names = sorted({name for _, name in files})
+    phrases = [format_node_ids(node_ids)] if node_ids else []
+    if len(names) > _MAX_NAMED_FILES:
+        phrases.append(format_count(len(files), "file"))
+    elif len(set(files)) < len(names) * len(node_ids):  # Not every one of these nodes has the problem in every file.
+        phrases = group_by_line(files)
+    else:
+        phrases += names
+    if len({(problem.message, problem.hint) for problem in problems}) > 1:
+        phrases.append("for example")
+    text = str(replace(problems[0], node=None, file=None, data_source=None))
+    return f"{', '.join(phrases)}: {text}" if phrases else text

@@ -1,0 +1,226 @@
+"""Reads YAML that may hold secrets, and describes its errors without quoting it (U3, U19).
+
+An unquoted password can become a tag, an alias, an anchor or a key, so no part of an invalid text is safe to show. All
+parsing goes through libyaml, whose messages are constants. PyYAML's own parser and constructors quote their input.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from typing import Any
+
+import yaml
+from yaml.constructor import ConstructorError
+from yaml.reader import ReaderError
+
+from configdb_sync.basics.common.jsonvalues import MAX_DEPTH
+
+QUOTING_HINT = "correct the YAML; a value with a special character, such as ! * % @ { [ or :, needs single quotes"
+TAG_REASON = "an unquoted ! starts a tag, and this tag is not supported"
+_MAX_ALIASED_VALUES = 100_000
+_MERGE_TAG = "tag:yaml.org,2002:merge"
+_SPECIAL_KEY_TAGS = frozenset({_MERGE_TAG, "tag:yaml.org,2002:value"})  # `<<` and `=`
+_MAX_NESTING = MAX_DEPTH + 10  # An overrides file adds a few levels around each value.
+
+
+@dataclass(frozen=True, slots=True)
+class Position:
+    """A place in a text. Both numbers start at 1, and ``column`` counts characters.
+
+    Only a line feed ends a line, as for ``grep -n``. The lines of YAML's marks and of ``str.splitlines`` also end at
+    CR, U+0085, U+2028 and others, so their numbers point past the line that the user has to fix.
+    """
+
+    line: int
+    column: int
+
+    @classmethod
+    def from_mark(cls, mark: Any, text: str) -> Position:
+        """Return the position of one of libyaml's marks in ``text``, which has no byte order mark."""
+        return cls(1, 1).advance(text, 0, mark.index)
+
+    @classmethod
+    def from_byte_offset(cls, raw: bytes, offset: int) -> Position:
+        """Return the position of a byte in UTF-8 text."""
+        line_start = raw.rfind(b"\n", 0, offset) + 1
+        return cls(raw.count(b"\n", 0, offset) + 1, len(raw[line_start:offset].decode("utf-8", "replace")) + 1)
+
+    def advance(self, text: str, start: int, end: int) -> Position:
+        """Return the position of the offset ``end`` in ``text``, given that this is the position of ``start``."""
+        if line_count := text.count("\n", start, end):
+            return Position(self.line + line_count, end - text.rfind("\n", start, end))
+        return Position(self.line, self.column + end - start)
+
+    def __str__(self) -> str:
+        return f"line {self.line}, column {self.column}"
+
+
+@dataclass(eq=False)
+class InvalidYamlError(ValueError):
+    """A text is not acceptable YAML. No field contains any of the text."""
+
+    reason: str
+    position: Position | None = None
+    hint: str = QUOTING_HINT
+
+    def __str__(self) -> str:
+        return self.reason if self.position is None else f"{self.position}: {self.reason}"
+
+
+def convert_yaml_error(error: yaml.YAMLError, text: str) -> InvalidYamlError:
+    """Describe an error that libyaml, or a constructor on top of it, raised for ``text``."""
+    if isinstance(error, ReaderError):
+        position = Position.from_byte_offset(text.encode("utf-8", "replace"), max(int(error.position), 0))
+        return InvalidYamlError(str(error.reason), position, "remove the character, or escape it in double quotes")
+    if not isinstance(error, yaml.MarkedYAMLError):
+        return InvalidYamlError("invalid YAML")
+    mark = error.problem_mark or error.context_mark
+    reason = ", ".join(str(part) for part in (error.context, error.problem) if part)
+    if isinstance(error, ConstructorError):
+        reason = "the value does not fit its tag or its place"
+    return InvalidYamlError(reason, Position.from_mark(mark, text) if mark else None)
+
+
+def decode_utf8(raw: bytes) -> str:
+    """Decode the bytes of a file. Raises ``InvalidYamlError``."""
+    try:
+        return raw.decode("utf-8")
+    except UnicodeDecodeError as error:
+        position = Position.from_byte_offset(raw, error.start)
+    raise InvalidYamlError("the text is not UTF-8", position, "save the file as UTF-8")
+
+
+def decode_yaml(source: str | bytes) -> str:
+    """Return the text that the marks of a source refer to, without a byte order mark. Raises ``InvalidYamlError``."""
+    return decode_utf8(source.encode("utf-8", "surrogatepass") if isinstance(source, str) else source).lstrip("\ufeff")
+
+
+def load_yaml(source: str | bytes, *, unique_keys: bool = True) -> Any:
+    """Parse one YAML document, allowing dates and keys of any type. Raises ``InvalidYamlError``.
+
+    Two keys of a mapping that are equal (``1`` and ``0x1``) or are the same in JSON (``1`` and ``"1"``) are an error,
+    because one of the values would be lost silently (R7). Without ``unique_keys``, the last of two equal keys wins.
+    That is meant for files that Fuel writes.
+    """
+    with _open_loader(source, _UniqueKeyLoader if unique_keys else _Loader) as loader:
+        return loader.get_single_data()
+
+
+def load_yaml_as_strings(text: str) -> Any:
+    """Parse a text that ``load_yaml`` accepts, but keep each scalar as written: ``1.10`` and ``no`` stay strings."""
+    with _open_loader(text, _StringScalarLoader) as loader:
+        return loader.get_single_data()
+
+
+def compose_yaml(source: str | bytes) -> yaml.Node | None:
+    """Return the root node of one YAML document, or None if it is empty. Raises ``InvalidYamlError``."""
+    with _open_loader(source, _Loader) as loader:
+        return loader.get_single_node()
+
+
+class _Loader(yaml.CSafeLoader):
+    def __init__(self, text: str) -> None:
+        super().__init__(text)
+        self._text = text
+
+    def _find_position(self, node: yaml.Node) -> Position:
+        return Position.from_mark(node.start_mark, self._text)
+
+    def construct_object(self, node: yaml.Node, deep: bool = False) -> Any:
+        if node.tag not in self.yaml_constructors:
+            raise InvalidYamlError(TAG_REASON, self._find_position(node))
+        try:
+            return super().construct_object(node, deep=deep)
+        except InvalidYamlError:
+            raise
+        except (ValueError, LookupError, AttributeError, TypeError, OverflowError):
+            reason = "the value looks like a number, a date or another type, but is not a valid one"
+            raise InvalidYamlError(reason, self._find_position(node), "quote the value") from None
+
+    def flatten_mapping(self, node: yaml.MappingNode) -> None:
+        """Replace `<<` with the merged keys. PyYAML 6.0.4 prefers the wrong one of two equal keys."""
+        merged_pairs, own_pairs = [], []
+        for key, value in node.value:
+            if key.tag != _MERGE_TAG:
+                own_pairs.append((key, value))
+                continue
+            # Later pairs win, but of several merged mappings the first one must.
+            for source in reversed(value.value) if isinstance(value, yaml.SequenceNode) else [value]:
+                if not isinstance(source, yaml.MappingNode):
+                    raise InvalidYamlError("only mappings can be merged with <<", self._find_position(source))
+                self.flatten_mapping(source)
+                merged_pairs += source.value
+        node.value = merged_pairs + own_pairs
+        super().flatten_mapping(node)  # It also handles the key `=`.
+
+
+class _UniqueKeyLoader(_Loader):
+    def construct_document(self, node: yaml.Node) -> Any:
+        # Check all nodes first, because constructing a mapping copies the keys that it merges with `<<` into its node.
+        nodes = [node]
+        for parent in nodes:
+            if isinstance(parent, yaml.SequenceNode):
+                nodes += parent.value
+            elif isinstance(parent, yaml.MappingNode):
+                self._check_keys([key for key, _ in parent.value if isinstance(key, yaml.ScalarNode)])
+                nodes += [value for _, value in parent.value]
+        return super().construct_document(node)
+
+    def _check_keys(self, key_nodes: list[yaml.ScalarNode]) -> None:
+        seen_forms: set[Hashable] = set()
+        for node in key_nodes:
+            key = node.value if node.tag in _SPECIAL_KEY_TAGS else self.construct_object(node, deep=True)
+            if key in seen_forms or node.value in seen_forms:
+                raise InvalidYamlError(
+                    "a mapping has a duplicate key", self._find_position(node), "remove one of the two"
+                )
+            seen_forms.update((key, node.value))
+
+
+class _StringScalarLoader(_Loader):
+    def construct_object(self, node: yaml.Node, deep: bool = False) -> Any:
+        return node.value if isinstance(node, yaml.ScalarNode) else super().construct_object(node, deep=deep)
+
+
+@contextmanager
+def _open_loader(source: str | bytes, loader_class: type[_Loader]) -> Iterator[_Loader]:
+    """Return a loader of a text. PyYAML's errors in the block become ``InvalidYamlError``."""
+    text = decode_yaml(source)
+    try:
+        _check_size(text)
+        yield loader_class(text)
+    except yaml.YAMLError as error:
+        raise convert_yaml_error(error, text) from None
+    except RecursionError:
+        raise InvalidYamlError("merge keys are nested too deeply", Position(1, 1), "use fewer of them") from None
+
+
+def _check_size(text: str) -> None:
+    """Raise ``InvalidYamlError`` for nesting that would overflow the stack of PyYAML's C extension, and alias bombs."""
+    max_aliased_count = _MAX_ALIASED_VALUES + len(text)
+    value_count = aliased_count = 0
+    open_collections: list[tuple[str | None, int]] = []
+    sizes_by_anchor: dict[str | None, int] = {}
+    for event in yaml.parse(text, Loader=yaml.CSafeLoader):
+        if isinstance(event, yaml.ScalarEvent):
+            value_count += 1
+        elif isinstance(event, yaml.CollectionStartEvent):
+            if len(open_collections) >= _MAX_NESTING:
+                position = Position.from_mark(event.start_mark, text)
+                raise InvalidYamlError("nested too deeply", position, "use fewer levels")
+            open_collections.append((event.anchor, value_count))
+            # Until the collection ends, an alias to it is recursive, and so exceeds any limit.
+            sizes_by_anchor[event.anchor] = max_aliased_count + 1
+            value_count += 1
+        elif isinstance(event, yaml.CollectionEndEvent):
+            anchor, earlier_count = open_collections.pop()
+            sizes_by_anchor[anchor] = value_count - earlier_count
+        elif isinstance(event, yaml.AliasEvent):
+            size = sizes_by_anchor.get(event.anchor, 1)
+            value_count += size
+            aliased_count += size
+            if aliased_count > max_aliased_count:
+                position = Position.from_mark(event.start_mark, text)
+                raise InvalidYamlError("aliases expand to too many values", position, "use fewer aliases")

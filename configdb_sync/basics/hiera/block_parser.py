@@ -1,0 +1,296 @@
+"""Parse YAML blocks into top-level key entries (value, JSON text, digest and type marks), with caching."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import threading
+from collections.abc import Hashable, Mapping, Sequence
+from dataclasses import dataclass, field
+from itertools import islice
+from operator import itemgetter
+from typing import Generic, TypeVar
+
+from cachetools import LRUCache
+
+from configdb_sync.basics.common.jsonvalues import Json, dumps, dumps_canonical
+from configdb_sync.basics.common.yaml_input import Position
+from configdb_sync.basics.hiera.builder import Anchor, Value, parse_yaml
+from configdb_sync.basics.hiera.errors import (
+    UnreadableDocumentError,
+    build_document_error,
+    format_error_path,
+)
+from configdb_sync.basics.hiera.events import DuplicateKey, ScalarCache, find_duplicate_keys
+from configdb_sync.basics.hiera.splitter import split_body
+from configdb_sync.basics.hiera.type_marks import KeyCollisionError, key_to_json, to_json
+
+T = TypeVar("T")
+
+_MIN_SPLIT_CHARS = 6000
+"""Chunks of at least this size are split further. Parsing a smaller chunk is faster than splitting it."""
+
+_MAX_SPLIT_DEPTH = 4
+
+_MAX_DUPLICATE_WARNINGS = 10
+"""Per file. A run keeps the warnings of all nodes. A block keeps one more duplicate, to tell that there are more."""
+
+MAX_JSON_BYTES = 1 << 26
+"""Maximum size of a document as JSON. Only aliases and escapes can inflate a file this much."""
+
+
+class BlockCache(Generic[T]):
+    """A thread-safe LRU cache that limits the total cost of its values to ``max_cost``."""
+
+    def __init__(self, max_cost: int) -> None:
+        self._cache: LRUCache[Hashable, tuple[T, int]] = LRUCache(max_cost, getsizeof=itemgetter(1))
+        self._lock = threading.Lock()
+
+    @property
+    def cost(self) -> float:
+        """The total cost of the cached values."""
+        return self._cache.currsize
+
+    @property
+    def max_cost(self) -> float:
+        """The limit on ``cost``."""
+        return self._cache.maxsize
+
+    def get(self, key: Hashable) -> T | None:
+        """Return the cached value, or None."""
+        with self._lock:
+            value, _cost = self._cache.get(key, (None, 0))
+            return value
+
+    def put(self, key: Hashable, value: T, cost: int) -> None:
+        """Cache ``value``, unless its cost alone exceeds the limit."""
+        with self._lock:
+            if cost <= self._cache.maxsize:
+                self._cache[key] = value, cost
+
+    def grow(self, max_cost: int) -> None:
+        """Raise the limit to ``max_cost`` if it is lower, keeping the cached values."""
+        with self._lock:
+            if max_cost > self._cache.maxsize:
+                # An LRUCache cannot be resized. popitem() preserves the eviction order.
+                old_cache, self._cache = self._cache, LRUCache(max_cost, getsizeof=itemgetter(1))
+                self._cache.update(old_cache.popitem() for _ in range(len(old_cache)))
+
+
+@dataclass(frozen=True, slots=True)
+class KeyEntry:
+    """A parsed top-level key.
+
+    ``json_member`` is the JSON text ``"key":value``. ``marks`` is None or ``{"key": KIND, "value": MARKS}``.
+    """
+
+    key: str
+    value: Json
+    json_member: str
+    digest: str
+    marks: Json
+
+    @classmethod
+    def from_value(cls, key: str, value: Json, marks: Json = None) -> KeyEntry:
+        """Build the entry for a JSON value."""
+        return _serialize_child(key, value).to_key_entry(marks)
+
+
+@dataclass(frozen=True, slots=True)
+class Block:
+    """One parsed chunk of a file.
+
+    Line numbers in ``duplicates`` are relative to the chunk. ``anchors`` are the anchors that it defines, and
+    ``external_anchors`` are those that it uses from earlier chunks.
+    """
+
+    entries: tuple[KeyEntry, ...]
+    duplicates: tuple[DuplicateKey, ...] = ()
+    anchors: Mapping[str, Anchor] = field(default_factory=dict)
+    external_anchors: frozenset[str] = frozenset()
+
+    @property
+    def cost(self) -> int:
+        """The number of JSON characters in the block."""
+        return sum(len(entry.json_member) for entry in self.entries)
+
+
+@dataclass(frozen=True, slots=True)
+class _SerializedChild:
+    """A mapping entry or list item (``key`` is None), with its value's JSON in file order and in canonical form."""
+
+    key: str | None
+    value: Json
+    json_text: str
+    canonical_json: str
+
+    def to_key_entry(self, marks: Json = None) -> KeyEntry:
+        digest = hashlib.sha256(self.canonical_json.encode("ascii")).hexdigest()
+        return KeyEntry(self.key or "", self.value, f"{json.dumps(self.key)}:{self.json_text}", digest, marks)
+
+
+def _serialize_child(key: str | None, value: Json) -> _SerializedChild:
+    json_text = dumps(value)
+    canonical_json = dumps_canonical(value) if isinstance(value, dict | list) else json_text
+    # Equal texts share one string, to save memory.
+    return _SerializedChild(key, value, json_text, json_text if canonical_json == json_text else canonical_json)
+
+
+class _CannotSplitError(Exception):
+    """A chunk cannot be parsed separately from the text around it."""
+
+
+class BlockParser:
+    """Parses blocks and caches their children, so that changing a leaf only costs parsing the child around it."""
+
+    def __init__(self, scalar_cache: ScalarCache, cache_size: int) -> None:
+        self.scalar_cache = scalar_cache
+        self.child_cache: BlockCache[tuple[_SerializedChild, ...]] = BlockCache(cache_size)
+
+    def parse(self, text: str, anchors: Mapping[str, Anchor] | None = None) -> Block:
+        """Parse a text whose root is a mapping, splitting it into its children if it is large.
+
+        ``anchors`` are the anchors of earlier chunks. Raises ``UnreadableDocumentError``. For a chunk of a file, that
+        only means that the caller must parse the entire file instead.
+        """
+        if len(text) >= _MIN_SPLIT_CHARS:
+            try:
+                return Block(
+                    tuple(child.to_key_entry() for child in self._parse_key_by_children(text, _MAX_SPLIT_DEPTH))
+                )
+            except (_CannotSplitError, UnreadableDocumentError):
+                pass
+        return self.parse_unsplit(text, anchors)
+
+    def parse_unsplit(self, text: str, anchors: Mapping[str, Anchor] | None = None) -> Block:
+        """Parse a text whose root is a mapping, or that is empty, in a single pass."""
+        parsed = parse_yaml(text, self.scalar_cache, anchors)
+        if parsed.is_empty:
+            return Block(())
+        if not isinstance(parsed.value, dict):
+            kind = "a list" if isinstance(parsed.value, list) else "a single value"
+            raise build_document_error(
+                f"the document is {kind}, not a mapping",
+                Position(_find_first_content_line(text), 1),
+                "write the data as key: value lines",
+            )
+        try:
+            entries = _build_key_entries(parsed.value, has_ruby_types=parsed.has_ruby_types)
+        except KeyCollisionError:
+            for duplicate in find_duplicate_keys(text, self.scalar_cache):
+                if duplicate.is_collision:
+                    raise _build_collision_error(duplicate) from None
+            raise build_document_error(
+                "two merged keys of different types are the same in JSON", hint="rename one of them"
+            ) from None
+        duplicates = find_duplicate_keys(text, self.scalar_cache) if parsed.has_duplicates else ()
+        return Block(
+            entries, tuple(islice(duplicates, _MAX_DUPLICATE_WARNINGS + 1)), parsed.anchors, parsed.external_anchors
+        )
+
+    def _parse_key_by_children(self, text: str, max_depth: int) -> tuple[_SerializedChild, ...]:
+        """Parse a key whose value is a large mapping or list, child by child. Raises ``_CannotSplitError``."""
+        body = split_body(text) if max_depth else None
+        if body is None or len(body.chunks) < 2:
+            raise _CannotSplitError
+        children: list[_SerializedChild] = []
+        for chunk in body.chunks:
+            children += self._parse_children_cached(chunk, max_depth - 1, is_mapping=body.is_mapping)
+        key = self.scalar_cache.resolve(body.key)
+        if not isinstance(key, str):
+            raise _CannotSplitError
+        value: Json
+        if body.is_mapping:
+            value = {child.key: child.value for child in children}
+            if len(value) != len(children):
+                raise _CannotSplitError
+            json_text = "{" + ",".join([f"{json.dumps(child.key)}:{child.json_text}" for child in children]) + "}"
+            children.sort(key=lambda child: child.key or "")
+            canonical = "{" + ",".join([f"{json.dumps(child.key)}:{child.canonical_json}" for child in children]) + "}"
+        else:
+            value = [child.value for child in children]
+            json_text = "[" + ",".join([child.json_text for child in children]) + "]"
+            canonical = "[" + ",".join([child.canonical_json for child in children]) + "]"
+        return (_SerializedChild(key, value, json_text, json_text if canonical == json_text else canonical),)
+
+    def _parse_children_cached(self, text: str, max_depth: int, *, is_mapping: bool) -> tuple[_SerializedChild, ...]:
+        """Return the entries or items of a chunk, from the cache if possible. Raises ``_CannotSplitError``."""
+        children = self.child_cache.get(text)
+        if children is None:
+            children = self._parse_children(text, max_depth)
+            cost = len(text) + sum(len(child.json_text) + len(child.canonical_json) for child in children)
+            self.child_cache.put(text, children, cost)
+        if any((child.key is not None) != is_mapping for child in children):
+            raise _CannotSplitError
+        return children
+
+    def _parse_children(self, text: str, max_depth: int) -> tuple[_SerializedChild, ...]:
+        """Parse a chunk into entries or items. Raises ``_CannotSplitError`` if it needs the surrounding text."""
+        if len(text) >= _MIN_SPLIT_CHARS:
+            try:
+                return self._parse_key_by_children(text, max_depth)
+            except (_CannotSplitError, UnreadableDocumentError):
+                pass
+        parsed = parse_yaml(text, self.scalar_cache)
+        if parsed.has_ruby_types or parsed.has_duplicates or parsed.is_empty or parsed.anchors:
+            raise _CannotSplitError
+        if isinstance(parsed.value, dict):
+            return tuple(_serialize_child(key, value) for key, value in parsed.value.items())
+        if isinstance(parsed.value, list):
+            return tuple(_serialize_child(None, value) for value in parsed.value)
+        raise _CannotSplitError
+
+
+def format_duplicate_warnings(duplicates: Sequence[DuplicateKey]) -> list[str]:
+    """Return the warnings for a file's first few duplicate keys."""
+    warnings = [_format_duplicate_warning(duplicate) for duplicate in duplicates[:_MAX_DUPLICATE_WARNINGS]]
+    return warnings if len(warnings) == len(duplicates) else [*warnings, "more duplicate keys are not listed"]
+
+
+def _format_duplicate_warning(duplicate: DuplicateKey) -> str:
+    key = format_error_path((*duplicate.second.path, duplicate.second.text))
+    return f"duplicate key {key} on lines {duplicate.first.line} and {duplicate.second.line}; the last wins"
+
+
+def hash_anchor(anchor: Anchor) -> str:
+    """Return a digest of an anchor's value and types. Raises ``UnreadableDocumentError`` if its keys collide."""
+    try:
+        value_and_marks = to_json(anchor.value) if anchor.has_ruby_types else (anchor.value, None)
+    except KeyCollisionError:
+        raise build_document_error("an anchor has two keys that are the same in JSON") from None
+    return hashlib.sha256(dumps_canonical(list(value_and_marks)).encode("ascii")).hexdigest()
+
+
+def _build_key_entries(values: Mapping[str, Value], *, has_ruby_types: bool) -> tuple[KeyEntry, ...]:
+    entries_by_key: dict[str, KeyEntry] = {}
+    json_length = 0
+    for key, value in values.items():
+        json_key, json_value, marks = key, value, None
+        if has_ruby_types:
+            json_key, key_kind = key_to_json(key)
+            if json_key in entries_by_key:
+                raise KeyCollisionError(json_key)
+            json_value, value_marks = to_json(value)
+            all_marks = {"key": key_kind, "value": value_marks}
+            marks = {field_name: mark for field_name, mark in all_marks.items() if mark is not None} or None
+        child = _serialize_child(json_key, json_value)
+        json_length += len(child.json_text)
+        if json_length > MAX_JSON_BYTES:
+            raise build_document_error(f"the document is larger than {MAX_JSON_BYTES} bytes as JSON")
+        entries_by_key[json_key] = child.to_key_entry(marks)
+    return tuple(entries_by_key.values())
+
+
+def _build_collision_error(duplicate: DuplicateKey) -> UnreadableDocumentError:
+    return build_document_error(
+        f"the key also appears on line {duplicate.first.line} with a different type, and JSON cannot distinguish them",
+        Position(duplicate.second.line, duplicate.second.column),
+        "rename or remove one of the two",
+    )
+
+
+def _find_first_content_line(text: str) -> int:
+    for line_number, line in enumerate(text.split("\n"), 1):
+        if line.strip() and not line.lstrip().startswith("#") and line.strip() != "---":
+            return line_number
+    return 1

@@ -1,0 +1,193 @@
+"""Serialize values as YAML that every version of Psych reads back unchanged.
+
+Strings are always double-quoted on one line, and other scalars are plain. Tests against Ruby show that no other style
+preserves every type and string (Y03, Y04, Y12). Unprintable characters are escaped, because a raw U+2028 or U+0085
+would be folded into a space.
+"""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from configdb_sync.basics.common.jsonvalues import MAX_DEPTH, Json
+from configdb_sync.basics.hiera.builder import Value
+from configdb_sync.basics.hiera.errors import UnreadableDocumentError, build_document_error, format_error_path
+from configdb_sync.basics.hiera.scalars import RubyScalar, ScalarError, check_integer, resolve
+
+_PLAIN_KEY = re.compile(r"_*[A-Za-z][A-Za-z0-9_./-]*")  # Ruby 1.9 reads a plain _1 as an integer.
+_PLAIN_SYMBOL = re.compile(r":[A-Za-z_][A-Za-z0-9_]*[?!]?")
+_PLAIN_STRING = re.compile(r"[ !#-\[\]-~]*")
+_MAX_SIMPLE_KEY_LENGTH = 900  # libyaml looks for the colon within 1024 characters.
+_ESCAPES = {"\\": "\\\\", '"': '\\"', "\n": "\\n", "\t": "\\t", "\r": "\\r"}
+
+
+@dataclass(frozen=True, slots=True)
+class YamlStyle:
+    """A file's formatting: the indent per mapping level, the offset of a list's dash from its key, and the newline."""
+
+    indent: int = 2
+    dash_offset: int = 0
+    newline: str = "\n"
+
+
+def dump_block(key: str | RubyScalar, value: Value, style: YamlStyle, column: int = 0) -> str:
+    """Return the YAML lines of a key and its value, indented to ``column``, without the final newline."""
+    return style.newline.join(" " * column + line for line in _iter_key_value_lines(key, value, style))
+
+
+def check_serializable(value: Json) -> None:
+    """Raise ``DocumentError`` unless both YAML and JSON can represent ``value``. The error omits the value."""
+    _check_serializable_at(value, [])
+
+
+def dump_scalar(value: Value) -> str:
+    """Return a scalar's YAML text."""
+    if isinstance(value, str):
+        return _quote(value)
+    if isinstance(value, RubyScalar):
+        return _dump_ruby_scalar(value)
+    if value is None:
+        return "null"
+    if isinstance(value, bool):
+        return "true" if value else "false"
+    if isinstance(value, float):
+        return _dump_float(value)
+    return str(value)
+
+
+def _iter_key_value_lines(key: str | RubyScalar, value: Value, style: YamlStyle) -> Iterator[str]:
+    key_text = _dump_key(key)
+    if len(key_text) > _MAX_SIMPLE_KEY_LENGTH:
+        yield f"? {key_text}"
+        key_text = ""
+    if isinstance(value, dict) and value:
+        yield f"{key_text}:"
+        for child_key, child_value in value.items():
+            for line in _iter_key_value_lines(child_key, child_value, style):
+                yield " " * style.indent + line
+    elif isinstance(value, list) and value:
+        yield f"{key_text}:"
+        for line in _iter_list_lines(value, style):
+            yield " " * style.dash_offset + line
+    else:
+        yield f"{key_text}: {_dump_leaf(value)}"
+
+
+def _iter_list_lines(items: list[Value], style: YamlStyle) -> Iterator[str]:
+    for item in items:
+        prefix = "- "
+        for line in _iter_item_lines(item, style):
+            yield prefix + line
+            prefix = "  "
+
+
+def _iter_item_lines(item: Value, style: YamlStyle) -> Iterator[str]:
+    if isinstance(item, dict) and item:
+        for key, value in item.items():
+            yield from _iter_key_value_lines(key, value, style)
+    elif isinstance(item, list) and item:
+        yield from _iter_list_lines(item, style)
+    else:
+        yield _dump_leaf(item)
+
+
+def _dump_leaf(value: Value) -> str:
+    """Return the YAML text of a scalar or an empty collection."""
+    if isinstance(value, dict):
+        return "{}"
+    if isinstance(value, list):
+        return "[]"
+    return dump_scalar(value)
+
+
+def _dump_key(key: str | RubyScalar) -> str:
+    if isinstance(key, RubyScalar):
+        return _dump_ruby_scalar(key)
+    if key == "<<":
+        return '!!str "<<"'  # Without the tag, Ruby treats even the quoted string as a merge key.
+    if _PLAIN_KEY.fullmatch(key) and resolve(key) == key:
+        return key
+    return _quote(key)
+
+
+def _dump_ruby_scalar(value: RubyScalar) -> str:
+    if value.kind == "symbol" and not _PLAIN_SYMBOL.fullmatch(value.text):
+        return f"!ruby/symbol {_quote(value.text[1:])}"
+    return value.text
+
+
+def _dump_float(value: float) -> str:
+    text = repr(value)
+    mantissa, separator, power_of_ten = text.partition("e")
+    # Ruby reads 1e+16 as a string; a float needs a decimal point.
+    return text if not separator or "." in mantissa else f"{mantissa}.0e{power_of_ten}"
+
+
+def _quote(text: str) -> str:
+    if _PLAIN_STRING.fullmatch(text):
+        return f'"{text}"'
+    return '"' + "".join(map(_escape, text)) + '"'
+
+
+def _escape(character: str) -> str:
+    escape_sequence = _ESCAPES.get(character)
+    if escape_sequence:
+        return escape_sequence
+    if character.isprintable():
+        return character
+    code_point = ord(character)
+    if code_point <= 0xFF:
+        return f"\\x{code_point:02X}"
+    return f"\\u{code_point:04X}" if code_point <= 0xFFFF else f"\\U{code_point:08X}"
+
+
+def _check_serializable_at(value: Json, path: list[object]) -> None:
+    if len(path) > MAX_DEPTH + 1 or (len(path) > MAX_DEPTH and isinstance(value, dict | list)):
+        raise build_document_error(f"nested more than {MAX_DEPTH} levels deep")
+    if isinstance(value, dict):
+        for key, child in value.items():
+            if not isinstance(key, str):
+                raise _build_value_error("the key is not a string", [*path, key])
+            _check_string_serializable(key, path)
+            path.append(key)
+            _check_serializable_at(child, path)
+            path.pop()
+    elif isinstance(value, list):
+        for index, child in enumerate(value):
+            path.append(index)
+            _check_serializable_at(child, path)
+            path.pop()
+    else:
+        _check_scalar_serializable(value, path)
+
+
+def _check_scalar_serializable(value: Json, path: list[object]) -> None:
+    if isinstance(value, str):
+        _check_string_serializable(value, path)
+    elif isinstance(value, float):
+        if not math.isfinite(value):
+            raise _build_value_error("the value is infinite or NaN, which JSON cannot represent", path)
+    elif isinstance(value, int) and not isinstance(value, bool):
+        try:
+            check_integer(value)
+        except ScalarError as error:
+            raise _build_value_error(f"the value {error}", path) from None
+    elif value is not None and not isinstance(value, bool):
+        raise _build_value_error("the value has a type that JSON cannot represent", path)
+
+
+def _check_string_serializable(text: str, path: list[object]) -> None:
+    if "\0" in text:
+        raise _build_value_error("the value or key contains a NUL character", path)
+    if not text.isascii():
+        try:
+            text.encode("utf-8")
+        except UnicodeEncodeError:
+            raise _build_value_error("the value or key contains an unpaired surrogate", path) from None
+
+
+def _build_value_error(reason: str, path: list[object]) -> UnreadableDocumentError:
+    return build_document_error(f"{reason}, at key {format_error_path(path)}" if path else reason)

@@ -1,0 +1,47 @@
+"""Errors for unreadable documents. They give the position and the reason, but no text from the file (U19, U12)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+
+from configdb_sync.basics.common.secret_patterns import is_secret_name
+from configdb_sync.basics.common.yaml_input import Position
+from configdb_sync.errors import DocumentError
+
+_MAX_PATH_LENGTH = 200
+
+
+@dataclass(eq=False)
+class UnreadableDocumentError(DocumentError):
+    """A document cannot be parsed. ``line`` and ``column`` start at 1, or are None if the problem has no position."""
+
+    line: int | None = None
+    column: int | None = None
+    reason: str = ""
+
+
+def build_document_error(
+    reason: str, position: Position | None = None, hint: str | None = None
+) -> UnreadableDocumentError:
+    """Build an error for a problem at a position. ``reason`` must not quote a file, not even a tag or a key."""
+    if position is None:
+        return UnreadableDocumentError(reason, hint=hint, reason=reason)
+    return UnreadableDocumentError(
+        f"{position}: {reason}", hint=hint, line=position.line, column=position.column, reason=reason
+    )
+
+
+def format_error_path(path: Iterable[object]) -> str:
+    """Format the keys and list indexes of a valid document as a short printable string, such as ``nodes.0.fqdn``.
+
+    The path ends at the name of a secret, because an unquoted ``{secret}`` is a mapping with that key.
+    """
+    segments = []
+    for segment in map(str, path):
+        segments.append(segment)
+        if is_secret_name(segment):
+            break
+    text = ".".join(segments)
+    escaped_text = text if text.isprintable() else text.encode("unicode_escape", "replace").decode("ascii")
+    return escaped_text if len(escaped_text) <= _MAX_PATH_LENGTH else escaped_text[: _MAX_PATH_LENGTH - 3] + "..."

@@ -1,0 +1,330 @@
+"""Split a file's text by top-level key, so that single keys can be replaced and restored byte for byte.
+
+The key boundaries, indentation and anchors come from libyaml's marks.
+"""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass, field, replace
+from typing import Any, NamedTuple
+
+from yaml.error import YAMLError
+
+from configdb_sync.basics.hiera.block_parser import BlockCache
+from configdb_sync.basics.hiera.dumper import YamlStyle
+from configdb_sync.basics.hiera.events import (
+    ALIAS,
+    DOCUMENT_END,
+    MAPPING,
+    MAPPING_END,
+    SCALAR,
+    SEQUENCE,
+    SEQUENCE_END,
+    ScalarCache,
+    convert_key,
+    iter_events,
+    resolve_scalar_event,
+)
+from configdb_sync.basics.hiera.scalars import MERGE, ScalarError
+from configdb_sync.basics.hiera.splitter import BOM, split_document
+
+
+@dataclass(frozen=True, slots=True)
+class KeyText:
+    """The section of a file that belongs to one top-level key.
+
+    ``key`` is the key's JSON form, or None for a merge key. ``text`` runs from the start of the key's line to the end
+    of its value's last line. ``gap`` runs from that newline to the next key. ``dependencies`` has the indexes of the
+    sections whose anchors this one uses.
+    """
+
+    key: str | None
+    text: str
+    gap: str
+    dependencies: frozenset[int] = frozenset()
+
+
+@dataclass(frozen=True, slots=True)
+class FileText:
+    """A file as ``head``, ``sections`` and ``tail`` (from a ``...`` marker on). Keys are indented to ``key_column``."""
+
+    head: str
+    sections: tuple[KeyText, ...]
+    tail: str
+    key_column: int
+    style: YamlStyle
+
+    def render(self) -> str:
+        """Return the file's text."""
+        return self.head + "".join(section.text + section.gap for section in self.sections) + self.tail
+
+    def find_section_indexes(self, key: str) -> list[int]:
+        """Return the indexes of the sections for ``key``. If there are several, the last one wins."""
+        return [index for index, section in enumerate(self.sections) if section.key == key]
+
+    def replace_sections(self, texts_by_index: dict[int, str]) -> FileText:
+        """Return a copy with the texts of some sections replaced, by index."""
+        sections = [
+            replace(section, text=texts_by_index.get(index, section.text))
+            for index, section in enumerate(self.sections)
+        ]
+        return replace(self, sections=tuple(sections))
+
+    def append_section(self, key: str, text: str) -> FileText:
+        """Return a copy with a key appended. A file without a final newline stays without one."""
+        last_gap = self.sections[-1].gap if self.sections else self.head
+        newline = self.style.newline
+        if last_gap.endswith("\n") or not (last_gap or self.sections):
+            return _replace_last_gap_and_append(self, last_gap, KeyText(key, text, newline))
+        return _replace_last_gap_and_append(self, last_gap + newline, KeyText(key, text, ""))
+
+    def remove_section(self, index: int) -> FileText:
+        """Return a copy without a section, keeping the comments after it. This exactly reverts ``append_section``."""
+        preceding_gap = self.sections[index - 1].gap if index else self.head
+        gap = self.sections[index].gap
+        if gap:
+            _, _, following_lines = gap.partition("\n")
+            preceding_gap += following_lines
+        elif preceding_gap.endswith("\n"):
+            preceding_gap = preceding_gap.removesuffix("\n").removesuffix("\r")
+        preceding_text = replace(self, sections=self.sections[:index])
+        return _replace_last_gap_and_append(preceding_text, preceding_gap, *self.sections[index + 1 :])
+
+
+def _replace_last_gap_and_append(file_text: FileText, last_gap: str, *new_sections: KeyText) -> FileText:
+    """Return a copy with its last gap (or its head, if it has no keys) replaced, and ``new_sections`` appended."""
+    if not file_text.sections:
+        return replace(file_text, head=last_gap, sections=new_sections)
+    *earlier_sections, last_section = file_text.sections
+    return replace(file_text, sections=(*earlier_sections, replace(last_section, gap=last_gap), *new_sections))
+
+
+_BLANK = " \t\r\n"
+_LONE_CARRIAGE_RETURN = re.compile(r"\r(?!\n)")
+_REST_OF_LINE = re.compile(r"[ \t]*(?:#[^\n]*)?\r?(?=\n|\Z)")
+
+
+class FileTextParser:
+    """Locates the top-level keys in files, and caches the result for each chunk. Thread-safe."""
+
+    def __init__(self, scalar_cache: ScalarCache, cache_size: int) -> None:
+        self._scalar_cache = scalar_cache
+        self._layout_cache: BlockCache[_ChunkLayout] = BlockCache(cache_size)
+
+    def parse(self, raw: bytes) -> FileText | None:
+        """Split a file that contains a mapping or is empty.
+
+        Returns None unless each key has separate lines. This excludes a flow-style root, ``? `` keys, several keys on
+        one line, and YAML's unusual line breaks. Such a file can only be rewritten entirely.
+        """
+        text = raw.decode("utf-8")
+        head = BOM if text.startswith(BOM) else ""
+        text = text.removeprefix(BOM)
+        if "\r" in text and _LONE_CARRIAGE_RETURN.search(text):
+            return None
+        # Try the top-level chunks, which may be cached, and then the entire text as one chunk.
+        ways_to_split = [["", text]]
+        if chunks := split_document(text):
+            ways_to_split.insert(0, [text[: len(text) - sum(map(len, chunks))], *chunks])
+        for split_text in ways_to_split:
+            try:
+                return self._parse_chunks(head, split_text)
+            except (YAMLError, ScalarError, _UnsupportedLayoutError):
+                continue
+        return None
+
+    def _parse_chunks(self, head: str, chunks: list[str]) -> FileText:
+        """Build a ``FileText`` from chunks, the first of which is the text before any key."""
+        head += chunks[0]
+        tail = ""
+        sections: list[KeyText] = []
+        indexes_by_anchor: dict[str, int] = {}
+        key_column = indent = dash_offset = None
+        for chunk in chunks[1:]:
+            layout = self._scan_chunk_cached(chunk)
+            offsets = [*(span.start for span in layout.spans), layout.document_end_offset]
+            # Each chunk was scanned alone, so it remains to check that together they form one mapping.
+            follows_document_end = bool(tail)
+            is_misaligned = key_column is not None and layout.key_column != key_column
+            has_stray_head = bool(sections) and offsets[0] > 0
+            if follows_document_end or is_misaligned or has_stray_head:
+                raise _UnsupportedLayoutError
+            key_column = layout.key_column
+
+            # New text imitates the first chunk that reveals a style. For a dash, an offset of 0 is a style too.
+            indent = indent or layout.indent
+            if dash_offset is None:
+                dash_offset = layout.dash_offset
+
+            head += chunk[: offsets[0]]
+            tail = chunk[layout.document_end_offset :]
+            for span, next_start in zip(layout.spans, offsets[1:], strict=True):
+                end = _find_span_end(chunk, span, next_start)
+                dependencies = frozenset(
+                    indexes_by_anchor[name] for name in span.external_anchors if name in indexes_by_anchor
+                )
+                indexes_by_anchor.update(dict.fromkeys(span.anchors, len(sections)))
+                sections.append(KeyText(span.key, chunk[span.start : end], chunk[end:next_start], dependencies))
+        newline = "\r\n" if any("\r" in chunk for chunk in chunks) else "\n"
+        return FileText(head, tuple(sections), tail, key_column or 0, YamlStyle(indent or 2, dash_offset or 0, newline))
+
+    def _scan_chunk_cached(self, chunk: str) -> _ChunkLayout:
+        layout = self._layout_cache.get(chunk)
+        if layout is None:
+            layout = _ChunkScanner(chunk, self._scalar_cache).scan()
+            self._layout_cache.put(chunk, layout, len(chunk))
+        return layout
+
+
+class _UnsupportedLayoutError(Exception):
+    """A top-level key does not have lines of its own, so the file cannot be edited key by key."""
+
+
+@dataclass(slots=True)
+class _KeySpan:
+    """The offsets of one key in a chunk, with the earlier anchors that it uses and the anchors that it defines."""
+
+    key: str | None
+    start: int
+    end: int
+    external_anchors: set[str] = field(default_factory=set)
+    anchors: set[str] = field(default_factory=set)
+
+
+@dataclass(frozen=True, slots=True)
+class _ChunkLayout:
+    """The positions of a chunk's top-level keys, and its indentation. None means that the chunk does not reveal it."""
+
+    spans: list[_KeySpan]
+    key_column: int | None
+    indent: int | None
+    dash_offset: int | None
+    document_end_offset: int
+
+
+class _OpenCollection(NamedTuple):
+    """A mapping or list whose end has not been reached. Only a block mapping has a ``key_column``."""
+
+    is_flow_style: bool
+    key_column: int | None
+
+
+def _find_span_end(text: str, span: _KeySpan, next_start: int) -> int:
+    """Return the offset of the end of a key's last line, after any comment and before the newline.
+
+    Blank lines at the end of a block scalar go to the following gap, even if they are part of the value. The end of a
+    key must not depend on the text around it, or its saved original text would no longer match.
+    """
+    end = span.end
+    if end > span.start and text[end - 1] == "\n":
+        # The end mark of a block scalar is after its final newline.
+        end -= 2 if text.endswith("\r\n", 0, end) else 1
+    else:
+        rest_of_line = _REST_OF_LINE.match(text, end)
+        if rest_of_line is None:
+            raise _UnsupportedLayoutError
+        end = rest_of_line.end() - (1 if text.endswith("\r", 0, rest_of_line.end()) else 0)
+    if text[end - 1] in _BLANK:
+        content_end = span.start + len(text[span.start : end].rstrip(_BLANK))
+        line_end = text.find("\n", content_end, end)
+        if line_end >= 0:
+            end = line_end - (1 if text[content_end:line_end].endswith("\r") else 0)
+    if not span.start < end <= next_start or (end < next_start and text[end] not in "\r\n"):
+        raise _UnsupportedLayoutError
+    return end
+
+
+class _ChunkScanner:
+    """Finds the offsets of a chunk's top-level keys, and its indentation, from libyaml's events."""
+
+    def __init__(self, text: str, scalar_cache: ScalarCache) -> None:
+        self.text = text
+        self.scalar_cache = scalar_cache
+        self.spans: list[_KeySpan] = []
+        self.keys_by_anchor: dict[str, Any] = {}
+        self.open_collections: list[_OpenCollection] = []
+        self.root_child_count = 0
+        self.key_column: int | None = None
+        self.document_end_offset = len(text)
+        self.indent: int | None = None
+        self.dash_offset: int | None = None
+
+    def scan(self) -> _ChunkLayout:
+        for event in iter_events(self.text):
+            self._update_layout(event)
+        return _ChunkLayout(self.spans, self.key_column, self.indent, self.dash_offset, self.document_end_offset)
+
+    def _update_layout(self, event: Any) -> None:
+        """Update the key spans, the open collections and the document's end offset for one parser event."""
+        event_type = type(event)
+        if event_type is SCALAR or event_type is ALIAS:
+            self._record_key_and_anchor(event)
+            if self.spans:
+                self.spans[-1].end = event.end_mark.index
+        elif event_type is MAPPING or event_type is SEQUENCE:
+            self._record_key_and_anchor(event)
+            self.open_collections.append(_OpenCollection(bool(event.flow_style), self._record_indentation(event)))
+        elif event_type is MAPPING_END or event_type is SEQUENCE_END:
+            # The end mark of a block collection is at the next token, which is too late.
+            collection = self.open_collections.pop()
+            if collection.is_flow_style and self.spans:
+                self.spans[-1].end = event.end_mark.index
+        elif event_type is DOCUMENT_END and event.explicit:
+            self.document_end_offset = event.start_mark.index
+
+    def _record_key_and_anchor(self, event: Any) -> None:
+        """Start a span at each top-level key, and record the anchors that the current span defines and uses."""
+        if len(self.open_collections) == 1:
+            if self.root_child_count % 2 == 0:  # Keys and values alternate.
+                self._start_span(event)
+            self.root_child_count += 1
+        elif not self.open_collections:
+            is_block_mapping = type(event) is MAPPING and not event.flow_style
+            is_empty = type(event) is SCALAR and not event.value
+            if not (is_block_mapping or is_empty):
+                raise _UnsupportedLayoutError
+        if event.anchor is None or not self.spans:
+            return
+        span = self.spans[-1]
+        if type(event) is not ALIAS:
+            span.anchors.add(event.anchor)
+        elif event.anchor not in span.anchors:
+            span.external_anchors.add(event.anchor)
+
+    def _record_indentation(self, event: Any) -> int | None:
+        """Record a block collection's indentation relative to its parent. For a mapping, return its keys' column."""
+        if event.flow_style or event.anchor is not None or event.tag is not None:
+            return None  # The start mark is at the anchor or tag, not at the content.
+        column: int = event.start_mark.column
+        parent_column = self.open_collections[-1].key_column if self.open_collections else None
+        if type(event) is MAPPING:
+            if parent_column is not None and self.indent is None and column > parent_column:
+                self.indent = column - parent_column
+            return column
+        if parent_column is not None and self.dash_offset is None:
+            self.dash_offset = max(column - parent_column, 0)
+        return None
+
+    def _start_span(self, event: Any) -> None:
+        key_offset = event.start_mark.index
+        line_start = self.text.rfind("\n", 0, key_offset) + 1
+        column = key_offset - line_start
+        if self.text[line_start:key_offset].strip(" ") or (self.key_column is not None and column != self.key_column):
+            raise _UnsupportedLayoutError
+        self.key_column = column
+        self.spans.append(_KeySpan(self._resolve_key(event), line_start, line_start))
+
+    def _resolve_key(self, event: Any) -> str | None:
+        """Return the JSON form of a top-level key, or None for a merge key. Records the key's anchor."""
+        if type(event) is ALIAS:
+            value = self.keys_by_anchor.get(event.anchor)
+        elif type(event) is SCALAR:
+            value = resolve_scalar_event(event, self.scalar_cache)
+            if event.anchor is not None:
+                self.keys_by_anchor[event.anchor] = value
+        else:
+            raise _UnsupportedLayoutError
+        if value is MERGE:
+            return None
+        return str(convert_key(value))

@@ -1,0 +1,220 @@
+"""Parse a node's ``hiera.yaml`` into the ordered list of files that Hiera reads (U24)."""
+
+from __future__ import annotations
+
+import glob
+import re
+from collections.abc import Mapping
+from fnmatch import fnmatchcase
+from typing import NamedTuple
+
+import msgspec
+
+from configdb_sync.basics.common.jsonvalues import Json
+from configdb_sync.basics.hiera.data_sources import SUFFIX
+from configdb_sync.basics.hiera.documents import HieraReader
+from configdb_sync.basics.hiera.lookup import MergeStrategy, split_template
+from configdb_sync.errors import DocumentError
+
+HIERA_DATADIR = "/etc/hiera"
+# Tuples, because the values that they are compared with may be unhashable.
+_BACKENDS = ("yaml", "configdb")
+_FUNCTIONS = ("yaml_data", "configdb::data")
+_LOCATION_KEYS = ("path", "paths", "uri", "uris")
+_CUSTOM_BACKEND_KEYS = ("lookup_key", "data_dig", "hiera3_backend")
+_INVALID_PATH = re.compile(r"^/|//|/$|^$")
+
+
+class HieraLevel(NamedTuple):
+    """A level on one node. ``parts`` has text at the even indexes, and unresolved expressions between them."""
+
+    template: str
+    parts: tuple[str, ...]
+
+    def __str__(self) -> str:
+        return "".join(self.parts)
+
+    @property
+    def is_resolved(self) -> bool:
+        """Whether the level's file is known."""
+        return len(self.parts) == 1
+
+    @property
+    def has_structured_fact(self) -> bool:
+        """Whether the template has a dotted variable, such as ``facts.networking.fqdn``."""
+        return any("." in part for part in split_template(self.template, {})[1::2])
+
+    @property
+    def file(self) -> str | None:
+        """The file that Hiera reads if the unresolved expressions are empty, or None if that is no valid path."""
+        path = "".join(self.parts[::2])
+        return None if _INVALID_PATH.search(path) else path + SUFFIX
+
+    def may_read(self, file: str) -> bool:
+        """Return whether the level may refer to a file, or into a directory, whose path ends in a slash."""
+        if file.endswith("/"):
+            return self.parts[0].startswith(file) or (not self.is_resolved and file.startswith(self.parts[0]))
+        if self.is_resolved:
+            return file == self.file
+        return fnmatchcase(file, "*".join(map(glob.escape, self.parts[::2])) + SUFFIX)
+
+
+class UnreadFile(msgspec.Struct, frozen=True):
+    """A file in ``/etc/hiera`` whose values are unknown. ``keys`` are its top-level keys, if those are known."""
+
+    path: str
+    keys: tuple[str, ...] | None
+
+
+class Hierarchy(msgspec.Struct, frozen=True, omit_defaults=True):
+    """A Hiera hierarchy.
+
+    Attributes:
+        levels: Path templates relative to ``/etc/hiera`` without ``.yaml``, highest priority first. Empty if unknown.
+        notes: The parts of ``hiera.yaml`` that lookups ignore.
+        version: The version of ``hiera.yaml``.
+        hash_merge: How ``hiera_hash`` merges.
+        merge_notes: The options of a deep merge that lookups ignore.
+        unread_files: The files that the levels may refer to, but that are no data sources or could not be read.
+    """
+
+    levels: tuple[str, ...]
+    notes: tuple[str, ...] = ()
+    version: int = 3
+    hash_merge: MergeStrategy = MergeStrategy.DEEP
+    merge_notes: tuple[str, ...] = ()
+    unread_files: tuple[UnreadFile, ...] = ()
+
+    def resolve(self, scope: Mapping[str, Json]) -> list[HieraLevel]:
+        """Interpolate the levels with a node's variables."""
+        return [HieraLevel(level, tuple(split_template(level, scope))) for level in self.levels]
+
+    def with_rejection(self, error: DocumentError) -> Hierarchy:
+        """Return this hierarchy as the substitute for a ``hiera.yaml`` that ``parse`` rejected."""
+        return msgspec.structs.replace(self, notes=(f"the whole file is ignored: {error.message}",))
+
+
+UNKNOWN_HIERARCHY = Hierarchy(())
+
+
+def to_json(hierarchy: Hierarchy) -> Json:
+    """Return a hierarchy as JSON."""
+    return msgspec.json.decode(msgspec.json.encode(hierarchy))
+
+
+def from_json(value: Json) -> Hierarchy:
+    """Convert the output of ``to_json`` back to a hierarchy. A malformed value gives ``UNKNOWN_HIERARCHY``."""
+    try:
+        return msgspec.convert(value, Hierarchy)
+    except msgspec.ValidationError:
+        return UNKNOWN_HIERARCHY
+
+
+def parse(raw: bytes) -> Hierarchy:
+    """Parse a ``hiera.yaml``. Raises ``DocumentError`` if it is invalid or reads no files in ``/etc/hiera``."""
+    values = HieraReader().read(raw).values
+    config = {key.removeprefix(":"): value for key, value in values.items()}
+    levels = config.get("hierarchy", [] if config.get("version") == 5 else ["common"])
+    if isinstance(levels, str):
+        levels = [levels]
+    if not isinstance(levels, list):
+        raise DocumentError("invalid hiera.yaml: 'hierarchy' must be a list")
+    hierarchy = _parse_version5(config, levels) if config.get("version") == 5 else _parse_version3(config, levels)
+    if not hierarchy.levels:
+        raise DocumentError(f"the hierarchy reads no files in {HIERA_DATADIR}")
+    return hierarchy
+
+
+def _parse_version3(config: Mapping[str, Json], levels: list[Json]) -> Hierarchy:
+    """Parse the format that Fuel uses, in which the backends and the data directory apply to all levels."""
+    backends = config.get("backends", ["yaml"])
+    if not isinstance(backends, list):
+        backends = [backends]
+    notes = _check_backends(backends)
+    if "yaml" in backends:
+        notes += _check_datadir(config.get("yaml"))
+    string_levels = [level for level in levels if isinstance(level, str)]
+    if len(string_levels) < len(levels):
+        notes.append("levels that are not strings are ignored")
+    hash_merge, merge_notes = _parse_merge_behavior(config)
+    return Hierarchy(tuple(string_levels), tuple(notes), hash_merge=hash_merge, merge_notes=tuple(merge_notes))
+
+
+def _check_backends(backends: list[Json]) -> list[str]:
+    """Return a note for each backend that lookups ignore. Raises ``DocumentError`` if that leaves none."""
+    if not any(name in _BACKENDS for name in backends):
+        raise DocumentError("the hierarchy reads no files because 'yaml' is not one of its backends")
+    notes = []
+    for name in backends:
+        if not isinstance(name, str):
+            # Only a name is shown: a mapping in its place may hold a backend's credentials.
+            notes.append("a backend that is not a name is ignored")
+        elif name not in _BACKENDS:
+            notes.append(f"the backend {name!r} is ignored")
+    return notes
+
+
+def _check_datadir(yaml_settings: Json) -> list[str]:
+    """Return a note if the YAML backend names no directory. Raises ``DocumentError`` if it is not the synced one."""
+    directory = None
+    if isinstance(yaml_settings, dict):
+        directory = yaml_settings.get(":datadir", yaml_settings.get("datadir"))
+    if not isinstance(directory, str):
+        return [f"it names no datadir, so {HIERA_DATADIR} is assumed instead of Hiera's default"]
+    if directory.rstrip("/") != HIERA_DATADIR:
+        raise DocumentError(f"the hierarchy reads files in {directory} instead of {HIERA_DATADIR}")
+    return []
+
+
+def _parse_merge_behavior(config: Mapping[str, Json]) -> tuple[MergeStrategy, list[str]]:
+    """Return how ``hiera_hash`` merges, and a note for each merge setting that lookups ignore."""
+    behavior = str(config.get("merge_behavior")).removeprefix(":")
+    if behavior not in {"deep", "deeper"}:
+        return MergeStrategy.HASH, []
+    notes = []
+    if behavior == "deep":
+        notes.append("'merge_behavior: deep', with which the lower file wins in hiera_hash, is ignored")
+    if config.get("deep_merge_options"):
+        notes.append("deep_merge_options, such as a knockout prefix, are ignored; Hiera 1 ignores them too")
+    return MergeStrategy.DEEP, notes
+
+
+def _parse_version5(config: Mapping[str, Json], levels: list[Json]) -> Hierarchy:
+    defaults = config.get("defaults")
+    paths: list[str] = []
+    notes: list[str] = []
+    for number, level in enumerate(levels, 1):
+        if not isinstance(level, dict):
+            raise DocumentError(f"invalid hiera.yaml: hierarchy entry {number} must be a mapping")
+        level_with_defaults = {**(defaults if isinstance(defaults, dict) else {}), **level}
+        name = level.get("name", number)
+        uses_custom_backend = "data_hash" not in level and any(
+            key in level_with_defaults for key in _CUSTOM_BACKEND_KEYS
+        )
+        locations = None if uses_custom_backend else _list_locations(level)
+        data_function = level_with_defaults.get("data_hash", "yaml_data")
+        directory = level_with_defaults.get("datadir")
+        if data_function not in _FUNCTIONS or locations is None:
+            notes.append(f"the entry {name!r} is ignored because it does not read YAML files by name")
+        elif data_function == "yaml_data" and (
+            not isinstance(directory, str) or directory.rstrip("/") != HIERA_DATADIR
+        ):
+            notes.append(
+                f"the entry {name!r} is ignored because it reads files in {directory} instead of {HIERA_DATADIR}"
+            )
+        else:
+            paths += locations
+    return Hierarchy(tuple(paths), tuple(notes), version=5, hash_merge=MergeStrategy.HASH)
+
+
+def _list_locations(level: Mapping[str, Json]) -> list[str] | None:
+    """Return the paths or URIs of a Hiera 5 hierarchy entry, or None unless it has some that lookups can follow."""
+    for key in _LOCATION_KEYS:
+        if key in level:
+            value = level[key]
+            locations = value if isinstance(value, list) else [value]
+            suffix = SUFFIX if key.startswith("path") else ""
+            if not all(isinstance(location, str) and location.endswith(suffix) for location in locations):
+                return None
+            return [location.removesuffix(suffix) for location in locations]
+    return None

@@ -1,0 +1,105 @@
+"""The syntax of keys: Puppet's ``a."b.c".d``, and ``nova.conf:DEFAULT/debug`` for the option of a service (U25)."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from typing import TypeAlias
+
+import msgspec
+
+from configdb_sync.basics.common.names import CONFIGURATION_KEY, sanitize_line, suggest_names
+from configdb_sync.basics.hiera.option_files import FILE_NAMES, OPTION_FILES
+from configdb_sync.errors import SettingsError
+
+KeyPath: TypeAlias = tuple[str, ...]
+"""The keys that lead from the top level of a document to a value."""
+
+_SEGMENT = re.compile(r"""(\s*"[^"]+"\s*|\s*'[^']+'\s*|[^'".]+)""")
+_NEEDS_QUOTES = re.compile(r"""['".=]|^\s|\s$|^$|^(conf|ini):""")
+"""Without quotes, the segments ``nova`` and ``conf:a`` would be read back as an option."""
+
+OPTION_PARAMETERS = ("value", "ensure", "secret")
+_OPTION_KEY = re.compile(
+    rf"""(?P<file>[\w/-]+\.(conf|ini)):(?P<title>.*?)(\.(?P<parameter>{"|".join(OPTION_PARAMETERS)}))?""", re.DOTALL
+)
+_OPTION_TITLE = re.compile(r"""[^\s'"=]+""")
+
+
+class KeyedOutput(msgspec.Struct, frozen=True, kw_only=True):
+    """A JSON object with the segments of a ``key``. For a service option, ``option`` is that key as users write it."""
+
+    option: str | msgspec.UnsetType = msgspec.UNSET
+
+    def __post_init__(self) -> None:
+        if option := format_option_key(self.key):  # type: ignore[attr-defined]  # each subclass positions the field
+            msgspec.structs.force_setattr(self, "option", option)
+
+
+def parse_option_key(text: str) -> KeyPath | None:
+    """Return the path of ``FILE:SECTION/OPTION``, or None for another form. It may end in ``.ensure`` or ``.secret``.
+
+    Raises ``SettingsError`` if the file is unknown or the option is malformed.
+    """
+    if not (match := _OPTION_KEY.fullmatch(text)):
+        return None
+    if not _OPTION_TITLE.fullmatch(match["title"]):
+        hint = f"write {match['file']}:SECTION/OPTION, without spaces, quotes or a value"
+        raise SettingsError(f"the key {text.partition('=')[0]!r} is malformed", hint=hint)
+    for resource_type, name in FILE_NAMES.items():
+        if match["file"] in {name, OPTION_FILES[resource_type].path}:
+            return CONFIGURATION_KEY, resource_type, match["title"], match["parameter"] or "value"
+    raise SettingsError(
+        f"{match['file']} is not a known configuration file",
+        hint=f"{suggest_names(match['file'], FILE_NAMES.values())}for another file, name its Puppet resource type:"
+        " configuration.TYPE.SECTION/OPTION.value",
+    )
+
+
+def format_option_key(path: Sequence[str]) -> str | None:
+    """Reverse ``parse_option_key``. Return None for a path that this form cannot express."""
+    match path:
+        case [root, resource_type, title, parameter] if root == CONFIGURATION_KEY and resource_type in FILE_NAMES:
+            text = f"{FILE_NAMES[resource_type]}:{title}{'' if parameter == 'value' else f'.{parameter}'}"
+            if _OPTION_TITLE.fullmatch(title) and parameter in OPTION_PARAMETERS:
+                return text if parse_option_key(text) == tuple(path) else None
+    return None
+
+
+def get_option_title(path: Sequence[str]) -> str | None:
+    """Return ``SECTION/OPTION`` if a path leads to the value of a service option."""
+    match path:
+        case [root, _resource_type, title, "value"] if root == CONFIGURATION_KEY:
+            return title
+    return None
+
+
+def split_key(text: str) -> list[tuple[str, bool]]:
+    """Split a dotted key into ``(segment, is_quoted)`` pairs. Raises ``ValueError`` if the key is malformed."""
+    if not re.search(r"""['".]""", text):
+        return [(text, False)]
+    # Segments are at the odd indexes. Only single dots may be between them, and nothing before or after them.
+    parts = _SEGMENT.split(text)
+    segments = [segment.strip() for segment in parts[1::2]]
+    if not segments or parts[0] or parts[-1] or any(separator != "." for separator in parts[2:-1:2]):
+        raise ValueError(f"the key {text!r} is malformed")
+    return [(segment[1:-1], True) if segment[:1] in {'"', "'"} else (segment, False) for segment in segments]
+
+
+def format_key(path: Sequence[str]) -> str:
+    """Return a key path as users write it: as a service option if it is one, else in Puppet's syntax.
+
+    The syntax has no escapes, so an empty segment, or one with both kinds of quotes, cannot be parsed back.
+    """
+    return format_option_key(path) or ".".join(map(_quote_if_needed, path))
+
+
+def format_printable_key(path: Sequence[str]) -> str:
+    """Return a key in Puppet's syntax on one line, such as ``rabbit.user`` or ``a."b.c"``."""
+    return sanitize_line(format_key(path))
+
+
+def _quote_if_needed(segment: str) -> str:
+    if not _NEEDS_QUOTES.search(segment):
+        return segment
+    return f"'{segment}'" if '"' in segment else f'"{segment}"'

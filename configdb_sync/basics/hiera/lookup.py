@@ -1,0 +1,363 @@
+"""Hiera lookups: layer order, merge strategies, dotted keys and interpolation (U24).
+
+The rules are those of Puppet's ``lookup`` function, which match Hiera 3 for a single value. The root key is looked up
+and merged first, and the rest of a dotted key then selects from the result. ``deep`` corresponds to ``hiera_hash``
+with ``merge_behavior: deeper``, which Fuel's ``hiera.yaml`` sets.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
+from enum import StrEnum
+from typing import TypeAlias
+
+from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, dumps_canonical
+from configdb_sync.basics.hiera.keys import split_key
+
+LookupKey: TypeAlias = "tuple[str | int, ...]"
+"""The segments of a dotted key. The first is a string; a later integer is a list index."""
+
+Transform: TypeAlias = Callable[[Sequence[str], Json], Json]
+"""Given a key and its value, returns the value to use instead."""
+
+_INDEX = re.compile(r"[+-]?[0-9]{1,9}", re.ASCII)
+_EXPRESSION = re.compile(r"%\{([^}]*)\}")
+_METHOD = re.compile(r"""(?P<name>\w+)\((?:"(?P<double_quoted>[^"]+)"|'(?P<single_quoted>[^']+)')\)""", re.ASCII)
+_EMPTY_EXPRESSIONS = frozenset({"", "::", '""', "''", '"::"', "'::'"})
+_MAX_INTERPOLATION_DEPTH = 50
+# Thirty keys that each interpolate the next one twice would otherwise expand to a billion copies.
+_MAX_EXPRESSIONS = 10_000
+_MAX_INTERPOLATED_VALUES = 500_000
+_MAX_INTERPOLATED_CHARACTERS = 16 << 20
+
+
+class MergeStrategy(StrEnum):
+    """A merge strategy, named as in Puppet."""
+
+    FIRST = "first"
+    UNIQUE = "unique"
+    HASH = "hash"
+    DEEP = "deep"
+
+    @property
+    def label(self) -> str:
+        """The strategy in a sentence, such as ``deep merge``."""
+        return "first match" if self is MergeStrategy.FIRST else f"{self} merge"
+
+
+class HieraLookupError(ValueError):
+    """Hiera would fail this lookup because of unmergeable values, a malformed key or unbounded interpolation.
+
+    The message never quotes an interpolation, because a password may contain ``%{`` by chance.
+    """
+
+
+@dataclass(frozen=True)
+class Layer:
+    """One document of the hierarchy. ``name`` identifies it in error messages."""
+
+    name: str
+    document: Document = field(repr=False)
+
+
+@dataclass(frozen=True)
+class HieraResult:
+    """The result of a lookup.
+
+    ``layers`` has the indexes of all layers that contain the root key, even with ``MergeStrategy.FIRST``, where only
+    the first supplies the value. ``unknown_variables`` were not in the scope, and were interpolated as empty strings.
+    ``search_depths`` has the root key and those that it interpolates, each with the index of the last layer that was
+    searched for it, or the number of layers if the search did not stop early.
+    """
+
+    exists: bool
+    value: Json = field(repr=False)
+    layers: tuple[int, ...]
+    unknown_variables: frozenset[str] = frozenset()
+    search_depths: Mapping[str, int] = field(default_factory=dict, repr=False)
+
+
+def parse_key(text: str) -> LookupKey:
+    """Split a dotted key into segments. Quotes protect dots, as in ``"a.b".c``. Raises ``HieraLookupError``."""
+    try:
+        (root, _), *segments = split_key(text)
+    except ValueError as error:
+        raise HieraLookupError(
+            f'{error}: separate nested keys with dots (a.b), and quote a key that contains a dot ("a.b")'
+        ) from None
+    return (root, *(name if is_quoted or not _INDEX.fullmatch(name) else int(name) for name, is_quoted in segments))
+
+
+def lookup(
+    key: LookupKey,
+    layers: Sequence[Layer],
+    merge: MergeStrategy = MergeStrategy.FIRST,
+    scope: Mapping[str, Json] | None = None,
+    transform: Transform | None = None,
+    *,
+    hiera_version: int = 5,
+) -> HieraResult:
+    """Look up ``key`` in ``layers``, which are ordered highest priority first.
+
+    ``scope`` has the variables for interpolation, without the ``::`` prefix. ``transform`` replaces each value that
+    is interpolated from another key. Raises ``HieraLookupError``.
+    """
+    return _LookupContext(layers, scope or {}, transform).look_up(key, merge, hiera_version)
+
+
+def split_template(text: str, scope: Mapping[str, Json]) -> list[str]:
+    """Interpolate the variables of ``scope``, and split the text at the expressions that need more than those.
+
+    The result has text at the even indexes, and the unresolved ``%{...}`` between them.
+    """
+    parts, previous_end = [""], 0
+    for match in _iter_expressions(text):
+        parts[-1] += text[previous_end : match.start()]
+        previous_end = match.end()
+        context = _LookupContext((), scope)
+        with suppress(HieraLookupError):
+            value = context.interpolate(match[0])
+            if not context.unknown_variables and not context.search_depths:
+                parts[-1] += _to_interpolated_string(value)
+                continue
+        parts += [match[0], ""]
+    parts[-1] += text[previous_end:]
+    return parts
+
+
+def _iter_expressions(text: str) -> Iterator[re.Match[str]]:
+    # Each `%{` after the last brace would be scanned to the end of the text, which takes quadratic time.
+    return _EXPRESSION.finditer(text, 0, text.rfind("}") + 1)
+
+
+class _LookupContext:
+    def __init__(self, layers: Sequence[Layer], scope: Mapping[str, Json], transform: Transform | None = None) -> None:
+        self._transform = transform
+        self._layers = layers
+        self._scope = scope
+        self._unknown_variables: set[str] = set()
+        self._depth = self._expression_count = self._value_count = self._character_count = 0
+        self.search_depths: dict[str, int] = {}
+
+    @property
+    def unknown_variables(self) -> frozenset[str]:
+        """The variables that were referenced but are not in the scope."""
+        return frozenset(self._unknown_variables)
+
+    def look_up(self, key: LookupKey, merge: MergeStrategy, hiera_version: int = 5) -> HieraResult:
+        root_key = str(key[0])
+        layer_indexes = [index for index, layer in enumerate(self._layers) if root_key in layer.document]
+        search_depth = layer_indexes[0] if layer_indexes and merge is MergeStrategy.FIRST else len(self._layers)
+        self.search_depths.setdefault(root_key, search_depth)
+        if not layer_indexes:
+            return HieraResult(False, None, (), search_depths=self.search_depths)
+        layers = [
+            self._layers[index] for index in (layer_indexes[:1] if merge is MergeStrategy.FIRST else layer_indexes)
+        ]
+        named_values = [(layer.name, self.interpolate(layer.document[root_key])) for layer in layers]
+        # Hiera 5 deduplicates an unmerged list only if the hierarchy has a single file.
+        deduplicate = hiera_version < 5 or len(self._layers) == 1
+        value = _get_nested_value(key[1:], _merge_values(root_key, named_values, merge, deduplicate=deduplicate))
+        exists = value is not ABSENT
+        return HieraResult(
+            exists, value if exists else None, tuple(layer_indexes), self.unknown_variables, self.search_depths
+        )
+
+    def interpolate(self, value: Json) -> Json:
+        if self._depth:
+            self._count_interpolated_value(value)
+        if isinstance(value, str):
+            return self._interpolate_string(value) if "%{" in value else value
+        if isinstance(value, list):
+            return [self.interpolate(item) for item in value]
+        if isinstance(value, dict):
+            return {self._interpolate_key(key): self.interpolate(item) for key, item in value.items()}
+        return value
+
+    def _count_interpolated_value(self, value: Json) -> None:
+        """Count a value that an expression inserts, and raise ``HieraLookupError`` if the result grows too large."""
+        self._value_count += 1
+        self._character_count += len(value) if isinstance(value, str) else 0
+        if self._value_count > _MAX_INTERPOLATED_VALUES or self._character_count > _MAX_INTERPOLATED_CHARACTERS:
+            raise HieraLookupError("the interpolations in the value expand to too much data")
+
+    def _interpolate_key(self, key: str) -> str:
+        value = self.interpolate(key)
+        return value if isinstance(value, str) else _to_interpolated_string(value)
+
+    def _interpolate_string(self, text: str) -> Json:
+        if self._depth > _MAX_INTERPOLATION_DEPTH:
+            raise HieraLookupError("an interpolation in the value is recursive")
+        self._depth += 1
+        try:
+            return self._substitute_expressions(text)
+        finally:
+            self._depth -= 1
+
+    def _substitute_expressions(self, text: str) -> Json:
+        """Replace each ``%{...}`` in a text. The result is a string, unless the text is a single ``alias()``."""
+        output_parts, previous_end = [], 0
+        for match in _iter_expressions(text):
+            self._expression_count += 1
+            if self._expression_count > _MAX_EXPRESSIONS:
+                raise HieraLookupError(f"the value needs more than {_MAX_EXPRESSIONS} interpolations")
+            expression = match[1].strip()
+            value: Json = ""
+            if expression not in _EMPTY_EXPRESSIONS:
+                method_match = _METHOD.fullmatch(expression)
+                if method_match and method_match["name"] == "alias":
+                    key = method_match["double_quoted"] or method_match["single_quoted"]
+                    if match[0] != text:
+                        raise HieraLookupError("alias() must be the entire value")
+                    return self._look_up_first_match(key)
+                value = self._resolve_expression(expression, method_match)
+            output_parts += [text[previous_end : match.start()], _to_interpolated_string(value)]
+            previous_end = match.end()
+        return "".join(output_parts) + text[previous_end:]
+
+    def _resolve_expression(self, expression: str, method_match: re.Match[str] | None) -> Json:
+        """Return the value of one ``%{...}``, which is either a variable or a function call."""
+        if method_match is None:
+            return self.interpolate(self._get_variable(expression))
+        name, argument = method_match["name"], method_match["double_quoted"] or method_match["single_quoted"]
+        if name == "literal":
+            return argument
+        if name == "scope":
+            return self.interpolate(self._get_variable(argument))
+        if name in {"hiera", "lookup"}:
+            return self._look_up_first_match(argument)
+        raise HieraLookupError("the value calls a function that is not a Hiera interpolation function")
+
+    def _look_up_first_match(self, key: str) -> Json:
+        segments = _parse_interpolated_key(key)
+        value = self.look_up(segments, MergeStrategy.FIRST).value
+        return value if self._transform is None else self._transform([*map(str, segments)], value)
+
+    def _get_variable(self, name: str) -> Json:
+        key = _parse_interpolated_key(name)
+        root = str(key[0]).removeprefix("::")
+        if root not in self._scope:
+            self._unknown_variables.add(root)
+            return ""
+        value = _get_nested_value(key[1:], self._scope[root])
+        if value is ABSENT:
+            self._unknown_variables.add(name.removeprefix("::"))
+            return ""
+        return value
+
+
+def _parse_interpolated_key(text: str) -> LookupKey:
+    with suppress(HieraLookupError):
+        return parse_key(text)
+    raise HieraLookupError("an interpolation in the value has a malformed key")
+
+
+def _get_nested_value(key: LookupKey, value: Json) -> JsonOrAbsent:
+    """Return the nested value at ``key``, or ``ABSENT``."""
+    for segment in key:
+        if value is None:
+            return ABSENT
+        if isinstance(segment, int) and isinstance(value, list):
+            if not 0 <= segment < len(value):
+                return ABSENT
+        elif not isinstance(value, dict):
+            raise HieraLookupError("cannot look up a nested key in a value that is not a mapping")
+        elif segment not in value:
+            return ABSENT
+        value = value[segment]
+    return value
+
+
+def _to_interpolated_string(value: Json) -> str:
+    if value is None:
+        return ""
+    if isinstance(value, bool):
+        return "true" if value else "false"
+    return value if isinstance(value, str) else dumps_canonical(value)
+
+
+def _merge_values(
+    root_key: str, named_values: Sequence[tuple[str, Json]], merge: MergeStrategy, *, deduplicate: bool
+) -> Json:
+    """Merge the ``(layer name, value)`` pairs of the key ``root_key``, which are ordered highest priority first."""
+    merged_name, first_value = named_values[0]
+    if merge is MergeStrategy.FIRST:
+        return first_value
+    merge_function = _MERGE_FUNCTIONS[merge]
+    if merge is MergeStrategy.UNIQUE:
+        merged_value: Json = _flatten(
+            _concatenate_unique(first_value) if deduplicate and isinstance(first_value, list) else first_value
+        )
+    else:
+        merged_value = first_value
+    for other_name, other_value in named_values[1:]:
+        for layer_name, value in ((merged_name, merged_value), (other_name, other_value)):
+            if merge is MergeStrategy.HASH and not isinstance(value, dict):
+                raise HieraLookupError(f"{root_key!r} in {layer_name} is not a mapping, which a hash merge requires")
+            if merge is MergeStrategy.UNIQUE and isinstance(value, dict | None):
+                raise HieraLookupError(f"a unique merge requires {root_key!r} in {layer_name} to be a list or scalar")
+        merged_value, merged_name = merge_function(merged_value, other_value), other_name
+    return merged_value
+
+
+def _flatten(value: Json) -> list[Json]:
+    if not isinstance(value, list):
+        return [value]
+    return [inner for item in value for inner in (_flatten(item) if isinstance(item, list) else [item])]
+
+
+def _concatenate_unique(*lists: list[Json]) -> list[Json]:
+    unique_items: dict[str, Json] = {}
+    for items in lists:
+        for item in items:
+            unique_items.setdefault(dumps_canonical(item), item)
+    return list(unique_items.values())
+
+
+def _merge_unique(upper: Json, lower: Json) -> Json:
+    return _concatenate_unique(_flatten(upper), _flatten(lower))
+
+
+def _merge_hash(upper: Json, lower: Json) -> Json:
+    return {**lower, **upper}
+
+
+def deep_merge(upper: Json, lower: Json) -> Json:
+    """Merge ``upper`` over ``lower`` like Ruby's deep_merge gem, including its quirks.
+
+    Lists are joined without duplicates, even a list that only ``upper`` has, and an empty mapping replaces nothing.
+    """
+    if upper is None:
+        return lower
+    if lower is None or lower is False:
+        return upper
+    if isinstance(upper, dict):
+        if not upper:
+            return lower
+        keys = iter(upper)
+        if isinstance(lower, dict):
+            merged_value = dict(lower)
+        else:
+            # The gem replaces the non-mapping with all of upper at the first key, then merges the other keys into
+            # themselves.
+            merged_value = dict(upper)
+            next(keys)
+        for key in keys:
+            lower_value = merged_value.get(key)
+            merged_value[key] = deep_merge(
+                upper[key], upper[key] if lower_value is None or lower_value is False else lower_value
+            )
+        return merged_value
+    if isinstance(upper, list) and isinstance(lower, list):
+        return _concatenate_unique(lower, upper)
+    return upper
+
+
+_MERGE_FUNCTIONS: Mapping[MergeStrategy, Callable[[Json, Json], Json]] = {
+    MergeStrategy.UNIQUE: _merge_unique,
+    MergeStrategy.HASH: _merge_hash,
+    MergeStrategy.DEEP: deep_merge,
+}

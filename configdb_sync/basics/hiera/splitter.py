@@ -1,0 +1,136 @@
+"""Decode a file and split its text into chunks that can be parsed separately.
+
+A *boundary* is a line that starts with a simple plain key, or with ``- `` in a list, in the same column as its
+siblings. Nothing is parsed here, so a boundary may lie inside a quoted string or flow collection. The chunk then fails
+to parse, and the caller must fall back to the entire text. See ``docs/design/files.md``.
+"""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+from functools import lru_cache
+from itertools import pairwise
+
+from configdb_sync.basics.common.yaml_input import InvalidYamlError, Position, decode_utf8
+from configdb_sync.basics.hiera.errors import UnreadableDocumentError, build_document_error
+
+MAX_DOCUMENT_BYTES = 1 << 24
+"""Maximum file size. For comparison, ``astute.yaml`` has 2.3 MB in an environment of 1,000 nodes."""
+
+BOM = "\ufeff"
+
+_PATH = re.compile(r"[A-Za-z0-9_.@+-]*(?:/[A-Za-z0-9_.@+-]+)+|[A-Za-z0-9_@+-][A-Za-z0-9_.@+-]*\.yaml")
+
+
+def decode(raw: bytes) -> str:
+    """Decode UTF-8 and strip the byte order mark. Raises ``DocumentError`` for invalid or oversized input."""
+    if len(raw) > MAX_DOCUMENT_BYTES:
+        raise build_document_error(f"the file has {len(raw)} bytes, but the limit is {MAX_DOCUMENT_BYTES}")
+    try:
+        text = decode_utf8(raw)
+    except InvalidYamlError as error:
+        raise build_document_error(error.reason, error.position, error.hint) from None
+    text = text.removeprefix(BOM)
+    if text.startswith(BOM):
+        raise build_document_error("the file starts with two byte order marks", Position(1, 1), "remove them")
+    return text
+
+
+def add_symlink_hint(error: UnreadableDocumentError, text: str) -> UnreadableDocumentError:
+    """Replace the hint of ``error`` if the text looks like the target of a symbolic link, and return the error."""
+    if len(text) < 4096 and _PATH.fullmatch(text):
+        error.hint = "the file contains only a path; it may be a symbolic link that was copied as a regular file"
+    return error
+
+
+_KEY = r"[A-Za-z0-9_][A-Za-z0-9_./@+-]*:(?=[ \n]|\Z)"
+_ITEM = r"-(?=[ \n]|\Z)"
+_BLANK = r"(?:[ ]*(?:#[^\n]*)?\n)*"
+_HEADER = re.compile(rf"{_BLANK}(?:---[ ]*\n{_BLANK})?")
+_INDENT = re.compile(r"[ ]*")
+_FIRST_KEY = re.compile(_KEY)
+_FIRST_ITEM = re.compile(_ITEM)
+_BODY_START = re.compile(_BLANK)
+_PARENT_KEY = re.compile(r"[ ]*([A-Za-z0-9_][A-Za-z0-9_./@+-]*):[ ]*\n")
+
+# YAML 1.1 line breaks that the patterns do not handle, and characters that libyaml treats specially.
+_UNSUPPORTED_ASCII = ("\r", "\0")
+_UNSUPPORTED_UNICODE = ("\x85", "\u2028", "\u2029", "\ufeff")
+_UNSUPPORTED_LINE_START = r"(?P<unsupported>---|\.\.\.|[%?])"
+
+
+@dataclass(frozen=True, slots=True)
+class BlockBody:
+    """The chunks of the mapping or list under one key."""
+
+    key: str
+    is_mapping: bool
+    chunks: list[str]
+
+
+def split_document(text: str) -> list[str] | None:
+    """Split a document into top-level chunks, omitting its header (comments and one bare ``---``).
+
+    Returns None if the text does not start with a plain key, or has unusual line breaks, document markers, directives
+    or ``?`` keys.
+    """
+    if any(character in text for character in _UNSUPPORTED_ASCII):
+        return None
+    if not text.isascii() and any(character in text for character in _UNSUPPORTED_UNICODE):
+        return None
+    header = _HEADER.match(text)
+    header_end = header.end() if header else 0
+    column = _measure_indent(text, header_end)
+    if text.startswith(("---", "...", "%", "?"), header_end) or not _FIRST_KEY.match(text, header_end + column):
+        return None
+    return _split_at_boundaries(text, header_end, header_end, _compile_top_level_boundary(column))
+
+
+def split_body(text: str) -> BlockBody | None:
+    """Split the value of a chunk's first key into chunks. Returns None if it cannot be split."""
+    parent_key = _PARENT_KEY.match(text)
+    if parent_key is None:
+        return None
+    parent_column = parent_key.start(1)
+    blank_lines = _BODY_START.match(text, parent_key.end())
+    content_start = blank_lines.end() if blank_lines else parent_key.end()
+    child_column = _measure_indent(text, content_start)
+    if _FIRST_ITEM.match(text, content_start + child_column) and child_column >= parent_column:
+        is_mapping = False
+    elif _FIRST_KEY.match(text, content_start + child_column) and child_column > parent_column:
+        is_mapping = True
+    else:
+        return None
+    chunks = _split_at_boundaries(
+        text, parent_key.end(), content_start, _compile_boundary(child_column, is_mapping=is_mapping)
+    )
+    return None if chunks is None else BlockBody(parent_key[1], is_mapping, chunks)
+
+
+def _measure_indent(text: str, start: int) -> int:
+    match = _INDENT.match(text, start)
+    return match.end() - start if match else 0
+
+
+@lru_cache(maxsize=64)
+def _compile_top_level_boundary(column: int) -> re.Pattern[str]:
+    if not column:
+        return re.compile(f"\n(?=[^ ])(?:{_KEY}|{_UNSUPPORTED_LINE_START})")
+    return re.compile(f"\n(?:{' ' * column}{_KEY}|{_UNSUPPORTED_LINE_START})")
+
+
+@lru_cache(maxsize=256)
+def _compile_boundary(column: int, *, is_mapping: bool) -> re.Pattern[str]:
+    return re.compile(f"\n{' ' * column}(?:{_KEY if is_mapping else _ITEM}|(?P<unsupported>\\?))")
+
+
+def _split_at_boundaries(text: str, start: int, content_start: int, boundary: re.Pattern[str]) -> list[str] | None:
+    """Split ``text[start:]`` at each boundary after ``content_start``. Returns None if one is unsupported."""
+    offsets = [start]
+    for match in boundary.finditer(text, content_start):
+        if match.lastgroup == "unsupported":
+            return None
+        offsets.append(match.start() + 1)
+    offsets.append(len(text))
+    return [text[begin:end] for begin, end in pairwise(offsets)]

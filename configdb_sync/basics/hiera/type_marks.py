@@ -1,0 +1,130 @@
+"""Convert Ruby values to JSON and back (U19).
+
+JSON has no Symbols, integer keys, dates or times (``docs/design/files.md``). They are stored as strings
+(``RubyScalar.text``), and separate *type marks* record their positions:
+
+* ``"symbol"``, ``"date"`` or ``"time"``: the value has that type.
+* ``{"keys": KIND}`` or ``{"keys": {key: KIND}}``: all keys of a mapping, or the named keys, have that type, which may
+  also be ``"integer"``. A ``"values": {key: MARKS}`` entry has the marks of the mapping's values.
+* ``{"each": MARKS}`` or ``{"items": {"0": MARKS}}``: the marks of all items of a list, or of the items at some indexes.
+
+A marked string gets its type back only if it is that type's canonical text: ``:x`` becomes a Symbol, but ``07`` and
+``2016-1-1`` stay strings. An override therefore takes the type that the node has at that position, and reading the
+file again yields exactly the string in ConfigDB. New keys and items take the type that all their siblings share.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from typing import Any, TypeAlias
+
+from configdb_sync.basics.common.jsonvalues import Json
+from configdb_sync.basics.hiera.builder import Value
+from configdb_sync.basics.hiera.scalars import MAX_DIGITS, RubyScalar, ScalarError, resolve
+
+Marks: TypeAlias = Any
+"""None if the value has only JSON types; otherwise a kind or a dict, as described above."""
+
+_INTEGER = re.compile(rf"0|-?[1-9][0-9]{{0,{MAX_DIGITS - 1}}}")
+
+
+class KeyCollisionError(ValueError):
+    """Two keys of one mapping have the same JSON text (``1`` and ``"1"``)."""
+
+
+def to_json(value: Value) -> tuple[Json, Marks]:
+    """Return the JSON form of a Ruby value, and its marks. Raises ``KeyCollisionError``."""
+    if isinstance(value, RubyScalar):
+        return value.text, value.kind
+    if isinstance(value, dict):
+        return _mapping_to_json(value)
+    if isinstance(value, list):
+        pairs = [to_json(item) for item in value]
+        return [item for item, _ in pairs], _combine_item_marks([marks for _, marks in pairs])
+    return value, None
+
+
+def key_to_json(key: str | RubyScalar) -> tuple[str, str | None]:
+    """Return a key's JSON text and its kind (None for a string)."""
+    return (key.text, key.kind) if isinstance(key, RubyScalar) else (key, None)
+
+
+def restore_types(value: Json, marks: Marks) -> Value:
+    """Apply ``marks`` to a JSON value, ignoring marks that do not fit it."""
+    if isinstance(marks, str):
+        return _restore_scalar_type(value, marks) if isinstance(value, str) else value
+    if not isinstance(marks, Mapping):
+        return value
+    if isinstance(value, dict):
+        key_kinds, value_marks = marks.get("keys"), _mapping_or_empty(marks.get("values"))
+        return {
+            restore_key_type(key, _get_key_kind(key_kinds, key)): restore_types(child, value_marks.get(key))
+            for key, child in value.items()
+        }
+    if isinstance(value, list):
+        if "each" in marks:
+            return [restore_types(item, marks["each"]) for item in value]
+        marks_by_index = _mapping_or_empty(marks.get("items"))
+        return [restore_types(item, marks_by_index.get(str(index))) for index, item in enumerate(value)]
+    return value
+
+
+def restore_key_type(key: str, kind: object) -> str | RubyScalar:
+    """Convert a mapping key to the type ``kind``, if it is that type's canonical text."""
+    scalar = _restore_scalar_type(key, kind) if isinstance(kind, str) else key
+    return scalar if isinstance(scalar, RubyScalar) else key
+
+
+def _mapping_or_empty(marks: object) -> Mapping[str, Marks]:
+    return marks if isinstance(marks, Mapping) else {}
+
+
+def _get_key_kind(key_kinds: object, key: str) -> object:
+    return key_kinds.get(key) if isinstance(key_kinds, Mapping) else key_kinds
+
+
+def _restore_scalar_type(text: str, kind: str) -> str | RubyScalar:
+    """Convert a string to the Ruby type ``kind``, if it is that type's canonical text."""
+    if kind == "symbol" and text.startswith(":"):
+        return RubyScalar("symbol", text)
+    if kind == "integer" and _INTEGER.fullmatch(text):
+        return RubyScalar("integer", text)
+    if kind in {"date", "time"}:
+        try:
+            scalar = resolve(text)
+        except ScalarError:
+            return text
+        if isinstance(scalar, RubyScalar) and (scalar.kind, scalar.text) == (kind, text):
+            return scalar
+    return text
+
+
+def _mapping_to_json(value: dict[Any, Value]) -> tuple[Json, Marks]:
+    mapping: dict[str, Json] = {}
+    key_kinds: dict[str, str] = {}
+    value_marks: dict[str, Marks] = {}
+    for key, child in value.items():
+        text, kind = key_to_json(key)
+        if text in mapping:
+            raise KeyCollisionError(text)
+        mapping[text], marks = to_json(child)
+        if kind is not None:
+            key_kinds[text] = kind
+        if marks is not None:
+            value_marks[text] = marks
+    mapping_marks: dict[str, Marks] = {}
+    if key_kinds:
+        is_uniform = len(key_kinds) == len(mapping) and len(set(key_kinds.values())) == 1
+        mapping_marks["keys"] = next(iter(key_kinds.values())) if is_uniform else key_kinds
+    if value_marks:
+        mapping_marks["values"] = value_marks
+    return mapping, mapping_marks or None
+
+
+def _combine_item_marks(item_marks: list[Marks]) -> Marks:
+    if not any(marks is not None for marks in item_marks):
+        return None
+    if all(marks == item_marks[0] for marks in item_marks):
+        return {"each": item_marks[0]}
+    return {"items": {str(index): marks for index, marks in enumerate(item_marks) if marks is not None}}

@@ -1,0 +1,216 @@
+"""The state directory, which contains the databases, tokens, masking key and locks.
+
+Only its owner can access it. Its files are created on first use.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import secrets
+import stat
+import tempfile
+from collections.abc import Mapping
+from dataclasses import dataclass
+from datetime import datetime
+from pathlib import Path
+
+from configdb_sync.basics.common import formats
+from configdb_sync.basics.common.private_files import create_private_file, find_path_risk, sync_directory
+from configdb_sync.errors import DamagedStateError, StateError
+
+SYSTEM_STATE_PATH = Path("/var/lib/configdb-sync")
+_FORMAT_FILE_NAME = "format"
+_KEPT_PREFIX = "replaced-"
+_OTHER_DIRECTORY_HINT = "choose another directory with --state DIR"
+_DAMAGED_SECRET_HINT = "restore a backup, or remove the file to generate a new secret"  # noqa: S105  # not a secret
+
+
+@dataclass(frozen=True)
+class StateDirectory:
+    """A state directory that exists, belongs to this user and has mode 0700."""
+
+    path: Path
+
+    @property
+    def database_url(self) -> str:
+        """The SQLAlchemy URL of the state database, unless ``--database`` is set."""
+        return f"sqlite:///{self.path / 'configdb-sync.sqlite'}"
+
+    @property
+    def configdb_database_url(self) -> str:
+        """The SQLAlchemy URL of the embedded ConfigDB's database, unless ``--configdb-database`` is set."""
+        return f"sqlite:///{self.path / 'configdb.sqlite'}"
+
+    @property
+    def token_file(self) -> Path:
+        """The path of the embedded ConfigDB's token."""
+        return self.path / "configdb.token"
+
+    def read_token(self) -> str:
+        """Return the embedded ConfigDB's token, generating it on first use."""
+        return _read_or_create_secret(self.token_file).decode("ascii")
+
+    @property
+    def tenants_token_file(self) -> Path:
+        """The path of the tenant admin API's token."""
+        return self.path / "tenants.token"
+
+    def read_tenants_token(self) -> str:
+        """Return the tenant admin API's token, generating it on first use."""
+        return _read_or_create_secret(self.tenants_token_file).decode("ascii")
+
+    @property
+    def tenants_key_file(self) -> Path:
+        """The path of the key from which per-tenant tokens are derived."""
+        return self.path / "tenants-public.key"
+
+    def read_tenants_key(self) -> bytes:
+        """Return the key from which per-tenant tokens are derived, generating it on first use."""
+        return _read_or_create_secret(self.tenants_key_file)
+
+    @property
+    def mask_key_file(self) -> Path:
+        """The path of the masking key."""
+        return self.path / "mask.key"
+
+    def read_mask_key(self) -> bytes:
+        """Return the key for masking secrets and for the status page's cookies, generating it on first use."""
+        return _read_or_create_secret(self.mask_key_file)
+
+    @property
+    def services_file(self) -> Path:
+        """The path of the file that records the settings of this machine's services."""
+        return self.path / "services.json"
+
+    def get_reader_cache_file(self, environment_id: int | None) -> Path:
+        """Return the path of the cached scan of an environment's manifests, or of the ``manifests`` setting's."""
+        return self.path / ("readers.json" if environment_id is None else f"readers-{environment_id}.json")
+
+    def get_option_cache_file(self, environment_id: int) -> Path:
+        """Return the path of the cached warnings about the names of an environment's service options."""
+        return self.path / f"options-{environment_id}.json"
+
+    def create_kept_directory(self, now: datetime) -> Path:
+        """Create a directory for the unusable databases that a restore replaces (R8). Raises ``OSError``."""
+        path = Path(tempfile.mkdtemp(prefix=f"{_KEPT_PREFIX}{now:%Y%m%dT%H%M%S}-", dir=self.path))
+        sync_directory(self.path)
+        return path
+
+    def list_kept_directories(self) -> list[Path]:
+        """Return the directories from ``create_kept_directory``. Only the operator deletes them."""
+        return sorted(self.path.glob(f"{_KEPT_PREFIX}*"))
+
+
+def locate_state(configured_path: str | None, environ: Mapping[str, str], *, is_root: bool) -> Path:
+    """Return the state directory's path from ``--state``, ``CONFIGDB_SYNC_STATE`` or the user's default.
+
+    Raises ``StateError`` if there is no default, because the user is not root and HOME is not set.
+    """
+    explicit_path = configured_path or environ.get("CONFIGDB_SYNC_STATE")
+    if explicit_path:
+        return Path(explicit_path).absolute()
+    if is_root:
+        return SYSTEM_STATE_PATH
+    xdg_state_home = environ.get("XDG_STATE_HOME")
+    if xdg_state_home and Path(xdg_state_home).is_absolute():
+        return Path(xdg_state_home) / "configdb-sync"
+    home = environ.get("HOME")
+    if home:
+        return Path(home) / ".local/state/configdb-sync"
+    raise StateError("there is no default state directory, because HOME is not set", hint="choose one with --state DIR")
+
+
+def check_state_exists(path: Path) -> None:
+    """Raise ``StateError`` if there is nothing at ``path``. ``open_state`` reports all other problems."""
+    try:
+        path.lstat()
+    except FileNotFoundError:
+        raise StateError(
+            f"the state directory {path} does not exist",
+            hint="check `state`; the first `configdb-sync sync` creates the directory",
+        ) from None
+    except OSError:
+        return
+
+
+def open_state(path: Path) -> StateDirectory:
+    """Return the state directory, creating it if necessary.
+
+    Raises ``StateError`` if it cannot be created, belongs to another user, is accessible to other users, or could be
+    replaced by them (see ``find_path_risk``).
+    """
+    try:
+        _check_path_safety(path)
+        path.mkdir(mode=0o700, parents=True, exist_ok=True)
+        _check_path_safety(path)
+        directory_stat = path.stat()
+    except OSError as error:
+        raise StateError(
+            f"cannot use the state directory {path}: {error.strerror}", hint=_OTHER_DIRECTORY_HINT
+        ) from error
+    if directory_stat.st_uid != os.geteuid():
+        raise StateError(
+            f"the state directory {path} belongs to user {directory_stat.st_uid}, not to {os.geteuid()}",
+            hint="run as the directory's owner, or choose another directory with --state DIR",
+        )
+    mode = stat.S_IMODE(directory_stat.st_mode)
+    if mode & 0o077:
+        raise StateError(
+            f"the state directory {path} contains passwords, but is accessible to other users (mode {mode:04o})",
+            hint=f"chmod 0700 {path}",
+        )
+    _check_format(path)
+    return StateDirectory(path)
+
+
+def _check_format(path: Path) -> None:
+    """Raise ``NewerFormatError`` for a newer layout, whose files would seem to be missing. Format 1 has no marker."""
+    with contextlib.suppress(OSError, ValueError):
+        version = int((path / _FORMAT_FILE_NAME).read_bytes())
+        formats.STATE_DIRECTORY.check_version(version, f"the state directory {path}")
+
+
+def _check_path_safety(path: Path) -> None:
+    if risk := find_path_risk(path):
+        raise StateError(f"the state directory {path} is unsafe: {risk}", hint=_OTHER_DIRECTORY_HINT)
+
+
+def read_secret(path: Path) -> bytes:
+    """Return a token or key of the state. Raises ``DamagedStateError`` if it is damaged, else ``StateError``."""
+    try:
+        if stat.S_IMODE(path.stat().st_mode) & 0o077:
+            raise StateError(f"{path} is accessible to other users", hint=f"chmod 0600 {path}")
+        content = path.read_bytes().strip()
+    except OSError as error:
+        raise _build_file_error(path, error) from error
+    if len(content) < 16:
+        raise DamagedStateError(f"{path} has fewer than 16 characters", hint=_DAMAGED_SECRET_HINT)
+    if not content.isascii() or not content.decode("ascii").isprintable():
+        raise DamagedStateError(f"{path} is damaged: it is not one line of ASCII text", hint=_DAMAGED_SECRET_HINT)
+    return content
+
+
+def _read_or_create_secret(path: Path) -> bytes:
+    try:
+        if not path.exists():
+            _create_atomically(path, secrets.token_urlsafe(32).encode("ascii"))
+    except OSError as error:
+        raise _build_file_error(path, error) from error
+    return read_secret(path)
+
+
+def _build_file_error(path: Path, error: OSError) -> StateError:
+    return StateError(f"cannot use {path}: {error.strerror}", hint=_OTHER_DIRECTORY_HINT)
+
+
+def _create_atomically(path: Path, content: bytes) -> None:
+    # Write a temporary file and link it into place. If two processes do this at once, the first link wins.
+    temporary_path = path.with_name(f".{path.name}.{os.getpid()}.{secrets.token_hex(4)}")
+    try:
+        with create_private_file(temporary_path) as file:
+            file.write(content)
+        with contextlib.suppress(FileExistsError):
+            os.link(temporary_path, path)
+    finally:
+        temporary_path.unlink(missing_ok=True)

@@ -1,0 +1,1 @@
+"""The ConfigDB client, and operations on ConfigDB's documents. This package knows nothing about nodes or files."""

@@ -1,0 +1,147 @@
+"""Computes a node's level path in ConfigDB from its facts, or from its ID and FQDN (U6, U16).
+
+Each hierarchy level has a template, as in ``cluster=%{deployment_id},nodes=%{fqdn}``. The last level identifies the
+node. A document belongs to the value of its innermost level, regardless of the levels above it.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass
+from functools import cached_property
+
+import msgspec
+
+from configdb_sync.basics.common.jsonvalues import Document, Json
+from configdb_sync.basics.common.names import LevelPath
+from configdb_sync.basics.hiera.path_template import PathTemplate, expand, parse
+from configdb_sync.basics.settings.parsers import DEFAULT_LEVELS, Levels
+from configdb_sync.errors import NodeError, SettingsError
+
+KnownFqdns = Mapping[str, Collection[str]]
+"""The FQDNs that runs have seen for each node ID."""
+
+_LEVELS_KEY = "levels"
+_FACT_PATTERNS = {"uid": "[0-9]+"}
+_NON_NUMERIC_PATTERN = r"(?![0-9]+\Z).+"  # A value with only digits is a node ID.
+
+
+def format_levels(levels: Levels) -> str:
+    """Format levels in the syntax of the ``levels`` setting."""
+    return ",".join(f"{name}={template}" for name, template in levels)
+
+
+def read_recorded_levels(document: Document) -> Levels | None:
+    """Return the level templates that ``with_recorded_levels`` stored in a document, or None if missing or invalid."""
+    try:
+        levels: Levels = msgspec.convert(document.get(_LEVELS_KEY), Levels)
+    except ValueError:
+        return None
+    if not levels:
+        return None
+    try:
+        Addresses(environment=0, levels=levels).validate()
+    except SettingsError:
+        return None
+    return levels
+
+
+def with_recorded_levels(document: Document, levels: Levels) -> dict[str, Json]:
+    """Return a copy of the environment's bookkeeping document with the level templates added."""
+    return {**document, _LEVELS_KEY: [list(level) for level in levels]}
+
+
+@dataclass(frozen=True)
+class Addresses:
+    """Resolves the level paths of one environment's nodes."""
+
+    environment: int
+    levels: Levels = DEFAULT_LEVELS
+
+    def validate(self) -> None:
+        """Raise ``SettingsError`` if a template is invalid."""
+        for name, template in self.levels:
+            try:
+                parse(template)
+            except ValueError as error:
+                raise SettingsError(
+                    f"levels: {name}={template} is not a valid template: {error}",
+                    hint="use a value like cluster=%{deployment_id},nodes=%{uid}",
+                ) from None
+
+    def starts_with(self, levels: Levels) -> bool:
+        """Return whether ``levels`` is a prefix of these levels. Equivalent templates count as equal."""
+        return _parse_templates(levels) == self._templates[: len(levels)]
+
+    @cached_property
+    def _templates(self) -> tuple[tuple[str, PathTemplate], ...]:
+        return _parse_templates(self.levels)
+
+    @property
+    def node_level(self) -> str:
+        """The name of the level that identifies a node."""
+        name, _ = self.levels[-1]
+        return name
+
+    @property
+    def is_keyed_by_id(self) -> bool:
+        """Whether a node's level follows from its ID alone, so that no other node can claim it."""
+        return self.get_level_value("1", None) != self.get_level_value("2", None)
+
+    @property
+    def constant_levels(self) -> dict[str, str]:
+        """The values of the levels that are the same for all nodes, by level name."""
+        facts = self._build_facts(node_id="", fqdn=None)
+        return {
+            name: expand(template, facts)
+            for name, template in self._templates
+            if set(template.facts) <= {"deployment_id"}
+        }
+
+    def resolve_facts(self, facts: Mapping[str, Json]) -> LevelPath:
+        """Return the level path of a node. Raises ``NodeError`` if a required fact is missing."""
+        return tuple((name, self._expand_level(name, template, facts)) for name, template in self._templates)
+
+    def _expand_level(self, level_name: str, template: PathTemplate, facts: Mapping[str, Json]) -> str:
+        try:
+            return expand(template, facts)
+        except ValueError as error:
+            raise NodeError(f"cannot determine the hierarchy level {level_name}: {error}") from None
+
+    def _build_facts(self, node_id: str, fqdn: str | None) -> dict[str, Json]:
+        """Return the facts that are known without asking the node: its ID, its environment and perhaps its FQDN."""
+        return {"uid": node_id, "deployment_id": str(self.environment), **({} if fqdn is None else {"fqdn": fqdn})}
+
+    def resolve_node(self, node_id: str, fqdn: str | None) -> LevelPath | None:
+        """Return a node's level path from its ID and FQDN, or None if the templates need other facts."""
+        if self.levels == DEFAULT_LEVELS and node_id.isalnum():
+            return (("nodes", node_id),)  # fast path for the usual configuration
+        try:
+            return self.resolve_facts(self._build_facts(node_id, fqdn))
+        except NodeError:
+            return None
+
+    def get_level_value(self, node_id: str, fqdn: str | None) -> str | None:
+        """Return a node's value at the node level, or None if the template needs other facts."""
+        level_path = Addresses(self.environment, self.levels[-1:]).resolve_node(node_id, fqdn)
+        if level_path is None:
+            return None
+        [(_, level_value)] = level_path
+        return level_value
+
+    def matches_node_template(self, level_value: str) -> bool:
+        """Return whether expanding the node level's template for some node could produce ``level_value``."""
+        _, template = self._templates[-1]
+        is_single_fact = template.parts[::2] == ("", "")  # the parts alternate between literal text and fact names
+        default_pattern = _NON_NUMERIC_PATTERN if is_single_fact else ".+"
+        fact_patterns = {**_FACT_PATTERNS, "deployment_id": str(self.environment)}
+        pattern = "".join(
+            fact_patterns.get(part, default_pattern) if index % 2 else re.escape(part)
+            for index, part in enumerate(template.parts)
+        )
+        return re.fullmatch(pattern, level_value) is not None
+
+
+def _parse_templates(levels: Levels) -> tuple[tuple[str, PathTemplate], ...]:
+    return tuple((name, parse(template)) for name, template in levels)

@@ -1,0 +1,191 @@
+"""Read-modify-write operations on one document, protected by its ETag (U16)."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import TypeAlias
+
+from configdb_sync.basics.common import formats
+from configdb_sync.basics.common.jsonvalues import Json, is_json_equal
+from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, LevelPath, suggest_names
+from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.configdb.client.model import (
+    VALUES,
+    Definition,
+    DocumentAddress,
+    DocumentEdit,
+    DocumentVersion,
+    StoredEnvironment,
+)
+from configdb_sync.errors import (
+    ConcurrentChangeError,
+    ConfigDBSyncError,
+    PreconditionError,
+    SettingsError,
+    UnknownNameError,
+)
+
+_MAX_WRITE_ATTEMPTS = 60
+
+Transform: TypeAlias = Callable[[dict[str, Json]], dict[str, Json]]
+"""Returns a modified copy of a document. It may be called more than once."""
+
+
+def require_environment(client: ConfigDBClient, env_id: int) -> StoredEnvironment:
+    """Return an environment. Raises ``UnknownNameError`` if it does not exist."""
+    environment = client.get_environment(env_id)
+    if environment is None:
+        environment_ids = sorted(other.id for other in client.list_environments())
+        raise UnknownNameError(
+            f"environment {env_id} does not exist in ConfigDB {client.base_url.removesuffix(':')}",
+            hint=f"check --env and --configdb; existing environments: {', '.join(map(str, environment_ids)) or 'none'}",
+        )
+    return environment
+
+
+def resolve_address_in(
+    client: ConfigDBClient,
+    environment: StoredEnvironment,
+    definitions: Mapping[str, Definition],
+    levels: LevelPath,
+    data_source: str,
+) -> DocumentAddress:
+    """Return the address of a data source at a level of an environment that has these definitions.
+
+    Raises ``UnknownNameError`` if the data source does not exist, and ``SettingsError`` if ``levels`` is not a prefix
+    of the environment's hierarchy. Both errors list the valid choices.
+    """
+    env_id = environment.id
+    ordered_levels = order_levels(client, environment, levels)
+    if data_source not in definitions:
+        raise UnknownNameError(
+            f"environment {env_id} has no data source {data_source}",
+            hint=f"{suggest_names(data_source, definitions)}data sources: {', '.join(sorted(definitions)) or 'none'}",
+        )
+    is_innermost = len(ordered_levels) == len(environment.levels) > 0
+    return DocumentAddress(env_id, ordered_levels, data_source, definitions[data_source].id, innermost=is_innermost)
+
+
+def order_levels(client: ConfigDBClient, environment: StoredEnvironment, levels: LevelPath) -> LevelPath:
+    """Return ``levels`` outermost first. Raises ``SettingsError`` unless the hierarchy starts with them."""
+    values_by_level = dict(levels)
+    expected_names = environment.levels[: len(values_by_level)]
+    # tuning-box 0.1.0 lists its levels in any order, so the given order has to be trusted.
+    if not client.get_capabilities().preserves_level_order and values_by_level.keys() <= set(environment.levels):
+        return levels
+    if values_by_level.keys() != set(expected_names):
+        raise SettingsError(
+            f"environment {environment.id} has no level path {'/'.join(values_by_level)}",
+            hint=f"the environment's levels, outermost first: {', '.join(environment.levels) or 'none'}",
+        )
+    return tuple((name, values_by_level[name]) for name in expected_names)
+
+
+def read_document(client: ConfigDBClient, address: DocumentAddress, kind: str) -> dict[str, Json]:
+    """Return the stored document at an address. ``kind`` is ``VALUES`` or ``OVERRIDES``.
+
+    Raises ``NewerFormatError`` for bookkeeping that a newer version wrote.
+    """
+    document, _ = client.get_with_etag(address.env, address.levels, address.definition, kind)
+    if stored_format := get_stored_format(address.data_source, address.levels, kind):
+        stored_format.check(document)
+    return document
+
+
+def list_versions(client: ConfigDBClient, address: DocumentAddress, kind: str) -> list[DocumentVersion]:
+    """Return the versions of a document, newest first. Raises ``UnsupportedError`` if the server keeps none."""
+    return client.list_versions(address.env, address.levels, address.definition, kind)
+
+
+def read_version(client: ConfigDBClient, address: DocumentAddress, kind: str, number: int) -> dict[str, Json]:
+    """Return one version of a document. Raises ``NotFoundError`` if the server does not have it."""
+    return client.get_version(address.env, address.levels, address.definition, kind, number)
+
+
+def get_stored_format(data_source: str, levels: LevelPath, kind: str) -> formats.StoredFormat | None:
+    """Return the format of a document of the bookkeeping data source, or None for any other document."""
+    if data_source != BOOKKEEPING_DATA_SOURCE:
+        return None
+    if kind == VALUES:
+        return formats.NODE_BOOKKEEPING if levels else formats.ENVIRONMENT_BOOKKEEPING
+    return formats.LEDGER if levels else formats.RULES
+
+
+def read_inherited(client: ConfigDBClient, address: DocumentAddress) -> dict[str, Json]:
+    """Return the effective data of the parent level, or ``{}`` for the root."""
+    return client.get_effective(address.env, address.levels[:-1], address.definition) if address.levels else {}
+
+
+def read_without_overrides(client: ConfigDBClient, address: DocumentAddress) -> dict[str, Json]:
+    """Return the effective data at an address, ignoring the overrides at that level."""
+    return {**read_inherited(client, address), **read_document(client, address, VALUES)}
+
+
+def update_document(
+    client: ConfigDBClient,
+    address: DocumentAddress,
+    transform: Transform,
+    *,
+    kind: str = VALUES,
+    reason: str | None = None,
+    reread: bool = False,
+) -> DocumentEdit:
+    """Read a document, apply ``transform`` and write the result.
+
+    If the server supports ETags and another client writes in between, start again. The history shows ``reason`` if the
+    user gave none. Pass ``reread`` if ``transform`` sends requests itself: on a server without ETags, the document is
+    then read once more, which detects a write that happened during those requests.
+
+    Raises ``NewerFormatError`` for bookkeeping that a newer version wrote.
+    """
+    put_document = client.put_values if kind == VALUES else client.put_overrides
+    stored_format = get_stored_format(address.data_source, address.levels, kind)
+    rejected_change: DocumentEdit | None = None
+    for _ in range(_MAX_WRITE_ATTEMPTS):
+        current_document, etag = client.get_with_etag(address.env, address.levels, address.definition, kind)
+        if rejected_change is not None and is_json_equal(current_document, rejected_change.after):
+            return rejected_change  # the write succeeded but its response was lost, so the retry was rejected
+        if stored_format is not None:
+            stored_format.check(current_document)
+        new_document = transform(current_document)
+        if stored_format is not None and not is_json_equal(current_document, new_document):
+            new_document = stored_format.stamp(new_document)
+        change = DocumentEdit(address, kind, current_document, new_document)
+        if is_json_equal(change.before, change.after):
+            return change
+        if reread and etag is None and not is_json_equal(read_document(client, address, kind), current_document):
+            continue
+        try:
+            put_document(address.env, address.levels, address.definition, change.after, if_match=etag, comment=reason)
+        except PreconditionError:
+            rejected_change = change
+            continue
+        return change
+    raise ConcurrentChangeError(
+        f"other clients keep changing the {kind} of {address.data_source} at {address.level_text}; nothing was written",
+        hint="run the command again",
+    )
+
+
+def add_location_to_error(error: SettingsError, address: DocumentAddress) -> ConfigDBSyncError:
+    """Add the data source and level to an error about a key."""
+    return error.with_context(data_source=f"{address.data_source} at {address.level_text}")
+
+
+def parse_levels(texts: Sequence[str]) -> LevelPath:
+    """Parse strings like ``nodes=46`` into a level path. Each string may contain several comma-separated levels.
+
+    Raises ``SettingsError`` for a malformed or duplicate level, and ``UnicodeEncodeError`` for invalid Unicode.
+    """
+    values_by_level: dict[str, str] = {}
+    "".join(texts).encode()  # raises UnicodeEncodeError for a lone surrogate
+    for assignment in (assignment.strip() for text in texts for assignment in text.split(",")):
+        name, equals, value = assignment.partition("=")
+        if not equals or not name or not value:
+            raise SettingsError(
+                f"level {assignment!r} does not have the form NAME=VALUE", hint="use a value like nodes=46"
+            )
+        if name in values_by_level:
+            raise SettingsError(f"level {name!r} is given twice", hint="give each level only once")
+        values_by_level[name] = value
+    return tuple(values_by_level.items())

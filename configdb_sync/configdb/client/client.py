@@ -1,0 +1,500 @@
+"""The ConfigDB client, which works with the embedded server and both tuning-box versions (U6, U9, U13, U16, U17).
+
+Every method can raise the errors of ``ApiSession.call``, in addition to those that it documents.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from functools import partial
+from typing import Self
+from urllib.parse import urlencode
+
+from configdb_sync.basics.common import jsonvalues
+from configdb_sync.basics.common.blocks import SharedDocuments
+from configdb_sync.basics.common.jsonvalues import Document, Json
+from configdb_sync.basics.common.names import MAX_NAME_LENGTH, LevelPath, format_level_path
+from configdb_sync.configdb.client import api_paths, level_merge
+from configdb_sync.configdb.client.capabilities import Capabilities
+from configdb_sync.configdb.client.connection import ServerConnection
+from configdb_sync.configdb.client.model import (
+    OVERRIDES,
+    VALUES,
+    ChangeAuthor,
+    Component,
+    Definition,
+    DocumentVersion,
+    EnvironmentBody,
+    Etags,
+    EtagsByDefinition,
+    HierarchyLevel,
+    LookupResult,
+    OverrideSummary,
+    Revision,
+    StoredEnvironment,
+)
+from configdb_sync.errors import (
+    ConcurrentChangeError,
+    ConfigDBError,
+    ConflictError,
+    ConnectionLostError,
+    DocumentError,
+    NotFoundError,
+    SettingsError,
+    UnexpectedResponseError,
+    UnknownNameError,
+    UnsupportedError,
+)
+from configdb_sync.infrastructure.http import json_bodies
+from configdb_sync.infrastructure.http.session import ApiCall, ApiSession
+
+_MAX_PATCH_ATTEMPTS = 5
+
+
+class ConfigDBClient:
+    """A client for one ConfigDB server. Thread-safe.
+
+    The documents that it returns share the values of their top-level keys, which must therefore not be modified.
+    """
+
+    def __init__(self, session: ApiSession) -> None:
+        self._connection = ServerConnection(session)
+        self._documents = SharedDocuments()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        """Close the pooled connections."""
+        self._connection.close()
+
+    @property
+    def base_url(self) -> str:
+        """The server's URL, without credentials."""
+        return self._connection.base_url
+
+    def get_capabilities(self) -> Capabilities:
+        """Return the server's capabilities, which are detected once.
+
+        Raises ``UnexpectedResponseError`` if the server is not a ConfigDB.
+        """
+        return self._connection.get_capabilities()
+
+    def probe_capabilities(self) -> Capabilities:
+        """Like ``get_capabilities``, but always ask the server, so that an outage raises an error."""
+        return self._connection.probe_capabilities()
+
+    # Components, definitions and environments
+
+    def list_components(self) -> list[Component]:
+        """Return all components with their definitions."""
+        return self._connection.get("/components", list[Component])
+
+    def create_component(self, name: str, data_sources: Sequence[str]) -> Component:
+        """Create a component with one definition for each data source, and return it.
+
+        If a component with this name already exists, it is returned whatever its definitions are. Raises
+        ``SettingsError`` for invalid or duplicate names.
+        """
+        for new_name in (name, *data_sources):
+            _validate_name(new_name)
+        if len(set(data_sources)) != len(data_sources):
+            raise SettingsError(f"component {name} lists a data source twice", hint="remove the duplicate")
+        definitions = [{"name": data_source, "content": None} for data_source in data_sources]
+        return self._connection.create(
+            "/components",
+            {"name": name, "resource_definitions": definitions},
+            lambda body: json_bodies.convert(body, Component),
+            lambda: next((component for component in self.list_components() if component.name == name), None),
+        )
+
+    def delete_empty_component(self, component_id: int) -> bool:
+        """Delete a component unless it has definitions. Return whether it no longer exists.
+
+        Raises ``UnsupportedError`` if the server cannot check this atomically, because it could then delete
+        definitions that were added in the meantime.
+        """
+        if not self.get_capabilities().supports_empty_component_deletion:
+            raise UnsupportedError(
+                f"cannot delete component {component_id}: {self.base_url} cannot guarantee that the component is empty",
+                hint="leave the component in place; an empty one is harmless",
+            )
+        try:
+            self._delete(f"/components/{component_id}/empty")
+        except ConflictError:
+            return False
+        return True
+
+    def get_definitions(
+        self, environment: StoredEnvironment, components: Sequence[Component] | None = None
+    ) -> dict[str, Definition]:
+        """Return an environment's definitions by name. Pass the server's ``components`` to save a request.
+
+        The first call after an upgrade of tuning-box 0.1.0 attaches the environment's extra components (F8).
+
+        Raises ``ConfigDBError`` if two definitions share a name, because the server then fails every access by name.
+        """
+        if components is None:
+            components = self.list_components()
+        components_by_id = {component.id: component for component in components}
+        definitions_by_name: dict[str, Definition] = {}
+        extra_ids = [component.id for component in components if environment.has_extra_component(component)]
+        self._attach_extra_components(environment, extra_ids)
+        for component_id in (*environment.components, *extra_ids):
+            if component_id not in components_by_id:
+                raise UnexpectedResponseError(
+                    f"environment {environment.id} has component {component_id}, which {self.base_url} does not list"
+                )
+            for definition in components_by_id[component_id].definitions:
+                first_definition = definitions_by_name.setdefault(definition.name, definition)
+                if first_definition.id != definition.id:
+                    raise ConfigDBError(
+                        f"data source {definition.name} is defined twice in environment {environment.id}: "
+                        f"definitions {first_definition.id} (component {first_definition.component_id}) and "
+                        f"{definition.id} (component {definition.component_id})",
+                        hint="remove one of the two definitions from the environment",
+                        data_source=definition.name,
+                    )
+        return definitions_by_name
+
+    def _attach_extra_components(self, environment: StoredEnvironment, component_ids: Sequence[int]) -> None:
+        """Attach the components if the server can, because such a server refuses even to read their documents."""
+        for component_id in component_ids:
+            if component_id not in environment.components and self.get_capabilities().supports_updates:
+                self.attach_component(environment, component_id)
+
+    def add_definition(self, component_id: int, name: str) -> Definition:
+        """Add a definition to a component unless one with this name exists, and return it.
+
+        Requires ``supports_updates``.
+        """
+        _validate_name(name)
+        self._connection.require_updates(f"add data source {name} to component {component_id}")
+
+        def find_oldest_definition() -> Definition | None:
+            component = next((candidate for candidate in self.list_components() if candidate.id == component_id), None)
+            if component is None:
+                raise NotFoundError(f"component {component_id} does not exist at {self.base_url}")
+            return next((definition for definition in component.definitions if definition.name == name), None)
+
+        if existing_definition := find_oldest_definition():
+            return existing_definition
+        new_definition = self._connection.create(
+            "/resource_definitions",
+            {"name": name, "component_id": component_id, "content": None},
+            lambda body: json_bodies.convert(body, Definition),
+            find_oldest_definition,
+        )
+        # The server allows duplicate names. If another client added the same name at the same time, the older one wins.
+        oldest_definition = find_oldest_definition()
+        if oldest_definition is None or oldest_definition.id == new_definition.id:
+            return new_definition
+        self._delete(f"/resource_definitions/{new_definition.id}", idempotent=False)
+        return oldest_definition
+
+    def move_definition(self, definition_id: int, component_id: int) -> None:
+        """Move a definition, with its values, to another component. Idempotent; requires ``supports_updates``.
+
+        Raises ``NotFoundError`` if the definition does not exist, and ``ConflictError`` if the component already has
+        one with the same name.
+        """
+        self._connection.require_updates(f"move definition {definition_id} to component {component_id}")
+        body = json_bodies.encode({"component_id": component_id})
+        self._connection.call(ApiCall("PATCH", f"/resource_definitions/{definition_id}", body, idempotent=True))
+
+    def delete_definition(self, definition_id: int) -> None:
+        """Delete a definition, if it exists, and its values in all environments. Requires ``supports_updates``."""
+        self._connection.require_updates(f"delete definition {definition_id}")
+        self._delete(f"/resource_definitions/{definition_id}")
+
+    def list_environments(self) -> list[StoredEnvironment]:
+        """Return all environments."""
+        return [body.to_environment() for body in self._connection.get("/environments", list[EnvironmentBody])]
+
+    def get_environment(self, env_id: int) -> StoredEnvironment | None:
+        """Return an environment, or None if it does not exist."""
+        return self._connection.get_environment(env_id)
+
+    def create_environment(
+        self, env_id: int, component_ids: Sequence[int], level_names: Sequence[str]
+    ) -> StoredEnvironment:
+        """Create an environment and return it.
+
+        Raises ``ConflictError`` if it already exists with different components or levels (S04).
+        """
+        for level in level_names:
+            api_paths.quote_segment(level, "the level")
+        environment = self._connection.create(
+            "/environments",
+            {"id": env_id, "components": list(component_ids), "hierarchy_levels": list(level_names)},
+            lambda body: json_bodies.convert(body, EnvironmentBody).to_environment(is_new=True),
+            lambda: self.get_environment(env_id),
+        )
+        has_same_components = set(environment.components) == set(component_ids)
+        if environment.id != env_id or not has_same_components or not self.has_levels(environment, level_names):
+            raise ConcurrentChangeError(
+                f"environment {env_id} already exists with components {list(environment.components)} and levels "
+                f"{list(environment.levels)}, not {list(component_ids)} and {list(level_names)}",
+                hint="another run created the environment at the same time; try again",
+            )
+        return environment
+
+    def has_levels(self, environment: StoredEnvironment, level_names: Sequence[str]) -> bool:
+        """Return whether an environment has exactly these levels. The order counts only if the server preserves it."""
+        if self.get_capabilities().preserves_level_order:
+            return environment.levels == tuple(level_names)
+        return sorted(environment.levels) == sorted(level_names)
+
+    def attach_component(self, environment: StoredEnvironment, component_id: int) -> StoredEnvironment:
+        """Add a component to an environment and return the updated environment. Requires ``supports_updates``.
+
+        Components that other clients add at the same time are preserved.
+        """
+        action = f"add component {component_id} to environment {environment.id}"
+        self._connection.require_updates(action)
+
+        def build_patch(current: StoredEnvironment) -> dict[str, Json] | None:
+            return None if component_id in current.components else {"components": [*current.components, component_id]}
+
+        return self._patch_environment(environment.id, build_patch, action)
+
+    def extend_levels(self, environment: StoredEnvironment, level_names: Sequence[str]) -> StoredEnvironment:
+        """Extend an environment's hierarchy to ``level_names`` and return it. Requires ``supports_updates``.
+
+        Raises ``ConflictError`` unless ``level_names`` starts with the existing levels, because removing a level would
+        delete its documents.
+        """
+        action = f"change the levels of environment {environment.id} to {list(level_names)}"
+        self._connection.require_updates(action)
+        for level in level_names:
+            api_paths.quote_segment(level, "the level")
+
+        def build_patch(current: StoredEnvironment) -> dict[str, Json] | None:
+            if current.levels != tuple(level_names[: len(current.levels)]):
+                raise ConflictError(f"cannot {action}: levels can only be appended to {list(current.levels)}")
+            return None if len(current.levels) == len(level_names) else {"hierarchy_levels": list(level_names)}
+
+        return self._patch_environment(environment.id, build_patch, action)
+
+    def list_level_values(self, env_id: int, level_name: str) -> tuple[str, ...]:
+        """Return the values of a hierarchy level, such as the node IDs for ``nodes``.
+
+        Raises ``UnsupportedError`` without ``supports_level_listing``.
+        """
+        capabilities = self.get_capabilities()
+        if not capabilities.supports_level_listing:
+            raise UnsupportedError(
+                f"cannot list the nodes of environment {env_id}: {self.base_url} is {capabilities.server_name},"
+                " which does not support listing them",
+                hint="use the embedded server or a newer tuning-box",
+            )
+        segment = api_paths.quote_segment(level_name, "the level")
+        path = f"{api_paths.build_environment_path(env_id)}/hierarchy_levels/{segment}"
+        return self._connection.get(path, HierarchyLevel).values
+
+    # Documents: values and overrides
+
+    def get_values(self, env_id: int, levels: LevelPath, definition_id: int) -> dict[str, Json]:
+        """Return the values document at a level, or ``{}`` if none was written."""
+        document, _ = self.get_with_etag(env_id, levels, definition_id, VALUES)
+        return document
+
+    def get_overrides(self, env_id: int, levels: LevelPath, definition_id: int) -> dict[str, Json]:
+        """Return the overrides document at a level, or ``{}`` if none was written."""
+        document, _ = self.get_with_etag(env_id, levels, definition_id, OVERRIDES)
+        return document
+
+    def get_effective(self, env_id: int, levels: LevelPath, definition_id: int) -> dict[str, Json]:
+        """Return the server's merge of all values and overrides from the root down to a level."""
+        document, _ = self.get_with_etag(env_id, levels, definition_id, "values?effective")
+        return document
+
+    def get_with_etag(
+        self, env_id: int, levels: LevelPath, definition_id: int, kind: str
+    ) -> tuple[dict[str, Json], str | None]:
+        """Return a document and its ETag, if the server sends one. ``kind`` is ``VALUES`` or ``OVERRIDES``."""
+        path = api_paths.build_document_path(env_id, levels, definition_id, kind)
+        with self._connection.explain_missing_names(env_id, levels, definition_id):
+            return self._connection.get_document(path, partial(self._documents.loads, (definition_id, kind)))
+
+    def hash_document(self, document: Document) -> str:
+        """Return ``jsonvalues.hash_document(document)``, without hashing again what other documents share with it."""
+        return self._documents.hash_document(document)
+
+    def put_values(
+        self,
+        env_id: int,
+        levels: LevelPath,
+        definition_id: int,
+        document: dict[str, Json] | bytes,
+        *,
+        if_match: str | None = None,
+        comment: str | None = None,
+    ) -> None:
+        """Replace the values document at a level.
+
+        Args:
+            document: A JSON object, or its encoded text. Anything else raises ``DocumentError``.
+            if_match: An ETag. If the stored document has another one, ``PreconditionError`` is raised.
+            comment: Recorded in the server's history, unless the client's ``ChangeAuthor`` has a comment.
+        """
+        self._put_document(env_id, levels, definition_id, VALUES, document, if_match=if_match, comment=comment)
+
+    def put_overrides(
+        self,
+        env_id: int,
+        levels: LevelPath,
+        definition_id: int,
+        document: dict[str, Json] | bytes,
+        *,
+        if_match: str | None = None,
+        comment: str | None = None,
+    ) -> None:
+        """Replace the overrides document at a level. See ``put_values``."""
+        self._put_document(env_id, levels, definition_id, OVERRIDES, document, if_match=if_match, comment=comment)
+
+    def lookup(self, env_id: int, levels: LevelPath, definition_id: int) -> LookupResult:
+        """Return each top-level key's effective value and the level that supplies it (``/`` or ``/nodes/46/``)."""
+        if self.get_capabilities().supports_lookup:
+            path = api_paths.build_document_path(env_id, levels, definition_id, "values?effective&show_lookup")
+            with self._connection.explain_missing_names(env_id, levels, definition_id):
+                return self._connection.get(path, LookupResult, retry_on_conflict=True)
+        return level_merge.merge_with_origins(
+            (
+                format_level_path(level_path),
+                self.get_values(env_id, level_path, definition_id),
+                self.get_overrides(env_id, level_path, definition_id),
+            )
+            for level_path in level_merge.list_merged_levels(levels)
+        )
+
+    def get_etags(self, env_id: int, levels: LevelPath) -> dict[int, Etags] | None:
+        """Return the digests of all documents at a level by definition ID, or None without ``supports_etags``."""
+        if not self.get_capabilities().supports_etags:
+            return None
+        path = f"{api_paths.build_environment_path(env_id)}/{api_paths.build_level_path(levels)}etags"
+        with self._connection.explain_missing_names(env_id, levels, None):
+            return self._connection.get(path, EtagsByDefinition)
+
+    def get_revision(self, env_id: int, run_id: str | None = None, since: int = 0) -> Revision | None:
+        """Return an environment's revision, or None if the server has none for it, as in release 0.1.0.
+
+        ``own_writes`` counts the writes of ``run_id`` after ``since``, the ``last_write`` of an earlier revision.
+        """
+        if not self.keeps_versions:
+            return None
+        query = "" if run_id is None else "?" + urlencode({"run": run_id, "since": since})
+        try:
+            return self._connection.get(f"{api_paths.build_environment_path(env_id)}/revision{query}", Revision)
+        except NotFoundError:
+            return None
+
+    # History. These methods raise UnsupportedError unless the server keeps versions.
+
+    @property
+    def keeps_versions(self) -> bool:
+        """Shorthand for the ``supports_history`` capability."""
+        return self.get_capabilities().supports_history
+
+    def list_versions(self, env_id: int, levels: LevelPath, definition_id: int, kind: str) -> list[DocumentVersion]:
+        """Return the stored versions of a document, newest first. ``kind`` is ``VALUES`` or ``OVERRIDES``."""
+        self._connection.require_history()
+        path = f"{api_paths.build_document_path(env_id, levels, definition_id, kind)}/history"
+        with self._connection.explain_missing_names(env_id, levels, definition_id):
+            return self._connection.get(path, list[DocumentVersion])
+
+    def get_version(
+        self, env_id: int, levels: LevelPath, definition_id: int, kind: str, version_number: int
+    ) -> dict[str, Json]:
+        """Return one version of a document. Raises ``NotFoundError`` if the server does not have it."""
+        self._connection.require_history()
+        path = f"{api_paths.build_document_path(env_id, levels, definition_id, kind)}?version={version_number}"
+        document, _ = self._connection.get_document(path, jsonvalues.loads)
+        return document
+
+    def list_overrides(self, env_id: int) -> list[OverrideSummary]:
+        """Return the level, author and time of every non-empty overrides document of an environment."""
+        self._connection.require_history()
+        try:
+            return self._connection.get(f"{api_paths.build_environment_path(env_id)}/overrides", list[OverrideSummary])
+        except NotFoundError as error:
+            raise UnknownNameError(
+                f"environment {env_id} does not exist", hint="check --env and --configdb", request_id=error.request_id
+            ) from None
+
+    def _delete(self, path: str, *, idempotent: bool = True) -> None:
+        """Send a DELETE request. It is not an error if the object does not exist."""
+        self._connection.call(ApiCall("DELETE", path, idempotent=idempotent, accept=frozenset({404})))
+
+    def _patch_environment(
+        self, env_id: int, build_patch: Callable[[StoredEnvironment], dict[str, Json] | None], action: str
+    ) -> StoredEnvironment:
+        """Send the patch that ``build_patch`` returns for the current environment, until it returns None.
+
+        PATCH replaces whole lists, so only another read shows whether a concurrent writer has undone our change.
+        """
+        for _ in range(_MAX_PATCH_ATTEMPTS):
+            current = self.get_environment(env_id)
+            if current is None:
+                raise NotFoundError(f"environment {env_id} no longer exists at {self.base_url}")
+            body = build_patch(current)
+            if body is None:
+                return current
+            try:
+                self._connection.call(
+                    ApiCall("PATCH", api_paths.build_environment_path(env_id), json_bodies.encode(body))
+                )
+            except (ConnectionLostError, ConflictError):
+                continue
+        raise ConcurrentChangeError(f"cannot {action}: other clients keep changing the environment")
+
+    def _put_document(
+        self,
+        env_id: int,
+        levels: LevelPath,
+        definition_id: int,
+        kind: str,
+        document: dict[str, Json] | bytes,
+        *,
+        if_match: str | None,
+        comment: str | None,
+    ) -> None:
+        body = document if isinstance(document, bytes) else json_bodies.encode(document)
+        if not body.startswith(b"{") or not body.endswith(b"}"):
+            raise DocumentError("a ConfigDB document must be a JSON object")
+
+        def is_stored() -> bool:
+            # The write may have succeeded even though its response was lost (S07).
+            try:
+                stored_document, _ = self.get_with_etag(env_id, levels, definition_id, kind)
+                return jsonvalues.is_json_equal(stored_document, jsonvalues.loads(body))
+            except (ConfigDBError, ValueError):
+                return False
+
+        headers = {} if if_match is None else {"If-Match": if_match}
+        call = ApiCall(
+            "PUT",
+            api_paths.build_document_path(env_id, levels, definition_id, kind),
+            body,
+            headers={
+                **headers,
+                **api_paths.WHOLE_DOCUMENT_HEADERS,
+                **api_paths.build_author_headers(ChangeAuthor(comment=comment)),
+            },
+            idempotent=True,
+            retry_on_conflict=True,
+            is_applied=is_stored,
+            confidential=True,
+        )
+        with self._connection.explain_missing_names(env_id, levels, definition_id):
+            self._connection.call(call)
+
+
+def _validate_name(name: str) -> None:
+    if not name or len(name) > MAX_NAME_LENGTH or "\0" in name:
+        raise SettingsError(
+            f"{name[:60]!r} is not a valid name", hint=f"use 1 to {MAX_NAME_LENGTH} characters, excluding NUL"
+        )

@@ -1,0 +1,246 @@
+"""A connection to one ConfigDB server: typed requests, and detection of the server's capabilities."""
+
+from __future__ import annotations
+
+import re
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from typing import TypeVar
+
+from configdb_sync.basics.common.jsonvalues import Json, hash_document
+from configdb_sync.basics.common.names import LevelPath
+from configdb_sync.configdb.client import api_paths
+from configdb_sync.configdb.client.capabilities import EMBEDDED, TUNING_BOX_0_1, TUNING_BOX_MASTER, Capabilities
+from configdb_sync.configdb.client.model import (
+    Component,
+    Definition,
+    EnvironmentBody,
+    StoredEnvironment,
+    parse_document,
+)
+from configdb_sync.errors import (
+    ConfigDBError,
+    ConnectionLostError,
+    NotFoundError,
+    UnexpectedResponseError,
+    UnknownNameError,
+    UnsupportedError,
+)
+from configdb_sync.infrastructure.http import json_bodies
+from configdb_sync.infrastructure.http.session import ApiCall, ApiSession
+from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse, Transport
+
+T = TypeVar("T")
+
+_EMBEDDED_SERVER_HEADER = re.compile(r"configdb-sync/\S")
+
+
+class ServerConnection:
+    """Sends requests to one server and knows its capabilities. Thread-safe."""
+
+    def __init__(self, session: ApiSession) -> None:
+        self._session = session
+        self._capabilities: Capabilities | None = None
+        self._detection_lock = threading.Lock()
+
+    @property
+    def base_url(self) -> str:
+        """The server's URL, without credentials."""
+        return self._session.base_url
+
+    def close(self) -> None:
+        """Close the pooled connections."""
+        self._session.close()
+
+    def get_capabilities(self) -> Capabilities:
+        """Return the server's capabilities, which are detected once.
+
+        Raises ``UnexpectedResponseError`` if the server is not a ConfigDB.
+        """
+        with self._detection_lock:
+            if self._capabilities is None:
+                # Every ConfigDB serves this list, and the embedded server identifies itself in the response.
+                self.get("/components", list[Component])
+            if self._capabilities is None:
+                self._capabilities = self._detect_capabilities()
+            return self._capabilities
+
+    def probe_capabilities(self) -> Capabilities:
+        """Like ``get_capabilities``, but always ask the server, so that an outage raises an error."""
+        capabilities = self._detect_capabilities()
+        if not capabilities.supports_updates:
+            # Such a server is recognized by a missing route, which any other web server also lacks.
+            self.get("/components", list[Component])
+        return capabilities
+
+    def require_updates(self, action: str) -> None:
+        """Raise ``UnsupportedError`` if the server cannot change existing objects. ``action`` follows "cannot"."""
+        capabilities = self.get_capabilities()
+        if not capabilities.supports_updates:
+            raise UnsupportedError(
+                f"cannot {action}: {self.base_url} is {capabilities.server_name}, which cannot change existing"
+                " components or environments",
+                hint="create everything before the first run, or use the embedded server",
+            )
+
+    def require_history(self) -> None:
+        """Raise ``UnsupportedError`` if the server does not keep versions."""
+        capabilities = self.get_capabilities()
+        if not capabilities.supports_history:
+            raise UnsupportedError(
+                f"{self.base_url} is {capabilities.server_name}, which keeps no versions of documents and cannot"
+                " list overrides",
+                hint="use the embedded server; `configdb-sync history list` and `configdb-sync override list` work"
+                " with any server",
+            )
+
+    def call(self, call: ApiCall) -> HttpResponse:
+        """Send a request (see ``ApiSession.call``), and remember if the response identifies the embedded server."""
+        response = self._session.call(call)
+        if _is_embedded_server(response):
+            self._capabilities = EMBEDDED
+        return response
+
+    def get(self, path: str, response_type: type[T], *, retry_on_conflict: bool = False) -> T:
+        """GET a path and convert the response to ``response_type``."""
+        call = ApiCall(
+            "GET", path, headers=api_paths.WHOLE_DOCUMENT_HEADERS, idempotent=True, retry_on_conflict=retry_on_conflict
+        )
+        return self._convert_response(call, self.call(call), response_type)
+
+    def get_document(self, path: str, loads: Callable[[bytes], Json]) -> tuple[dict[str, Json], str | None]:
+        """GET a document, parse it with ``loads`` and return it with its ETag, if it has one."""
+        call = ApiCall("GET", path, headers=api_paths.WHOLE_DOCUMENT_HEADERS, idempotent=True, retry_on_conflict=True)
+        response = self.call(call)
+        document = self._session.parse_response(call, response, parse_document, loads)
+        etag = response.headers.get("etag")
+        if etag is None and self._capabilities is not None and self._capabilities.supports_etags:
+            # This is not the server's own response. A write that is based on it must still be conditional.
+            etag = f'"{hash_document(document)}"'
+        return document, etag
+
+    def create(
+        self, path: str, body: dict[str, Json], parse: Callable[[Json], T], find_existing: Callable[[], T | None]
+    ) -> T:
+        """POST ``body`` and return the new object.
+
+        If the request fails or its outcome is unknown, the result of ``find_existing`` is returned instead, unless
+        that is None (S04).
+        """
+        existing_object: T | None = None
+
+        def object_exists() -> bool:
+            nonlocal existing_object
+            existing_object = find_existing()
+            return existing_object is not None
+
+        call = ApiCall("POST", path, json_bodies.encode(body), creates=True, is_applied=object_exists)
+        response = self.call(call)
+        return self._session.parse_response(call, response, parse) if existing_object is None else existing_object
+
+    def get_environment(self, env_id: int) -> StoredEnvironment | None:
+        """Return an environment, or None if it does not exist."""
+        path = api_paths.build_environment_path(env_id)
+        try:
+            body = self.get(path, EnvironmentBody)
+        except NotFoundError:
+            return None
+        if body.id != env_id:
+            raise UnexpectedResponseError(
+                f"GET {self.base_url}{path} returned environment {body.id}",
+                hint=f"check that {self.base_url} is a ConfigDB",
+            )
+        return body.to_environment()
+
+    @contextmanager
+    def explain_missing_names(self, env_id: int, levels: LevelPath, definition_id: int | None) -> Iterator[None]:
+        """Turn the 404 of a request for a level's documents into an ``UnknownNameError`` that names what is missing."""
+        try:
+            yield
+        except NotFoundError as error:
+            raise self._explain_not_found(error, env_id, levels, definition_id) from None
+
+    def _convert_response(self, call: ApiCall, response: HttpResponse, response_type: type[T]) -> T:
+        return self._session.parse_response(call, response, lambda body: json_bodies.convert(body, response_type))
+
+    def _explain_not_found(
+        self, error: NotFoundError, env_id: int, levels: LevelPath, definition_id: int | None
+    ) -> ConfigDBError:
+        """Return an error that names the missing environment, level or data source, or ``error`` if that fails."""
+        try:
+            environment = self.get_environment(env_id)
+        except ConfigDBError:
+            return error
+        if environment is None:
+            reason = f"environment {env_id} does not exist"
+        elif [name for name, _ in levels] != list(environment.levels)[: len(levels)]:
+            reason = f"environment {env_id} has the levels {list(environment.levels)}"
+        else:
+            reason = f"environment {env_id} has no data source with ID {definition_id}"
+        request_line = error.message.partition(" returned ")[0]
+        return UnknownNameError(f"{request_line}: {reason}", request_id=error.request_id)
+
+    def _detect_capabilities(self) -> Capabilities:
+        # Ask only for definitions without a component. There normally are none, whereas the full list may be large.
+        call = ApiCall("GET", "/resource_definitions?component_id=", idempotent=True, accept=frozenset({404, 405}))
+        response = self._session.call(call)
+        if _is_embedded_server(response):
+            return EMBEDDED
+        if response.status != 200:
+            return TUNING_BOX_0_1
+        self._convert_response(call, response, list[Definition])
+        return TUNING_BOX_MASTER
+
+
+def _is_embedded_server(response: HttpResponse) -> bool:
+    return _EMBEDDED_SERVER_HEADER.match(response.headers.get("server-product", "")) is not None
+
+
+class SerializingTransport:
+    """Sends one request at a time, until the server identifies itself as the embedded one (U6, R1). Thread-safe.
+
+    tuning-box inserts missing rows without a lock, even for a GET. On PostgreSQL, overlapping requests leave duplicate
+    rows, which break a level for good. On SQLite, they fail with "database is locked", even for different nodes.
+
+    A request waits for its turn as long as others get responses, so that a long queue fails no stage (F8). It gives up
+    after ``timeout`` seconds without one, so that the timeouts of a hung server do not add up.
+    """
+
+    def __init__(self, transport: Transport, timeout: float) -> None:
+        self._transport = transport
+        self._timeout = timeout
+        self._lock = threading.Lock()
+        self._allows_concurrency = False
+        self._response_count = 0
+
+    @property
+    def base_url(self) -> str:
+        """The server's URL, without credentials."""
+        return self._transport.base_url
+
+    def send(self, request: HttpRequest) -> HttpResponse:
+        """Send a request; see ``Transport.send``. Raises ``ConnectionLostError`` if its turn does not come in time."""
+        if self._allows_concurrency:
+            return self._transport.send(request)
+        self._wait_for_turn()
+        try:
+            response = self._transport.send(request)
+            self._response_count += 1
+            self._allows_concurrency |= _is_embedded_server(response)
+            return response
+        finally:
+            self._lock.release()
+
+    def _wait_for_turn(self) -> None:
+        while True:
+            earlier_count = self._response_count
+            if self._lock.acquire(timeout=self._timeout):
+                return
+            if self._response_count == earlier_count:
+                reason = f"still busy with earlier requests after {self._timeout:g} s"
+                raise ConnectionLostError(f"{self.base_url}: {reason}")
+
+    def close(self) -> None:
+        """Close the pooled connections."""
+        self._transport.close()

@@ -1,0 +1,55 @@
+"""Read the documents of many nodes, most of which are nearly identical."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Mapping
+from typing import Literal
+
+from cachetools import LRUCache
+
+from configdb_sync.basics.common.jsonvalues import EMPTY_DIGEST, Document
+from configdb_sync.basics.common.names import LevelPath
+from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.configdb.client.model import Etags
+
+_MAX_DOCUMENTS_PER_SOURCE = 8
+"""Documents cached per data source. Nodes with the same roles often have the same document."""
+
+
+class DocumentCache:
+    """Skips documents whose digest it has seen. Thread-safe."""
+
+    def __init__(self, client: ConfigDBClient, environment_id: int) -> None:
+        self._client = client
+        self._environment_id = environment_id
+        self._documents: dict[tuple[int, str], LRUCache[str, Document]] = {}
+        self._lock = threading.Lock()
+
+    def read(
+        self,
+        levels: LevelPath,
+        definition_id: int,
+        kind: Literal["values", "overrides", "effective"],
+        etags: Mapping[int, Etags] | None,
+    ) -> Document:
+        """Return a document, which the caller must not modify. Raises ``ConfigDBError``.
+
+        ``etags`` are the digests at ``levels``, or None if the server provides none.
+        """
+        digest = getattr(etags[definition_id], kind) if etags and definition_id in etags else None
+        if digest == EMPTY_DIGEST:
+            return {}
+        with self._lock:
+            if (definition_id, kind) not in self._documents:
+                self._documents[definition_id, kind] = LRUCache(_MAX_DOCUMENTS_PER_SOURCE)
+            documents_by_digest = self._documents[definition_id, kind]
+            if digest is not None and digest in documents_by_digest:
+                return documents_by_digest[digest]
+        url_suffix = "values?effective" if kind == "effective" else kind
+        document, etag = self._client.get_with_etag(self._environment_id, levels, definition_id, url_suffix)
+        # A document that changed after its digest was listed must not be served for other nodes.
+        if digest is not None and etag is not None and digest in etag:
+            with self._lock:
+                documents_by_digest[digest] = document
+        return document

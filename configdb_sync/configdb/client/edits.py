@@ -1,0 +1,180 @@
+"""Functions that change one key of a document, returning a new document (U16).
+
+ConfigDB merges only top-level keys. Changing a nested key therefore writes the whole *block*, which is the value of its
+top-level key.
+"""
+
+from __future__ import annotations
+
+from configdb_sync.basics.common.jsonvalues import Document, Json, find_changed_paths, is_json_equal
+from configdb_sync.basics.common.names import suggest_names
+from configdb_sync.basics.common.secret_patterns import may_be_secret
+from configdb_sync.basics.hiera.keys import KeyPath, format_key
+from configdb_sync.errors import SettingsError
+
+LIST_OVERRIDES_HINT = "run `configdb-sync override list` to see all overrides"
+"""The hint for a user who looks for an override at the wrong level."""
+_MAX_KEYS_IN_HINT = 12
+_MAX_INDEX_DIGITS = 9
+
+
+class NoSuchKeyError(SettingsError):
+    """The key does not exist, or one of its parents is not a container."""
+
+
+class NotOverriddenError(SettingsError):
+    """The key has no override to remove."""
+
+
+def get_value(document: Document, path: KeyPath) -> Json:
+    """Return the value at ``path``. Raises ``NoSuchKeyError`` if there is none."""
+    value: Json = document
+    for depth, key in enumerate(path):
+        if isinstance(value, dict) and key in value:
+            value = value[key]
+        elif isinstance(value, list) and (index := _parse_index(value, key)) is not None:
+            value = value[index]
+        else:
+            raise NoSuchKeyError(f"there is no key {format_key(path[: depth + 1])}", hint=_build_key_hint(value, key))
+    return value
+
+
+def has_key(document: Document, path: KeyPath) -> bool:
+    """Return whether there is a value at ``path``."""
+    try:
+        get_value(document, path)
+    except NoSuchKeyError:
+        return False
+    return True
+
+
+def set_value(document: Document, base: Document, path: KeyPath, value: Json) -> dict[str, Json]:
+    """Return a copy of ``document`` with ``value`` at ``path``.
+
+    If ``document`` lacks the top-level key, the block is copied from ``base``, the effective data, so that its other
+    leaves are preserved. Missing mappings are created, but list indexes must exist. Raises ``NoSuchKeyError`` if a
+    parent is a scalar.
+    """
+    top_key, subpath = path[0], path[1:]
+    if not subpath:
+        return {**document, top_key: value}
+    block = document[top_key] if top_key in document else base.get(top_key, {})
+    return {**document, top_key: _set_nested(block, subpath, value, path)}
+
+
+def remove_key(document: Document, path: KeyPath) -> dict[str, Json]:
+    """Return a copy of ``document`` without the key at ``path``. Raises ``NoSuchKeyError`` if it does not exist."""
+    get_value(document, path)  # raises if the key does not exist
+    return dict(_remove_nested(document, path))
+
+
+def remove_override(overrides: Document, base: Document, path: KeyPath) -> dict[str, Json]:
+    """Return a copy of ``overrides`` without the override at ``path``. Raises ``NotOverriddenError``.
+
+    ``base`` is the effective data without these overrides. A nested key is reset to its value in ``base``, or removed
+    if it has none. If the block then equals the one in ``base``, the whole block is removed.
+    """
+    top_key, subpath = path[0], path[1:]
+    if top_key not in overrides:
+        raise NotOverriddenError(f"{format_key(path)} is not overridden", hint=_describe_overridden_keys(overrides))
+    if not subpath:
+        return dict(_remove_nested(overrides, path))
+    if not has_key(overrides, path):
+        if not has_key(base, path):
+            raise NotOverriddenError(
+                f"{format_key(path)} is not overridden, and does not exist", hint=_describe_overridden_keys(overrides)
+            )
+        try:
+            new_block: Json = _set_nested(overrides[top_key], subpath, get_value(base, path), path)
+        except NoSuchKeyError:
+            raise NotOverriddenError(
+                f"{top_key} is overridden as a whole, with a value that cannot contain {format_key(path)}",
+                hint=f"remove the override of the key {format_key((top_key,))} instead",
+            ) from None
+    elif has_key(base, path):
+        # If the whole overridden block equals the base, any of its keys may be used to remove it.
+        is_key_unchanged = is_json_equal(get_value(overrides, path), get_value(base, path))
+        if is_key_unchanged and not is_json_equal(overrides[top_key], base[top_key]):
+            raise NotOverriddenError(
+                f"the override of {top_key} does not change {format_key(path)}",
+                hint=_describe_overridden_leaves(overrides[top_key], base.get(top_key), top_key),
+            )
+        new_block = _set_nested(overrides[top_key], subpath, get_value(base, path), path)
+    else:
+        new_block = _remove_and_prune(overrides, base, path)
+    is_redundant = is_json_equal(new_block, base[top_key]) if top_key in base else new_block in ({}, [])
+    if is_redundant:
+        return dict(_remove_nested(overrides, (top_key,)))
+    return {**overrides, top_key: new_block}
+
+
+def _set_nested(block: Json, subpath: KeyPath, value: Json, path: KeyPath) -> Json:
+    """Return a copy of ``block`` with ``value`` at ``subpath``. ``path`` is the full key path, for error messages."""
+    if not subpath:
+        return value
+    key, child_path = subpath[0], subpath[1:]
+    if isinstance(block, dict):
+        return {**block, key: _set_nested(block.get(key, {}), child_path, value, path)}
+    if isinstance(block, list) and (index := _parse_index(block, key)) is not None:
+        return [*block[:index], _set_nested(block[index], child_path, value, path), *block[index + 1 :]]
+    parent_path = path[: len(path) - len(subpath)]
+    description = "a list without that index" if isinstance(block, list) else "not a mapping"
+    raise NoSuchKeyError(
+        f"cannot set {format_key(path)}: {format_key(parent_path)} is {description}", hint=_build_key_hint(block)
+    )
+
+
+def _remove_nested(container: Json, path: KeyPath) -> Json:
+    """Return a copy of a mapping or list without the item at ``path``, which must exist."""
+    key, subpath = path[0], path[1:]
+    if isinstance(container, dict):
+        if subpath:
+            return {**container, key: _remove_nested(container[key], subpath)}
+        return {other_key: value for other_key, value in container.items() if other_key != key}
+    index = int(key)
+    replacement = [_remove_nested(container[index], subpath)] if subpath else []
+    return [*container[:index], *replacement, *container[index + 1 :]]
+
+
+def _remove_and_prune(overrides: Document, base: Document, path: KeyPath) -> Json:
+    """Return the block without the leaf, and without any empty mappings that existed only to hold it."""
+    document: Json = _remove_nested(overrides, path)
+    for depth in range(len(path) - 1, 1, -1):
+        parent_path = path[:depth]
+        if has_key(base, parent_path) or get_value(document, parent_path) != {}:
+            break
+        document = _remove_nested(document, parent_path)
+    return document[path[0]]
+
+
+def _parse_index(items: list[Json], key: str) -> int | None:
+    """Return ``key`` as an index of ``items``, or None if it is not a number or is out of range."""
+    if key.isascii() and key.isdigit() and len(key) <= _MAX_INDEX_DIGITS and int(key) < len(items):
+        return int(key)
+    return None
+
+
+def _build_key_hint(container: Json, missing_key: str = "") -> str:
+    """Return a hint that lists the keys or indexes of ``container``, and those similar to ``missing_key``."""
+    if isinstance(container, dict):
+        keys = sorted(key for key in container if not may_be_secret(key))
+        key_list = ", ".join(keys[:_MAX_KEYS_IN_HINT]) + (", ..." if len(keys) > _MAX_KEYS_IN_HINT else "")
+        return (
+            f"{suggest_names(missing_key, keys)}available keys: {key_list or '...'}"
+            if container
+            else "the mapping is empty"
+        )
+    if isinstance(container, list):
+        return f"use a list index from 0 to {len(container) - 1}" if container else "the list is empty"
+    return "the parent is not a mapping or a list"
+
+
+def _describe_overridden_keys(overrides: Document) -> str:
+    if not overrides:
+        return f"nothing is overridden at this level; {LIST_OVERRIDES_HINT}"
+    return f"overridden keys: {', '.join(sorted(overrides))}"
+
+
+def _describe_overridden_leaves(block: Json, base_block: Json, top_key: str) -> str:
+    leaves = [format_key((top_key, *leaf)) for leaf in find_changed_paths(base_block, block)]
+    return f"overridden keys: {', '.join(leaves[:_MAX_KEYS_IN_HINT])}"

@@ -1,0 +1,207 @@
+"""The objects of the ConfigDB API (``docs/reference/configdb-api.md``).
+
+The msgspec types also describe the server's responses. Unknown fields are ignored.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from operator import attrgetter
+from typing import Annotated, TypeAlias
+
+import msgspec
+
+from configdb_sync.basics.common.jsonvalues import Json, describe_type, find_changed_paths
+from configdb_sync.basics.common.names import LevelPath, format_extra_component_name, format_level_path
+from configdb_sync.basics.hiera.keys import KeyPath
+
+VALUES = "values"
+OVERRIDES = "overrides"
+
+
+class Definition(msgspec.Struct, frozen=True):
+    """A resource definition, which is ConfigDB's term for a data source."""
+
+    id: int
+    name: str
+    component_id: int | None = None
+
+
+class Component(msgspec.Struct, frozen=True):
+    """A named group of definitions, which are sorted by ID."""
+
+    id: int
+    name: str
+    definitions: tuple[Definition, ...] = msgspec.field(name="resource_definitions")
+
+    def __post_init__(self) -> None:
+        msgspec.structs.force_setattr(self, "definitions", tuple(sorted(self.definitions, key=attrgetter("id"))))
+
+
+@dataclass(frozen=True)
+class StoredEnvironment:
+    """An environment with the IDs of its components and its hierarchy levels, outermost first.
+
+    ``is_new`` is true if the server has just created it at our request, so that it has no documents yet.
+    """
+
+    id: int
+    components: tuple[int, ...]
+    levels: tuple[str, ...]
+    is_new: bool = field(default=False, compare=False)
+
+    def has_component(self, component: Component) -> bool:
+        """Return whether a component's data sources belong to this environment."""
+        return component.id in self.components or self.has_extra_component(component)
+
+    def has_extra_component(self, component: Component) -> bool:
+        """Return whether a component belongs to this environment by its name.
+
+        tuning-box 0.1.0 can change neither an environment nor a component, but it lets an environment store documents
+        for the definitions of any component. So there, each data source that is added later gets its own component.
+        """
+        if len(component.definitions) != 1:
+            return False
+        return component.name == format_extra_component_name(component.definitions[0].name, self.id)
+
+
+class EnvironmentBody(msgspec.Struct, frozen=True):
+    """An environment as it appears in requests and responses."""
+
+    id: int
+    components: tuple[int, ...]
+    hierarchy_levels: tuple[str, ...]
+
+    def to_environment(self, *, is_new: bool = False) -> StoredEnvironment:
+        """Return the environment that this body describes."""
+        return StoredEnvironment(self.id, self.components, self.hierarchy_levels, is_new)
+
+
+class HierarchyLevel(msgspec.Struct, frozen=True):
+    """A hierarchy level with the values that it has in one environment."""
+
+    values: tuple[str, ...]
+
+
+class Etags(msgspec.Struct, frozen=True):
+    """The digests (``jsonvalues.hash_document``) of one data source's documents at one level."""
+
+    values: str
+    overrides: str
+    effective: str
+
+
+EtagsByDefinition: TypeAlias = dict[Annotated[int, msgspec.Meta(ge=0)], Etags]
+
+LookupResult: TypeAlias = dict[str, tuple[Json, str]]
+"""For each top-level key, its effective value and the path of the level that supplies it."""
+
+
+@dataclass(frozen=True)
+class ChangeAuthor:
+    """Who makes a change and why. Sent to the server with every write request (U17).
+
+    ``run`` has the format ``req-<uuid4>``. ``author`` and ``comment`` may contain any Unicode characters.
+    """
+
+    run: str | None = None
+    author: str | None = None
+    comment: str | None = None
+
+
+class DocumentVersion(msgspec.Struct, frozen=True):
+    """One version of a document. ``time`` is ISO 8601 in UTC, and ``digest`` is computed as in ``Etags``."""
+
+    number: int = msgspec.field(name="version")
+    time: str
+    digest: str
+    author: str | None = None
+    run: str | None = None
+    comment: str | None = None
+
+
+class DefinitionReference(msgspec.Struct, frozen=True):
+    """A resource definition that another object refers to."""
+
+    name: str
+
+
+class Revision(msgspec.Struct, frozen=True):
+    """The number of writes to an environment's documents, and the ID of the last one. See ``get_revision``."""
+
+    writes: int = 0
+    last_write: int = 0
+    own_writes: int = 0
+
+
+class OverrideSummary(msgspec.Struct, frozen=True):
+    """The latest change to the overrides of one data source at one level path (``/`` or ``/nodes/46/``)."""
+
+    resource_definition: DefinitionReference
+    level_path: str = msgspec.field(name="place")
+    version: int
+    time: str | None = None
+    author: str | None = None
+    run: str | None = None
+    comment: str | None = None
+
+    @property
+    def data_source(self) -> str:
+        """The name of the data source."""
+        return self.resource_definition.name
+
+
+@dataclass(frozen=True)
+class DocumentAddress:
+    """One data source at one level of one environment. ``innermost`` is true for the level of a single node."""
+
+    env: int
+    levels: LevelPath
+    data_source: str
+    definition: int
+    innermost: bool
+
+    @property
+    def level_text(self) -> str:
+        """The level path for display, such as ``/`` or ``/nodes/46/``."""
+        return format_level_path(self.levels)
+
+
+@dataclass(frozen=True)
+class DocumentEdit:
+    """A document before and after a change. The two are equal if there was nothing to change.
+
+    ``kind`` is ``VALUES`` or ``OVERRIDES``.
+    """
+
+    address: DocumentAddress
+    kind: str
+    before: dict[str, Json] = field(repr=False)
+    after: dict[str, Json] = field(repr=False)
+
+    @property
+    def changed_keys(self) -> list[KeyPath]:
+        """The deepest keys that changed."""
+        return list(find_changed_paths(self.before, self.after))
+
+
+def parse_document(body: Json) -> dict[str, Json]:
+    """Return a response body as a document.
+
+    Raises ``ValueError`` unless it is a JSON object, and if it looks like an error from ConfigDB or Keystone that was
+    sent with a success status. The message never includes the document's content.
+    """
+    if not isinstance(body, dict):
+        raise ValueError(f"expected a JSON object, got {describe_type(body)}")
+    status = body.get("status")
+    if body.keys() <= {"message", "status", "msg"} and isinstance(status, int) and status >= 400:
+        raise ValueError(f"the body is an error with status {status}")
+    error = body.get("error")
+    if (
+        body.keys() == {"error"}
+        and isinstance(error, dict)
+        and isinstance(error.get("code"), int)
+        and "message" in error
+    ):
+        raise ValueError(f"the body is an error with code {error['code']}")
+    return body

@@ -1,0 +1,255 @@
+"""The request and response bodies of the ConfigDB API. Field names and their order are part of the API."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Annotated
+
+import msgspec
+from msgspec import UNSET, Meta, Struct, UnsetType
+
+from configdb_sync.basics.common.jsonvalues import Json, is_valid_unicode
+from configdb_sync.basics.common.names import MAX_NAME_LENGTH
+from configdb_sync.configdb.server.document_paths import MAX_ID
+from configdb_sync.configdb.server.errors import DataConflictError, InvalidDataError, quote_name
+
+Id = Annotated[int, Meta(ge=0, le=MAX_ID)]
+NumericString = Annotated[str, Meta(pattern=r"\A[0-9]{1,19}\Z")]
+
+
+def check_name(name: str, object_type: str) -> None:
+    """Raise ``InvalidDataError`` unless both databases can store ``name`` as the name of an object."""
+    if not 1 <= len(name) <= MAX_NAME_LENGTH:
+        raise InvalidDataError(f"a {object_type} name must have 1 to {MAX_NAME_LENGTH} characters, not {len(name)}")
+    if "\0" in name or not is_valid_unicode(name):
+        raise InvalidDataError(f"a {object_type} name must not contain NUL or an unpaired surrogate")
+
+
+def _is_url_safe(name: str) -> bool:
+    """Return whether a name has no line breaks and no path segments that clients would normalize."""
+    return name.splitlines() == [name] and {"", ".", ".."}.isdisjoint(name.split("/"))
+
+
+def _check_definition_name(name: str) -> None:
+    check_name(name, "resource definition")
+    if not _is_url_safe(name):
+        raise InvalidDataError(f"the resource definition name {quote_name(name)} cannot be used in a URL")
+
+
+def _check_level_names(names: list[str]) -> None:
+    for name in names:
+        check_name(name, "hierarchy level")
+        if "/" in name or name == "resources" or not _is_url_safe(name):
+            raise InvalidDataError(f"the hierarchy level name {quote_name(name)} cannot be used in a URL")
+    _check_unique(names, "hierarchy level")
+
+
+def _check_component_names(components: list[int | str]) -> None:
+    for component in components:
+        if isinstance(component, str):
+            check_name(component, "component")
+
+
+def _check_unique(names: Iterable[str], object_type: str) -> None:
+    seen_names = set()
+    for name in names:
+        if name in seen_names:
+            raise DataConflictError(f"{object_type} {quote_name(name)} is listed twice")
+        seen_names.add(name)
+
+
+# Request bodies. Like tuning-box, they ignore unknown fields and accept an integer as a component or definition name.
+
+
+class NestedDefinitionCreate(Struct):
+    """A resource definition that is created together with its component."""
+
+    name: str | int
+    content: Json = None
+
+    def __post_init__(self) -> None:
+        _check_definition_name(str(self.name))
+
+
+class DefinitionCreate(NestedDefinitionCreate):
+    """A new resource definition."""
+
+    component_id: Id | None = None
+
+
+class DefinitionUpdate(Struct):
+    """Changes to a resource definition."""
+
+    name: str | int | UnsetType = UNSET
+    content: Json = UNSET
+    component_id: Id | UnsetType | None = UNSET
+
+    def __post_init__(self) -> None:
+        if self.name is not UNSET:
+            _check_definition_name(str(self.name))
+
+
+class DefinitionId(Struct):
+    """An existing resource definition."""
+
+    id: Id
+
+
+class ComponentCreate(Struct):
+    """A new component."""
+
+    name: str | int
+    resource_definitions: list[NestedDefinitionCreate] = []
+
+    def __post_init__(self) -> None:
+        check_name(str(self.name), "component")
+        _check_unique((str(definition.name) for definition in self.resource_definitions), "resource definition")
+
+
+class ComponentUpdate(Struct):
+    """Changes to a component."""
+
+    name: str | int | UnsetType = UNSET
+    resource_definitions: list[DefinitionId] | None = None
+
+    def __post_init__(self) -> None:
+        if self.name is not UNSET:
+            check_name(str(self.name), "component")
+
+
+class ComponentList(Struct):
+    """The components of a new environment, by ID (integer) or name (string)."""
+
+    components: list[Id | str]
+
+    def __post_init__(self) -> None:
+        _check_component_names(self.components)
+
+
+class EnvironmentCreate(ComponentList):
+    """A new environment. The levels are in merge order. Without an ID, the next free one is used."""
+
+    hierarchy_levels: list[str]
+    id: Id | NumericString | None = None
+
+    def __post_init__(self) -> None:
+        super().__post_init__()
+        _check_level_names(self.hierarchy_levels)
+        if self.id is not None and int(self.id) > MAX_ID:
+            raise InvalidDataError(f"an environment ID must be at most {MAX_ID}, not {self.id}")
+
+
+class EnvironmentUpdate(Struct):
+    """Changes to an environment."""
+
+    components: list[Id | str] | None = None
+    hierarchy_levels: list[str] | None = None
+
+    def __post_init__(self) -> None:
+        _check_component_names(self.components or [])
+        _check_level_names(self.hierarchy_levels or [])
+
+
+class LevelUpdate(Struct):
+    """Changes to a hierarchy level."""
+
+    name: str | UnsetType = UNSET
+
+    def __post_init__(self) -> None:
+        if self.name is not UNSET:
+            _check_level_names([self.name])
+
+
+# Response bodies.
+
+
+class DefinitionResponse(Struct):
+    """A resource definition, which is ConfigDB's term for a data source."""
+
+    id: int
+    name: str
+    component_id: int | None
+    content: Json
+
+
+class ComponentResponse(Struct):
+    """A named group of resource definitions."""
+
+    id: int
+    name: str
+    resource_definitions: list[DefinitionResponse]
+
+
+class EnvironmentResponse(Struct):
+    """An environment, with its component IDs and its level names in merge order."""
+
+    id: int
+    components: list[int]
+    hierarchy_levels: list[str]
+
+
+class LevelResponse(Struct):
+    """A hierarchy level, with the level values that have documents."""
+
+    id: int
+    name: str
+    environment_id: int
+    parent: str | None
+    values: list[str]
+
+
+class VersionResponse(Struct):
+    """One entry in the history of a document."""
+
+    version: int
+    author: str
+    run: str | None
+    comment: str | None
+    time: str
+    digest: str
+
+
+class ETagsResponse(Struct):
+    """The ETags of one data source at one level."""
+
+    values: str
+    overrides: str
+    effective: str
+
+
+class DefinitionSummary(Struct):
+    """The ID and name of a resource definition."""
+
+    id: int
+    name: str
+
+
+class RevisionResponse(Struct):
+    """The number of writes to an environment's documents, the ID of the last, and how many were the caller's."""
+
+    writes: int
+    last_write: int
+    own_writes: int
+
+
+class OverridesResponse(Struct):
+    """The overrides of one data source at one level, with their latest change."""
+
+    resource_definition: DefinitionSummary
+    level: str | None
+    level_value: str | None
+    level_path: str = msgspec.field(name="place")
+    version: int
+    digest: str
+    author: str | None
+    run: str | None
+    comment: str | None
+    time: str | None
+
+
+class ErrorResponse(Struct):
+    """An error. tuning-box uses ``msg`` in one mode and ``message`` in the other, so both are sent."""
+
+    msg: str
+    message: str
+    status: int

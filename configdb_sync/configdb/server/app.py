@@ -1,0 +1,270 @@
+"""The WSGI application of the ConfigDB server, and the function that serves it."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, field, replace
+from datetime import UTC, datetime
+from typing import TYPE_CHECKING
+
+from werkzeug.exceptions import HTTPException
+from werkzeug.wrappers import Request, Response
+
+from configdb_sync.basics.common.clock import SystemClock
+from configdb_sync.basics.common.jsonvalues import DamagedValueError
+from configdb_sync.configdb.server.authorization import authorize
+from configdb_sync.configdb.server.contents import ContentReader
+from configdb_sync.configdb.server.errors import (
+    DataConflictError,
+    InvalidDataError,
+    KeyPathError,
+    MissingObjectError,
+    RequestError,
+    RetryLaterError,
+    StaleETagError,
+    TooLargeError,
+)
+from configdb_sync.configdb.server.messages import (
+    AUTHOR_HEADER,
+    PRODUCT,
+    PRODUCT_HEADER,
+    ConfigDBRequest,
+    ServerLimits,
+    decode_header,
+    render_error,
+)
+from configdb_sync.configdb.server.routes import OPEN_PATHS, match_route, remove_prefix
+from configdb_sync.configdb.server.schema import open_configdb
+from configdb_sync.configdb.server.synced_environments import SyncHooks, call_handler
+from configdb_sync.errors import DamagedStateError, StateError
+from configdb_sync.infrastructure.policy.rules import build_default_rules
+from configdb_sync.infrastructure.store.damage import build_damage_error
+from configdb_sync.infrastructure.store.database import Database, close_all_databases
+from configdb_sync.infrastructure.store.keyring import EncryptionKeyError
+from configdb_sync.infrastructure.web.access import ANONYMOUS, Access, Caller, OpenAccess
+from configdb_sync.infrastructure.web.errors import INTERNAL_ERROR_MESSAGE, HTTPError, describe_with_causes, http_error
+from configdb_sync.infrastructure.web.requests import check_unique_names, get_client_address
+
+if TYPE_CHECKING:
+    from _typeshed.wsgi import StartResponse, WSGIEnvironment
+
+    from configdb_sync.infrastructure.policy.enforcer import Policy
+    from configdb_sync.infrastructure.web.service import ListenAddress, TransportOptions
+
+log = logging.getLogger(__name__)
+
+STATUS_CODES: dict[type[RequestError], int] = {
+    MissingObjectError: 404,
+    DataConflictError: 409,
+    KeyPathError: 409,
+    StaleETagError: 412,
+    TooLargeError: 413,
+    InvalidDataError: 422,
+    RetryLaterError: 503,
+}
+
+
+@dataclass(frozen=True)
+class ConfigDBApplication:
+    """The ConfigDB server as a thread-safe WSGI application. All of its state is in the database."""
+
+    database: Database
+    access: Access
+    policy: Policy | None
+    limits: ServerLimits
+    clock: Callable[[], datetime]
+    behind_proxy: bool = field(kw_only=True)
+    render_metrics: Callable[[], bytes] | None = field(default=None, kw_only=True)
+    in_process: bool = field(default=False, kw_only=True)
+    hooks: SyncHooks | None = field(default=None, kw_only=True)
+    content_reader: ContentReader = field(default_factory=ContentReader, init=False)
+
+    def __call__(self, environ: WSGIEnvironment, start_response: StartResponse) -> Iterable[bytes]:
+        """Handle one request."""
+        if self.behind_proxy:
+            environ["REMOTE_ADDR"] = get_client_address(environ, behind_proxy=True)
+        try:
+            response = self._dispatch(Request(environ, populate_request=False))
+        except Exception as error:
+            if self.in_process and isinstance(error, DamagedValueError):
+                raise build_damage_error(self.database.url, self.database.description, "a value is corrupt") from None
+            if self.in_process and isinstance(error, StateError):
+                raise
+            response = render_error(_log_and_convert_error(error))
+        response.headers[PRODUCT_HEADER] = PRODUCT
+        # Documents contain passwords, and a stale one would undo overrides (R8).
+        response.headers["Cache-Control"] = "no-store"
+        return response(environ, start_response)
+
+    def with_hooks(self, create_hooks: Callable[[ConfigDBApplication], SyncHooks]) -> ConfigDBApplication:
+        """Return a server for other tools. ``create_hooks`` receives an unrestricted one, for the hooks' requests."""
+        unrestricted = replace(self, access=OpenAccess(), policy=None, behind_proxy=False, in_process=True)
+        return replace(self, hooks=create_hooks(unrestricted))
+
+    def close(self) -> None:
+        """Close the database connections."""
+        self.database.close()
+
+    def _dispatch(self, http_request: Request) -> Response:
+        # Authenticate before routing, so that a client without a token cannot probe URLs.
+        caller = self._authenticate(http_request)
+        route, arguments = match_route(http_request.method, _decode_path(http_request))
+        check_unique_names(http_request.args.items(multi=True), "query parameter")
+        # With Keystone, the history's author is the user. Otherwise the client may name one in a header.
+        author = (caller.user_id is None and decode_header(http_request.headers, AUTHOR_HEADER)) or caller.name
+        request = ConfigDBRequest(
+            http_request, self.database, self.limits, author, self.clock, self.content_reader, self.render_metrics
+        )
+        if self.policy is not None:
+            request = authorize(self.policy, caller, request, route, arguments)
+        if self.hooks is not None:
+            return call_handler(self.hooks, request, route, arguments)
+        return route.handler(request, **arguments)
+
+    def _authenticate(self, request: Request) -> Caller:
+        if remove_prefix(request.environ.get("PATH_INFO", "")) in OPEN_PATHS:
+            return ANONYMOUS
+        caller = self.access.authenticate(request.environ)
+        request.environ["REMOTE_USER"] = caller.name  # for the web server
+        return caller
+
+
+def _log_and_convert_error(error: Exception) -> HTTPError:
+    """Map an exception to the HTTP error that the client gets, and log it if the server is at fault."""
+    match error:
+        case HTTPError():
+            if error.status >= 500:
+                log.warning("%s", describe_with_causes(error))
+            return error
+        case RequestError():
+            headers = [("ETag", f'"{error.etag}"')] if isinstance(error, StaleETagError) else []
+            if isinstance(error, RetryLaterError):
+                headers.append(("Retry-After", "5"))
+            return http_error(STATUS_CODES[type(error)], error.message, *headers)
+        case DamagedStateError():
+            log.error("%s", error)
+            return http_error(500, "the server's database is damaged; run `configdb-sync doctor` on the server")
+        case EncryptionKeyError():
+            log.error("%s", error)
+            return http_error(503, f"the server cannot decrypt the stored data: {error.message}")
+        case HTTPException():
+            return http_error(error.code or 500, error.description or error.name)
+    log.error("unhandled error in request", exc_info=error)
+    return http_error(500, INTERNAL_ERROR_MESSAGE)
+
+
+def _decode_path(request: Request) -> str:
+    # Werkzeug would replace invalid bytes with U+FFFD, which could address a different resource.
+    try:
+        path = request.environ.get("PATH_INFO", "").encode("latin-1").decode("utf-8")
+    except UnicodeError:
+        raise http_error(400, "the path is not valid percent-encoded UTF-8") from None
+    if "\0" in path:
+        raise http_error(400, "the path must not contain NUL")
+    return remove_prefix(path) or "/"
+
+
+def _get_current_time() -> datetime:
+    return datetime.now(UTC)  # noqa: TID251  # the default clock
+
+
+def create_app(
+    database_url: str,
+    *,
+    access: Access = OpenAccess(),  # noqa: B008  # frozen
+    policy: Policy | None = None,
+    limits: ServerLimits = ServerLimits(),  # noqa: B008  # frozen
+    clock: Callable[[], datetime] = _get_current_time,
+    connections: int = 8,
+    behind_proxy: bool = False,
+    render_metrics: Callable[[], bytes] | None = None,
+    in_process: bool = False,
+) -> ConfigDBApplication:
+    """Migrate the database and return the WSGI application. Raises ``StateError`` if the database cannot be used.
+
+    Args:
+        database_url: An SQLite or PostgreSQL URL.
+        access: The authentication method. The default lets everyone in, and is meant for in-process use.
+        policy: Decides what a caller may do. By default, the default rules apply (T16).
+        limits: Size limits.
+        clock: Returns the timezone-aware time to record for a change.
+        connections: The size of the database connection pool.
+        behind_proxy: Whether to take the client's address from X-Forwarded-For.
+        render_metrics: Returns the body of ``/metrics``. None disables that route.
+        in_process: Whether to raise a ``StateError`` to the caller, who owns the database, instead of responding.
+    """
+    if policy is None and not isinstance(access, OpenAccess):
+        # Deferred: oslo.policy is slow to load. Commands do without it, because with open access all are operators.
+        from configdb_sync.infrastructure.policy import enforcer
+
+        policy = enforcer.Policy(SystemClock(), build_default_rules())
+    database = open_configdb(database_url, connections=connections)
+    return ConfigDBApplication(
+        database,
+        access,
+        policy,
+        limits,
+        clock,
+        behind_proxy=behind_proxy,
+        render_metrics=render_metrics,
+        in_process=in_process,
+    )
+
+
+@dataclass(frozen=True)
+class ServerSettings:
+    """The settings of a server process. Each worker calls the factories ``access`` and ``policy``."""
+
+    listen: ListenAddress
+    transport: TransportOptions
+    access: Callable[[], Access]
+    database_url: str = field(repr=False)
+    create_hooks: Callable[[ConfigDBApplication], SyncHooks]
+    policy: Callable[[], Policy] | None = None
+    unauthenticated: bool = False
+    limits: ServerLimits = field(default_factory=ServerLimits)
+    render_metrics: Callable[[], bytes] | None = None
+
+
+def check_settings(settings: ServerSettings) -> None:
+    """Raise ``SettingsError`` if the server would expose passwords, and ``StateError`` for an unusable database."""
+    # Imported here because the in-process server does not need Tornado.
+    from configdb_sync.infrastructure.web.service import check_exposure
+
+    check_exposure(settings.listen, settings.transport, unauthenticated=settings.unauthenticated)
+    open_configdb(settings.database_url, connections=1).close()  # connections must not be inherited by the workers
+
+
+def serve(settings: ServerSettings, announce: Callable[[str], None]) -> None:
+    """Run the server until SIGTERM or SIGINT. ``announce`` is called with the URL once it accepts connections.
+
+    Raises what ``check_settings`` raises, and ``SettingsError`` if the address cannot be bound.
+    """
+    # Deferred, as in check_settings.
+    from configdb_sync.infrastructure.web.service import run_service
+
+    listen, options = settings.listen, settings.transport
+    check_settings(settings)
+
+    @contextmanager
+    def open_application(_ports: list[int]) -> Iterator[ConfigDBApplication]:
+        yield create_app(
+            settings.database_url,
+            access=settings.access(),
+            policy=None if settings.policy is None else settings.policy(),
+            limits=settings.limits,
+            connections=options.threads,
+            behind_proxy=options.behind_proxy,
+            render_metrics=settings.render_metrics,
+        ).with_hooks(settings.create_hooks)
+        close_all_databases()
+
+    run_service(
+        {"--listen": listen},
+        options,
+        open_application,
+        max_body_bytes=settings.limits.max_body_bytes,
+        on_ready=lambda ports: announce(f"{options.scheme}://{listen.format(ports[0])}"),
+    )

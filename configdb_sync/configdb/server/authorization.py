@@ -1,0 +1,57 @@
+"""Apply the policy to a request of the ConfigDB API (T16).
+
+A rule is decided from the caller and the URL alone, before anything is looked up. A 403 therefore looks the same
+whether or not the object exists.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any
+
+from sqlalchemy import Connection, select
+
+from configdb_sync.configdb.server import schema
+from configdb_sync.configdb.server.document_paths import locate_document
+from configdb_sync.configdb.server.document_store import is_bookkeeping_document
+from configdb_sync.configdb.server.messages import ConfigDBRequest
+from configdb_sync.configdb.server.routes import ConfigDBRoute
+from configdb_sync.infrastructure.policy.rules import ConfigDBRule
+from configdb_sync.infrastructure.web.access import Caller, build_forbidden_error
+
+if TYPE_CHECKING:
+    from configdb_sync.infrastructure.policy.enforcer import Policy
+
+
+def authorize(
+    policy: Policy, caller: Caller, request: ConfigDBRequest, route: ConfigDBRoute, arguments: Mapping[str, Any]
+) -> ConfigDBRequest:
+    """Return the request, limited to the environments that the caller may see. Raises ``HTTPError`` 403.
+
+    ``arguments`` are those of the route's handler.
+    """
+    rule, environment_id = route.select_rule(request.args), arguments.get("environment_id")
+    if rule is None:
+        return request
+    if not policy.is_allowed(rule, caller, environment=environment_id):
+        candidate_ids = request.query(_list_environment_ids) if route.is_filtered else ()
+        visible_ids = [
+            candidate for candidate in candidate_ids if policy.is_allowed(rule, caller, environment=candidate)
+        ]
+        if not visible_ids:
+            raise build_forbidden_error(rule, caller)
+        return replace(request, visible_environments=visible_ids)
+    if "path" in arguments and not policy.is_allowed(ConfigDBRule.BOOKKEEPING, caller, environment=environment_id):
+        # A URL may name the data source by its ID, so only the database can tell.
+        def is_bookkeeping(connection: Connection) -> bool:
+            location = locate_document(connection, arguments["environment_id"], arguments["path"])
+            return is_bookkeeping_document(connection, location)
+
+        if request.query(is_bookkeeping):
+            raise build_forbidden_error(ConfigDBRule.BOOKKEEPING, caller)
+    return request
+
+
+def _list_environment_ids(connection: Connection) -> list[int]:
+    return list(connection.scalars(select(schema.environments.c.id)))

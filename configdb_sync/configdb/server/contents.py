@@ -1,0 +1,213 @@
+"""The stored form of documents. No I/O.
+
+A document is stored as its *members*, the ``"key":value`` texts of its top-level keys. The large ones are the same on
+most nodes and in most versions, so they are stored once, as *blocks* that are addressed by their hash. The others are
+the lines of the version's ``body``, which has the hash of each block in its place.
+
+The digest of each key's value is stored next to the body. This is enough to compute the ETag of merged data and the
+effect of an override without loading any document.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import re
+import threading
+import zlib
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+from functools import cached_property
+from typing import Any
+
+from configdb_sync.basics.common.blocks import BlockReader
+from configdb_sync.basics.common.jsonvalues import (
+    DamagedValueError,
+    Json,
+    combine_digests,
+    decompress,
+    describe_type,
+    dumps,
+    hash_value,
+    is_object_text,
+    join_members,
+    loads,
+)
+from configdb_sync.configdb.server.errors import InvalidDataError, TooLargeError
+
+MAX_VALUES = 1_000_000
+"""The maximum number of JSON values in a body, including nested ones. A parsed value needs far more memory than its
+text. A document for 1,000 nodes has about a tenth of this."""
+
+MAX_KEYS = 20_000
+"""The maximum number of top-level keys in a document. Each of them needs its own digest."""
+
+MIN_BLOCK_CHARS = 4096
+"""Smaller members stay in the body, where they compress better and need no row of their own."""
+
+_JSON_STRING = re.compile(r'"(?:[^"\\]++|\\.)*+"?', re.DOTALL)
+_ESCAPED_NUL = re.compile(r"(?<!\\)(?:\\\\)*\\u0000")
+_COMPRESSION_LEVEL = 1  # takes 2 ms for 220 KB, and the output is within 10% of the best level's
+_COUNT_BYTES = 4
+_DIGEST_BYTES = 32
+
+
+@dataclass(frozen=True)
+class Member:
+    """A top-level key: the digest of its value, and its ``"key":value`` text in compact ASCII JSON."""
+
+    digest: str
+    text: str = field(repr=False)
+
+    @property
+    def is_block(self) -> bool:
+        """Whether the member is stored apart from its document."""
+        return len(self.text) >= MIN_BLOCK_CHARS
+
+    @cached_property
+    def text_hash(self) -> str:
+        """The SHA-256 of the text. Unlike ``digest``, it depends on the order of nested keys."""
+        return hashlib.sha256(self.text.encode("ascii")).hexdigest()
+
+
+@dataclass(frozen=True)
+class DocumentContent:
+    """A validated document. ``members`` are in the client's key order."""
+
+    members: Mapping[str, Member] = field(default_factory=dict, repr=False)
+
+    @cached_property
+    def digest(self) -> str:
+        """The ``jsonvalues.hash_document`` of the document."""
+        return combine_digests((key, member.digest) for key, member in self.members.items())
+
+    def to_text(self) -> str:
+        """Return the document as compact ASCII JSON."""
+        return join_members(member.text for member in self.members.values())
+
+    def to_json(self) -> dict[str, Any]:
+        """Return the parsed document."""
+        document: dict[str, Any] = json.loads(self.to_text())
+        return document
+
+
+class ContentReader:
+    """Parses request bodies. Blocks that the previous document of the data source had too are skipped. Thread-safe."""
+
+    def __init__(self) -> None:
+        self._reader = BlockReader(_build_member)
+        self._lock = threading.Lock()
+
+    def read(self, data_source: str | int, text: str) -> DocumentContent:
+        """Parse a document of a data source, which is given by name or ID.
+
+        Raises ``ValueError`` for invalid JSON, and otherwise the same errors as ``build_content``.
+        """
+        if not is_object_text(text):
+            return build_content(loads(text))
+        with self._lock:
+            return _collect_members(self._reader.iter_blocks(data_source, text))
+
+
+def build_content(document: Json) -> DocumentContent:
+    """Serialize and hash a document.
+
+    Raises ``InvalidDataError`` if it is not an object or contains NUL, and ``TooLargeError`` if it has too many keys.
+    """
+    if not isinstance(document, dict):
+        raise InvalidDataError(f"a document must be a JSON object, not {describe_type(document)}")
+    return _collect_members((key, _build_member(key, value)) for key, value in document.items())
+
+
+def _build_member(key: str, value: Json) -> Member:
+    return Member(hash_value(value), f"{serialize_value(key)}:{serialize_value(value)}")
+
+
+def _collect_members(members: Iterable[tuple[str, Member]]) -> DocumentContent:
+    members_by_key = {}
+    for key, member in members:
+        members_by_key[key] = member
+        if len(members_by_key) > MAX_KEYS:
+            raise TooLargeError(f"a document may have at most {MAX_KEYS} top-level keys")
+    return DocumentContent(members_by_key)
+
+
+def serialize_value(value: Json) -> str:
+    """Serialize a client's value as JSON.
+
+    Raises ``InvalidDataError`` if it contains NUL. PostgreSQL cannot store NUL, and both databases must behave alike.
+    """
+    text = dumps(value)
+    if "\\u0000" in text and _ESCAPED_NUL.search(text):
+        raise InvalidDataError("strings and keys must not contain NUL (\\u0000)")
+    return text
+
+
+def check_value_count(text: str, description: str) -> None:
+    """Raise ``TooLargeError`` if a JSON text has more than ``MAX_VALUES`` values."""
+    # The first two tests are cheap upper bounds. Only the last one ignores punctuation inside strings.
+    if (
+        len(text) > MAX_VALUES
+        and _estimate_value_count(text) > MAX_VALUES
+        and _estimate_value_count(_JSON_STRING.sub("", text)) > MAX_VALUES
+    ):
+        raise TooLargeError(f"{description} contains more than {MAX_VALUES} values")
+
+
+def _estimate_value_count(text: str) -> int:
+    """Estimate the number of values in a JSON text by counting commas and opening brackets."""
+    return sum(map(text.count, ",[{"))
+
+
+def compress_text(text: str) -> bytes:
+    """Return the value of a ``body`` column."""
+    return zlib.compress(text.encode("ascii"), _COMPRESSION_LEVEL)
+
+
+def pack_content(content: DocumentContent) -> dict[str, Any]:
+    """Return the columns ``digest``, ``key_digests`` and ``body`` of a version. They do not include its blocks."""
+    lines = (f"{member.text_hash if member.is_block else member.text}\n" for member in content.members.values())
+    return {
+        "digest": content.digest,
+        "key_digests": _pack_digests({key: member.digest for key, member in content.members.items()}),
+        "body": compress_text("".join(lines)),
+    }
+
+
+def unpack_body(body: bytes) -> list[str]:
+    """Return the lines of a version's ``body``: the text of each member, or its ``text_hash`` if it is a block."""
+    return decompress(body).decode("ascii").split("\n")[:-1]
+
+
+def find_block_hashes(lines: Iterable[str]) -> set[str]:
+    """Return those lines of a body that stand for a block. All others start with the quote of their key."""
+    return {line for line in lines if not line.startswith('"')}
+
+
+def unpack_content(lines: list[str], key_digests: bytes, block_bodies: Iterable[bytes]) -> DocumentContent:
+    """Reverse ``pack_content``, given the result of ``unpack_body`` and the version's blocks.
+
+    Raises ``DamagedValueError`` if a block is missing, or is not the one that was stored.
+    """
+    digests = unpack_digests(key_digests)
+    blocks = {hashlib.sha256(text).hexdigest(): text.decode("ascii") for text in map(decompress, block_bodies)}
+    if len(digests) != len(lines) or blocks.keys() != find_block_hashes(lines):
+        raise DamagedValueError
+    return DocumentContent(
+        {key: Member(digests[key], blocks.get(line, line)) for key, line in zip(digests, lines, strict=True)}
+    )
+
+
+def _pack_digests(digests: Mapping[str, str]) -> bytes:
+    """Encode digests as their count, the raw digests, and the compressed keys. Digests do not compress."""
+    compressed_keys = compress_text(dumps(list(digests)))
+    return len(digests).to_bytes(_COUNT_BYTES, "big") + bytes.fromhex("".join(digests.values())) + compressed_keys
+
+
+def unpack_digests(data: bytes) -> dict[str, str]:
+    """Return the digests in a ``key_digests`` column, by key."""
+    count = int.from_bytes(data[:_COUNT_BYTES], "big")
+    keys_start = _COUNT_BYTES + _DIGEST_BYTES * count
+    keys = json.loads(decompress(data[keys_start:]))
+    digest_starts = range(_COUNT_BYTES, keys_start, _DIGEST_BYTES)
+    return {key: data[start : start + _DIGEST_BYTES].hex() for key, start in zip(keys, digest_starts, strict=True)}

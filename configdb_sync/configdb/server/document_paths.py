@@ -1,0 +1,227 @@
+"""Parses the URL path of a document and resolves it against the database.
+
+As in tuning-box, a path has any number of ``level/value/`` pairs, then ``resources/<ID or name>/``, then ``values`` or
+``overrides``. Names may contain unencoded slashes, so even ``p3/x/values/y`` is a valid name.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any, Literal, TypeAlias, cast
+
+from sqlalchemy import BigInteger, Connection, Row, Select, Text, bindparam, func, select, true
+
+from configdb_sync.basics.common.names import MAX_NAME_LENGTH, LevelPath
+from configdb_sync.configdb.server import schema
+from configdb_sync.configdb.server.errors import (
+    DataConflictError,
+    MissingObjectError,
+    build_not_found_error,
+    quote_name,
+)
+from configdb_sync.infrastructure.web.errors import http_error
+
+MAX_ID = 2**63 - 1
+UNUSED_ID = -1
+"""Replaces an out-of-range ID in a query, which then matches no row."""
+
+Kind: TypeAlias = Literal["values", "overrides"]
+
+ROOT = ("", "")
+"""The level name and level value under which an environment's root documents are stored."""
+
+_ENVIRONMENTS = schema.environments
+_DOCUMENTS = schema.documents
+_LEVELS = schema.hierarchy_levels
+_LINKS = schema.environment_components
+_DEFINITIONS = schema.resource_definitions
+
+
+@dataclass(frozen=True)
+class DocumentPath:
+    """A document as named in a URL. ``resource`` is the ID or name of its resource definition."""
+
+    levels: LevelPath
+    resource: str | int
+    kind: Kind
+
+
+@dataclass(frozen=True)
+class DocumentLocation:
+    """A resolved document path. The environment, the levels and the definition are known to exist."""
+
+    environment_id: int
+    definition_id: int
+    levels: LevelPath
+
+    @property
+    def last_level(self) -> tuple[str, str]:
+        """The level name and level value that the document is stored under."""
+        return self.levels[-1] if self.levels else ROOT
+
+
+def parse_id_or_name(text: str) -> int | str:
+    """Return an ID if the text is an ASCII integer, as tuning-box does, and otherwise the text itself."""
+    if text.isascii():
+        with contextlib.suppress(ValueError):
+            return int(text)
+    return text
+
+
+def is_valid_id(number: int) -> bool:
+    """Return whether a number fits into an ID column."""
+    return 0 <= number <= MAX_ID
+
+
+def parse_levels(segments: list[str]) -> LevelPath:
+    """Group path segments into ``(level, value)`` pairs. Raises ``HTTPError`` 400 if a value is too long."""
+    levels = tuple(zip(segments[::2], segments[1::2], strict=True))
+    for name, value in levels:
+        if len(value) > MAX_NAME_LENGTH:
+            raise http_error(
+                400,
+                f"the value of level {quote_name(name)} has {len(value)} characters; the limit is {MAX_NAME_LENGTH}",
+            )
+    return levels
+
+
+def parse_document_path(path: str) -> DocumentPath:
+    """Parse a document path that the router has matched."""
+    *segments, kind = path.split("/")
+    # A level value may be "resources" too, so look only at the positions of level names.
+    resources_index = 2 * segments[::2].index("resources")
+    resource = parse_id_or_name("/".join(segments[resources_index + 1 :]))
+    return DocumentPath(parse_levels(segments[:resources_index]), resource, cast(Kind, kind))
+
+
+@functools.cache
+def _build_resolve_query(locked_kind: Kind | None, *, by_name: bool) -> Select[Any]:
+    """Return a query for an environment's levels and the requested definition, with one row per combination.
+
+    With ``locked_kind``, the query also locks the document's row and selects the columns of that kind.
+    """
+    is_requested = (
+        _DEFINITIONS.c.name == bindparam("resource", type_=Text)
+        if by_name
+        else _DEFINITIONS.c.id == bindparam("resource", type_=BigInteger)
+    )
+    linked_definitions = _LINKS.join(
+        _DEFINITIONS, (_LINKS.c.component_id == _DEFINITIONS.c.component_id) & is_requested
+    )
+    environment_id = bindparam("environment", type_=BigInteger)
+    query = (
+        select(_LEVELS.c.name.label("level"), _DEFINITIONS.c.id.label("definition_id"))
+        .select_from(_ENVIRONMENTS)
+        .outerjoin(_LEVELS, _LEVELS.c.environment_id == _ENVIRONMENTS.c.id)
+        .outerjoin(linked_definitions, _LINKS.c.environment_id == _ENVIRONMENTS.c.id)
+        .where(_ENVIRONMENTS.c.id == environment_id)
+        .order_by(_LEVELS.c.position, _DEFINITIONS.c.id)
+    )
+    if locked_kind is None:
+        return query
+    definition_id = (
+        select(func.min(_DEFINITIONS.c.id))
+        .select_from(linked_definitions)
+        .where(_LINKS.c.environment_id == environment_id)
+    )
+    columns = (_DOCUMENTS.c[f"{locked_kind}_{name}"].label(name) for name in ("version", "digest", "version_id"))
+    locked_document = (
+        select(_DOCUMENTS.c.id, *columns)
+        .where(
+            _DOCUMENTS.c.environment_id == environment_id,
+            _DOCUMENTS.c.definition_id == definition_id.scalar_subquery(),
+            _DOCUMENTS.c.level == bindparam("level"),
+            _DOCUMENTS.c.level_value == bindparam("value"),
+        )
+        .with_for_update()
+        .subquery()
+    )
+    return query.outerjoin_from(_ENVIRONMENTS, locked_document, true()).add_columns(*locked_document.c)
+
+
+_SELECT_LEVELS = (
+    select(_LEVELS.c.name.label("level"))
+    .select_from(_ENVIRONMENTS.outerjoin(_LEVELS, _LEVELS.c.environment_id == _ENVIRONMENTS.c.id))
+    .where(_ENVIRONMENTS.c.id == bindparam("environment"))
+    .order_by(_LEVELS.c.position)
+)
+
+
+def locate_document(connection: Connection, environment_id: int, path: DocumentPath) -> DocumentLocation:
+    """Resolve a document path.
+
+    Raises ``MissingObjectError`` for an unknown environment, level or definition, and ``DataConflictError`` if two of
+    the environment's components have a definition of that name.
+    """
+    location, _ = _resolve_path(connection, environment_id, path, locked_kind=None)
+    return location
+
+
+def lock_document(connection: Connection, environment_id: int, path: DocumentPath) -> tuple[DocumentLocation, Row[Any]]:
+    """Resolve a path like ``locate_document``, and lock and return the document's row in the same statement.
+
+    The row has the columns ``id``, ``version``, ``digest`` and ``version_id``, all None if nothing is stored yet.
+    """
+    return _resolve_path(connection, environment_id, path, path.kind)
+
+
+def _resolve_path(
+    connection: Connection, environment_id: int, path: DocumentPath, locked_kind: Kind | None
+) -> tuple[DocumentLocation, Row[Any]]:
+    """Return a document's location and the first row of ``_build_resolve_query``. See ``locate_document``."""
+    levels, resource = path.levels, path.resource
+    rows: Sequence[Row[Any]] = ()
+    if is_valid_id(environment_id):
+        resource_key = resource if isinstance(resource, str) or is_valid_id(resource) else UNUSED_ID
+        level, value = levels[-1] if levels else ROOT
+        parameters = {"environment": environment_id, "resource": resource_key, "level": level, "value": value}
+        rows = connection.execute(
+            _build_resolve_query(locked_kind, by_name=isinstance(resource, str)), parameters
+        ).all()
+    _check_level_rows(environment_id, rows, levels)
+    definition_ids = sorted({row.definition_id for row in rows if row.definition_id is not None})
+    if not definition_ids:
+        raise MissingObjectError(
+            f"resource definition {quote_name(resource)} not found in environment {environment_id}"
+        )
+    if len(definition_ids) > 1:
+        raise DataConflictError(
+            f"resource definition {quote_name(resource)} is ambiguous in environment {environment_id}; "
+            f"use one of the IDs {', '.join(map(str, definition_ids))}"
+        )
+    return DocumentLocation(environment_id, definition_ids[0], levels), rows[0]
+
+
+def check_levels(connection: Connection, environment_id: int, levels: LevelPath) -> None:
+    """Raise ``MissingObjectError`` unless the environment exists and its hierarchy starts with ``levels``."""
+    rows: Sequence[Row[Any]] = ()
+    if is_valid_id(environment_id):
+        rows = connection.execute(_SELECT_LEVELS, {"environment": environment_id}).all()
+    _check_level_rows(environment_id, rows, levels)
+
+
+def _check_level_rows(environment_id: int, rows: Sequence[Row[Any]], levels: LevelPath) -> None:
+    """Check ``levels`` against the rows of an outer join of the environment and its levels.
+
+    There are no rows if the environment does not exist. A level may be repeated, and is None if there are no levels.
+    """
+    if not rows:
+        raise build_not_found_error("environment", environment_id)
+    level_names = list(dict.fromkeys(row.level for row in rows if row.level is not None))
+    for depth, (name, _) in enumerate(levels):
+        if depth >= len(level_names):
+            raise MissingObjectError(
+                f"level {quote_name(name)} not found: environment {environment_id} has {_describe_levels(level_names)}"
+            )
+        if name != level_names[depth]:
+            raise MissingObjectError(
+                f"unexpected level {quote_name(name)}, expected {quote_name(level_names[depth])}: "
+                f"environment {environment_id} has {_describe_levels(level_names)}"
+            )
+
+
+def _describe_levels(names: Sequence[str]) -> str:
+    return f"the levels {', '.join(map(quote_name, names))} in this order" if names else "no levels"

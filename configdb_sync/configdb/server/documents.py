@@ -1,0 +1,358 @@
+"""Handlers for values, overrides, effective (merged) data, version history and ETag listings."""
+
+from __future__ import annotations
+
+import functools
+from collections import defaultdict
+from collections.abc import Callable
+from dataclasses import replace
+from typing import Any
+
+from sqlalchemy import Connection, Select, select, union_all
+
+from configdb_sync.basics.common.clock import from_microseconds
+from configdb_sync.basics.common.jsonvalues import Json
+from configdb_sync.basics.common.names import LevelPath, format_level_path
+from configdb_sync.configdb.client import level_merge
+from configdb_sync.configdb.server import schema
+from configdb_sync.configdb.server.api_types import ETagsResponse, VersionResponse
+from configdb_sync.configdb.server.contents import DocumentContent, build_content
+from configdb_sync.configdb.server.document_paths import (
+    ROOT,
+    UNUSED_ID,
+    DocumentLocation,
+    DocumentPath,
+    Kind,
+    check_levels,
+    locate_document,
+)
+from configdb_sync.configdb.server.document_store import (
+    ENVIRONMENT_PARAMETER,
+    DocumentPair,
+    StoredDocument,
+    build_chain_parameters,
+    build_level_conditions,
+    compute_effective_digest,
+    list_nonempty_documents,
+    merge_digests,
+    read_chain,
+    read_content,
+    read_key_digests,
+    read_pair,
+    write_document,
+)
+from configdb_sync.configdb.server.errors import DataConflictError, MissingObjectError, StaleETagError, quote_name
+from configdb_sync.configdb.server.key_operations import KEY_OPERATIONS, KeyPaths, get_keys, serialize_within_limits
+from configdb_sync.configdb.server.locks import run_document_transaction
+from configdb_sync.configdb.server.messages import (
+    ConfigDBRequest,
+    ServerLimits,
+    conditional_json_response,
+    convert_body,
+    document_response,
+    no_content_response,
+    not_modified_response,
+)
+from configdb_sync.configdb.server.rendered_blocks import (
+    check_revertible,
+    hides_rendered_blocks,
+    release_blocks,
+    split_content,
+)
+from configdb_sync.infrastructure.web.errors import http_error
+from configdb_sync.infrastructure.web.requests import is_conditional
+from configdb_sync.infrastructure.web.responses import ApiResponse, json_response
+
+_DOCUMENTS = schema.documents
+_VERSIONS = schema.versions
+_DEFINITIONS = schema.resource_definitions
+_LINKS = schema.environment_components
+_DOCUMENT_VERSIONS = _DOCUMENTS.join(_VERSIONS, _VERSIONS.c.document_id == _DOCUMENTS.c.id)
+
+
+def get_document(request: ConfigDBRequest, environment_id: int, path: DocumentPath) -> ApiResponse:
+    """Return values or overrides. Supports the parameters ``effective``, ``show_lookup``, ``version`` and ``key``."""
+    args = request.args
+    is_effective = "effective" in args and path.kind == "values"
+    if "show_lookup" in args and not is_effective:
+        raise DataConflictError("the parameter 'show_lookup' is only valid with 'values?effective'")
+    if "version" in args and is_effective:
+        raise DataConflictError("effective values have no versions; omit the parameter 'version' or 'effective'")
+
+    def build_response(connection: Connection) -> ApiResponse:
+        location = locate_document(connection, environment_id, path)
+        if is_effective:
+            return _render_effective_values(request, connection, location)
+        if "version" in args:
+            document = _fetch_version(connection, location, path.kind, args["version"], request.limits)
+        else:
+            document = read_pair(connection, location).get(path.kind)
+        if (not_modified := _build_304_if_unchanged(request, document.digest)) is not None:
+            return not_modified
+        content, _ = split_content(request, connection, environment_id, path, read_content(connection, document))
+        return _render_content(request, content, document.digest, document.version)
+
+    return request.query(build_response)
+
+
+def put_document(request: ConfigDBRequest, environment_id: int, path: DocumentPath) -> ApiResponse:
+    """Replace values or overrides."""
+    with request.prefer_not_found(lambda connection: locate_document(connection, environment_id, path)):
+        content = request.read_document(path.resource)
+    return _update_document(request, environment_id, path, lambda _read_stored: content)
+
+
+def run_key_operation(request: ConfigDBRequest, environment_id: int, path: DocumentPath, operation: str) -> ApiResponse:
+    """Get, set or delete keys in a document."""
+    with request.prefer_not_found(lambda connection: locate_document(connection, environment_id, path)):
+        key_paths = convert_body(request.read_json(), KeyPaths)
+
+    def read_current(connection: Connection) -> DocumentContent:
+        pair = read_pair(connection, locate_document(connection, environment_id, path))
+        content, _ = split_content(
+            request, connection, environment_id, path, read_content(connection, pair.get(path.kind))
+        )
+        return content
+
+    if operation == "get":
+        return json_response(get_keys(request.query(read_current).to_json(), key_paths))
+
+    def apply_operation(read_stored: Callable[[], DocumentContent]) -> DocumentContent:
+        document = KEY_OPERATIONS[operation](read_stored().to_json(), key_paths)
+        serialize_within_limits(document, request.limits.max_body_bytes)  # enforces the limits
+        return build_content(document)
+
+    return _update_document(request, environment_id, path, apply_operation, must_exist=True)
+
+
+def _update_document(
+    request: ConfigDBRequest,
+    environment_id: int,
+    path: DocumentPath,
+    transform: Callable[[Callable[[], DocumentContent]], DocumentContent],
+    *,
+    must_exist: bool = False,
+) -> ApiResponse:
+    """Replace a document with the result of ``transform``, and return a 204 with its new ETag and version.
+
+    ``transform`` gets a function that reads the stored content. A plain PUT of values is faster without calling it.
+    """
+    preconditions, authorship = request.read_preconditions(), request.read_authorship()
+
+    def build_new_content(connection: Connection, current: StoredDocument) -> DocumentContent:
+        if not hides_rendered_blocks(request, path):
+            return transform(lambda: read_content(connection, current))
+        raw, rendered = split_content(request, connection, environment_id, path, read_content(connection, current))
+        new_members = transform(lambda: raw).members
+        if replaced_keys := new_members.keys() & rendered.members.keys():
+            release_blocks(request, connection, environment_id, path, replaced_keys)
+        return DocumentContent({**rendered.members, **new_members})
+
+    def write(connection: Connection) -> StoredDocument:
+        return write_document(
+            request,
+            connection,
+            environment_id,
+            path,
+            preconditions=preconditions,
+            authorship=authorship,
+            transform=functools.partial(build_new_content, connection),
+            must_exist=must_exist,
+        )
+
+    document = run_document_transaction(request.database, environment_id, write)
+    return no_content_response(document.digest, document.version)
+
+
+def _render_content(
+    request: ConfigDBRequest, content: DocumentContent, etag: str, version: int | None = None
+) -> ApiResponse:
+    if "key" in request.args:
+        return json_response(_get_requested_key(request, content.to_json()))
+    return document_response(content.to_text(), etag, version)
+
+
+def _render_effective_values(
+    request: ConfigDBRequest, connection: Connection, location: DocumentLocation
+) -> ApiResponse:
+    chain = read_chain(connection, location)
+    show_lookup = "show_lookup" in request.args
+    if is_conditional(request.environ) and not show_lookup:
+        digest = compute_effective_digest(connection, chain)
+        if (not_modified := _build_304_if_unchanged(request, digest)) is not None:
+            return not_modified
+    contents = [(read_content(connection, pair.values), read_content(connection, pair.overrides)) for pair in chain]
+    if show_lookup:
+        return _render_lookup(request, location, contents)
+    # Merging replaces whole members, so none has to be parsed.
+    members = level_merge.merge_levels((values.members, overrides.members) for values, overrides in contents)
+    content = DocumentContent(members)
+    return _render_content(request, content, content.digest)
+
+
+def _render_lookup(
+    request: ConfigDBRequest, location: DocumentLocation, contents: list[tuple[DocumentContent, DocumentContent]]
+) -> ApiResponse:
+    """Return each effective value as ``[value, level path]``, given the values and overrides from the root down."""
+    origins = level_merge.merge_with_origins(
+        (format_level_path(location.levels[:depth]), values.to_json(), overrides.to_json())
+        for depth, (values, overrides) in enumerate(contents)
+    )
+    if "key" not in request.args:
+        return json_response({key: [value, level_path] for key, (value, level_path) in origins.items()})
+    value = _get_requested_key(request, {key: value for key, (value, _) in origins.items()})
+    top_key, _, _ = request.args["key"].partition(".")
+    _, level_path = origins[top_key]
+    return json_response([value, level_path])
+
+
+def _get_requested_key(request: ConfigDBRequest, document: Json) -> Json:
+    """Return the nested value that the query parameter ``key`` selects. Raises ``KeyPathError``."""
+    [value] = get_keys(document, [request.args["key"].split(".")])
+    return value
+
+
+def _build_304_if_unchanged(request: ConfigDBRequest, etag: str) -> ApiResponse | None:
+    """Return a 304 if the client's copy is current. Raises ``StaleETagError`` if If-Match fails."""
+    preconditions = request.read_preconditions()
+    if not preconditions.passes_if_match(etag):
+        raise StaleETagError("the document does not match the If-Match header", etag=etag)
+    return None if preconditions.passes_if_none_match(etag) else not_modified_response(etag)
+
+
+def list_versions(request: ConfigDBRequest, environment_id: int, path: DocumentPath) -> ApiResponse:
+    """List the retained versions of a document, newest first."""
+
+    def fetch_versions(connection: Connection) -> list[VersionResponse]:
+        location = locate_document(connection, environment_id, path)
+        query = (
+            select(*(_VERSIONS.c[name] for name in ("number", "author", "run", "comment", "time", "digest")))
+            .select_from(_DOCUMENT_VERSIONS)
+            .where(*_build_version_conditions(location, path.kind, request.limits))
+            .order_by(_VERSIONS.c.number.desc())
+        )
+        return [
+            VersionResponse(row.number, row.author, row.run, row.comment, format_timestamp(row.time), row.digest)
+            for row in connection.execute(query)
+        ]
+
+    return json_response(request.query(fetch_versions))
+
+
+def revert_document(request: ConfigDBRequest, environment_id: int, path: DocumentPath, version: str) -> ApiResponse:
+    """Store the content of an older version as a new version."""
+    preconditions, authorship = request.read_preconditions(), request.read_authorship()
+
+    def revert(connection: Connection) -> StoredDocument:
+        location = locate_document(connection, environment_id, path)
+        check_revertible(request, connection, environment_id, path)
+        old_document = _fetch_version(connection, location, path.kind, version, request.limits)
+        content = read_content(connection, old_document)
+        comment = authorship.comment or f"revert to version {old_document.version}"
+        return write_document(
+            request,
+            connection,
+            environment_id,
+            path,
+            preconditions=preconditions,
+            authorship=replace(authorship, comment=comment),
+            transform=lambda _: content,
+        )
+
+    document = run_document_transaction(request.database, environment_id, revert)
+    return no_content_response(document.digest, document.version)
+
+
+def _fetch_version(
+    connection: Connection, location: DocumentLocation, kind: Kind, version_text: str, limits: ServerLimits
+) -> StoredDocument:
+    if not (version_text.isascii() and version_text.isdigit()):
+        raise http_error(400, f"the version must be a number, not {quote_name(version_text)}")
+    number = int(version_text) if len(version_text) < 10 else UNUSED_ID  # a longer number could overflow the column
+    row = connection.execute(
+        select(_VERSIONS.c.number, _VERSIONS.c.digest, _VERSIONS.c.id)
+        .select_from(_DOCUMENT_VERSIONS)
+        .where(*_build_version_conditions(location, kind, limits), _VERSIONS.c.number == number)
+    ).first()
+    if row is None:
+        raise MissingObjectError(
+            f"version {quote_name(version_text, limit=20)} not found; '{kind}/history' lists the available versions"
+        )
+    return StoredDocument(row.number, row.digest, row.id)
+
+
+def format_timestamp(microseconds: int) -> str:
+    """Format a stored timestamp as ISO 8601 in UTC."""
+    return from_microseconds(microseconds).isoformat(timespec="microseconds")
+
+
+def _build_version_conditions(location: DocumentLocation, kind: Kind, limits: ServerLimits) -> tuple[Any, ...]:
+    """Return the WHERE conditions for a document's versions, excluding those that are waiting to be pruned."""
+    level, value = location.last_level
+    return (
+        _DOCUMENTS.c.environment_id == location.environment_id,
+        _DOCUMENTS.c.definition_id == location.definition_id,
+        _DOCUMENTS.c.level == level,
+        _DOCUMENTS.c.level_value == value,
+        _VERSIONS.c.kind == kind,
+        _VERSIONS.c.number > _DOCUMENTS.c[f"{kind}_version"] - limits.max_versions,
+    )
+
+
+def list_etags(request: ConfigDBRequest, environment_id: int, levels: LevelPath = ()) -> ApiResponse:
+    """Return the ETags of all data sources at one level, by definition ID, without loading any body."""
+
+    def compute_etags(connection: Connection) -> dict[str, ETagsResponse]:
+        check_levels(connection, environment_id, levels)
+        chains = _read_all_chains(connection, environment_id, [ROOT, *levels])
+        documents_to_merge = {definition_id: list_nonempty_documents(chain) for definition_id, chain in chains.items()}
+        version_ids = (
+            document.version_id
+            for documents in documents_to_merge.values()
+            if len(documents) > 1
+            for document in documents
+        )
+        key_digests = read_key_digests(connection, version_ids)
+        return {
+            str(definition_id): ETagsResponse(
+                values=chain[-1].values.digest,
+                overrides=chain[-1].overrides.digest,
+                effective=merge_digests(documents_to_merge[definition_id], key_digests),
+            )
+            for definition_id, chain in chains.items()
+        }
+
+    return conditional_json_response(request.query(compute_etags), request.read_preconditions())
+
+
+@functools.lru_cache(64)
+def _build_all_chains_query(level_count: int) -> Select[Any]:
+    # A union forces one index lookup per level, as in ``document_store``.
+    columns = [column for column in _DOCUMENTS.c if column.name != "id"]
+    documents = union_all(
+        *(select(*columns).where(*build_level_conditions(depth)) for depth in range(level_count))
+    ).subquery("chain")
+    return (
+        select(_DEFINITIONS.c.id.label("definition"), *documents.c)
+        .select_from(
+            _LINKS.join(_DEFINITIONS, _DEFINITIONS.c.component_id == _LINKS.c.component_id).outerjoin(
+                documents, documents.c.definition_id == _DEFINITIONS.c.id
+            )
+        )
+        .where(_LINKS.c.environment_id == ENVIRONMENT_PARAMETER)
+        .order_by(_DEFINITIONS.c.id)
+    )
+
+
+def _read_all_chains(
+    connection: Connection, environment_id: int, levels: list[tuple[str, str]]
+) -> dict[int, list[DocumentPair]]:
+    """Return the documents along ``levels`` for every definition of the environment, by definition ID."""
+    chains: dict[int, list[DocumentPair]] = defaultdict(lambda: [DocumentPair()] * len(levels))
+    for row in connection.execute(
+        _build_all_chains_query(len(levels)), build_chain_parameters(environment_id, levels)
+    ).all():
+        chain = chains[row.definition]
+        if row.level is not None:
+            chain[levels.index((row.level, row.level_value))] = DocumentPair.from_row(row)
+    return chains

@@ -1,0 +1,62 @@
+"""The locks that keep documents consistent with structural changes.
+
+The structure determines where documents live. It consists of the *catalog* (components and resource definitions) and
+the environments with their levels and components. Each write transaction starts by taking up to two locks, always in
+this order:
+
+======================================================  =========  ===========
+A transaction that changes                              Catalog    Environment
+======================================================  =========  ===========
+documents in an environment                             shared     shared
+an environment's levels or components, or deletes it    shared     exclusive
+components or definitions, or creates an environment    exclusive
+======================================================  =========  ===========
+
+A document is therefore written entirely before or entirely after a structural change. SQLite needs no locks, because it
+allows only one writer at a time. All writes go through the functions in this module, and their callbacks must be safe
+to retry from the start.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TypeVar
+
+from sqlalchemy import Connection, Integer, bindparam, func, select
+
+from configdb_sync.infrastructure.store.database import Database
+
+Result = TypeVar("Result")
+Callback = Callable[[Connection], Result]
+
+_CATALOG_KEY, _ENVIRONMENT_KEY = 0x636F6E66, 0x636F6E67
+"""The first key of each PostgreSQL advisory lock. The values are arbitrary but must match in all processes."""
+
+_NUMBER = bindparam("number", type_=Integer)
+_SHARED, _EXCLUSIVE = func.pg_advisory_xact_lock_shared, func.pg_advisory_xact_lock
+_CONTENTS_LOCKS = select(_SHARED(_CATALOG_KEY, 0), _SHARED(_ENVIRONMENT_KEY, _NUMBER))
+_STRUCTURE_LOCKS = select(_SHARED(_CATALOG_KEY, 0), _EXCLUSIVE(_ENVIRONMENT_KEY, _NUMBER))
+_CATALOG_LOCK = select(_EXCLUSIVE(_CATALOG_KEY, 0))
+
+
+def run_document_transaction(database: Database, environment_id: int, callback: Callback[Result]) -> Result:
+    """Run ``callback`` in a transaction that changes documents, while the environment's structure is locked."""
+    # Retry because a concurrent sweep may delete a block that the new version refers to.
+    return database.write(
+        callback, retry_on_conflict=True, locks=(_CONTENTS_LOCKS, {"number": _get_lock_number(environment_id)})
+    )
+
+
+def run_environment_transaction(database: Database, environment_id: int, callback: Callback[Result]) -> Result:
+    """Run ``callback`` in a transaction that has exclusive access to one environment."""
+    return database.write(callback, locks=(_STRUCTURE_LOCKS, {"number": _get_lock_number(environment_id)}))
+
+
+def run_catalog_transaction(database: Database, callback: Callback[Result]) -> Result:
+    """Run ``callback`` in a transaction that excludes all other writers."""
+    return database.write(callback, locks=(_CATALOG_LOCK, {}))
+
+
+def _get_lock_number(environment_id: int) -> int:
+    # IDs have 63 bits, but lock keys are signed 32-bit integers. A collision only causes extra waiting.
+    return environment_id % 2**31

@@ -1,0 +1,232 @@
+"""The request object that handlers receive, and helpers to build their responses."""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+from collections.abc import Callable, Collection, Iterator
+from dataclasses import dataclass
+from datetime import datetime
+from typing import TypeVar
+from urllib.parse import unquote_to_bytes
+
+import msgspec
+from sqlalchemy import Connection
+from werkzeug.datastructures import Headers, MultiDict
+from werkzeug.wrappers import Request
+
+from configdb_sync.basics.common import jsonvalues
+from configdb_sync.basics.common.clock import to_microseconds
+from configdb_sync.basics.common.jsonvalues import Json
+from configdb_sync.basics.common.names import RENDERED_HEADER
+from configdb_sync.basics.common.package import __version__
+from configdb_sync.configdb.server.api_types import ErrorResponse
+from configdb_sync.configdb.server.contents import ContentReader, DocumentContent, check_value_count
+from configdb_sync.configdb.server.errors import InvalidDataError, RequestError
+from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.web.errors import HTTPError, http_error
+from configdb_sync.infrastructure.web.requests import (
+    INVALID_ESCAPE,
+    Environ,
+    Preconditions,
+    describe_json_error,
+    get_content_encoding,
+    get_media_type,
+    read_body,
+    read_preconditions,
+)
+from configdb_sync.infrastructure.web.responses import ApiResponse, HeaderLines, encode_json_body, json_response
+
+Result = TypeVar("Result")
+
+RUN_HEADER = "X-Configdb-Run"
+COMMENT_HEADER = "X-Configdb-Comment"
+AUTHOR_HEADER = "X-Configdb-Author"
+VERSION_HEADER = "X-Configdb-Version"
+PRODUCT_HEADER = "Server-Product"
+PRODUCT = f"configdb-sync/{__version__}"
+
+_MAX_COMMENT_LENGTH = 4096
+
+
+@dataclass(frozen=True)
+class ServerLimits:
+    """The server's size limits.
+
+    Attributes:
+        max_body_bytes: The maximum size of a request body, and of a document after a key operation.
+        max_versions: How many versions of each document to keep, including the current one.
+    """
+
+    max_body_bytes: int = 64 * 1024 * 1024
+    max_versions: int = 30
+
+
+@dataclass(frozen=True)
+class Authorship:
+    """The history metadata of a change. ``time`` is in microseconds since the Unix epoch."""
+
+    author: str
+    run: str | None
+    comment: str | None
+    time: int
+
+
+@dataclass(frozen=True)
+class ConfigDBRequest:
+    """An authorized request, together with the server resources that its handler may need."""
+
+    http: Request
+    database: Database
+    limits: ServerLimits
+    author: str
+    clock: Callable[[], datetime]
+    content_reader: ContentReader
+    render_metrics: Callable[[], bytes] | None
+    visible_environments: Collection[int] | None = None
+    """The IDs of the environments that a list may cover, or None for all of them."""
+    snapshot: Connection | None = None
+    """The connection that ``query`` uses, if the caller of the handler has already opened one."""
+
+    @property
+    def environ(self) -> Environ:
+        """The WSGI environment."""
+        return self.http.environ
+
+    @property
+    def args(self) -> MultiDict[str, str]:
+        """The query parameters."""
+        return self.http.args
+
+    @property
+    def is_own_client(self) -> bool:
+        """Whether the client resolves names, renders overrides and records its changes itself, as a sync does."""
+        return self.http.headers.get(RENDERED_HEADER) == "include"
+
+    def read_json(self) -> Json:
+        """Parse the body as JSON."""
+        return self._parse_body(jsonvalues.loads)
+
+    def read_document(self, data_source: str | int) -> DocumentContent:
+        """Parse the body as a document of a data source."""
+        return self._parse_body(lambda text: self.content_reader.read(data_source, text))
+
+    def _parse_body(self, parse: Callable[[str], Result]) -> Result:
+        text = self._read_body_text()
+        check_value_count(text, "the body")
+        try:
+            return parse(text)
+        except ValueError as error:
+            raise http_error(400, f"the body is not valid JSON: {describe_json_error(error)}") from None
+
+    def _read_body_text(self) -> str:
+        media_type, encoding = get_media_type(self.environ), get_content_encoding(self.environ)
+        if not media_type:
+            raise http_error(415, "the Content-Type header is missing; use application/json")
+        if media_type != "application/json" and not (
+            media_type.startswith("application/") and media_type.endswith("+json")
+        ):
+            raise http_error(415, f"Content-Type must be application/json, not {media_type[:100]}")
+        if encoding:
+            raise http_error(415, f"Content-Encoding {encoding[:100]} is not supported; send the body uncompressed")
+        body = read_body(self.environ, self.limits.max_body_bytes)
+        if not body:
+            raise http_error(400, "the body is empty")
+        try:
+            return body.decode("utf-8-sig")
+        except UnicodeDecodeError as error:
+            raise http_error(400, f"the body is not valid UTF-8 at byte {error.start + 1}") from None
+
+    def query(self, callback: Callable[[Connection], Result]) -> Result:
+        """Run ``callback`` on a consistent snapshot of the database."""
+        if self.snapshot is not None:
+            return callback(self.snapshot)
+        return self.database.read(callback, snapshot=True)
+
+    @contextlib.contextmanager
+    def prefer_not_found(self, check_exists: Callable[[Connection], object]) -> Iterator[None]:
+        """If the block rejects the body, call ``check_exists`` so that a 404 takes precedence, as in tuning-box."""
+        try:
+            yield
+        except (HTTPError, RequestError):
+            self.query(check_exists)
+            raise
+
+    def read_preconditions(self) -> Preconditions:
+        """Parse If-Match and If-None-Match. Raises ``HTTPError`` 400."""
+        return read_preconditions(self.environ)
+
+    def read_authorship(self) -> Authorship:
+        """Return the history metadata for this request. Raises ``HTTPError`` 400 for a malformed header."""
+        return Authorship(
+            self.author,
+            decode_header(self.http.headers, RUN_HEADER),
+            decode_header(self.http.headers, COMMENT_HEADER, _MAX_COMMENT_LENGTH),
+            to_microseconds(self.clock()),
+        )
+
+
+def convert_body(body: Json, body_type: type[Result]) -> Result:
+    """Convert a parsed body to one of the request types in ``api_types``. Raises ``RequestError``."""
+    try:
+        return msgspec.convert(body, body_type)
+    except msgspec.ValidationError as error:
+        raise InvalidDataError(f"invalid request body: {error}") from None
+    except UnicodeEncodeError:
+        raise InvalidDataError("invalid request body: a field contains an unpaired surrogate") from None
+
+
+def decode_header(headers: Headers, header_name: str, max_length: int = 255) -> str | None:
+    """Decode a percent-encoded header, or return None if it is missing or empty.
+
+    Raises ``HTTPError`` 400 if it is malformed, contains control characters or is longer than ``max_length``.
+    """
+    encoded_text = headers.get(header_name)
+    if not encoded_text:
+        return None
+    if INVALID_ESCAPE.search(encoded_text):
+        raise http_error(400, f"the header {header_name} must be percent-encoded UTF-8")
+    try:
+        text = unquote_to_bytes(encoded_text.encode("latin-1")).decode("utf-8")
+    except UnicodeError:
+        raise http_error(400, f"the header {header_name} must be percent-encoded UTF-8") from None
+    if len(text) > max_length:
+        raise http_error(400, f"the header {header_name} has {len(text)} characters; the limit is {max_length}")
+    if any(ord(character) < 32 and character not in "\n\t" for character in text):
+        raise http_error(400, f"the header {header_name} must not contain control characters")
+    return text.strip() or None
+
+
+def document_response(text: str, etag: str, version: int | None = None) -> ApiResponse:
+    """Return a document's JSON text with its ETag and version number."""
+    return ApiResponse(200, f"{text}\n".encode("ascii"), _build_version_headers(etag, version))
+
+
+def no_content_response(etag: str | None = None, version: int | None = None) -> ApiResponse:
+    """Return a 204, with the new ETag and version number if a document was written."""
+    return ApiResponse(204, headers=_build_version_headers(etag, version))
+
+
+def not_modified_response(etag: str) -> ApiResponse:
+    """Return a 304."""
+    return ApiResponse(304, headers=_build_version_headers(etag))
+
+
+def conditional_json_response(value: object, preconditions: Preconditions) -> ApiResponse:
+    """Return ``value`` as JSON with an ETag computed from the text, or a 304 if the client has it already."""
+    body = encode_json_body(value)
+    etag = hashlib.sha256(body.rstrip()).hexdigest()
+    if not preconditions.passes_if_none_match(etag):
+        return not_modified_response(etag)
+    return ApiResponse(200, body, _build_version_headers(etag))
+
+
+def _build_version_headers(etag: str | None, version: int | None = None) -> HeaderLines:
+    headers = () if etag is None else (("ETag", f'"{etag}"'),)
+    return headers if version is None else (*headers, (VERSION_HEADER, str(version)))
+
+
+def render_error(error: HTTPError) -> ApiResponse:
+    """Render an error in the API's JSON format."""
+    body = ErrorResponse(msg=error.message, message=error.message, status=error.status)
+    return json_response(body, error.status, (*error.headers, (PRODUCT_HEADER, PRODUCT)))

@@ -1,0 +1,26 @@
+"""The health check and the metrics endpoint (U29)."""
+
+from __future__ import annotations
+
+import sqlalchemy as sa
+
+from configdb_sync.configdb.server.messages import ConfigDBRequest
+from configdb_sync.errors import StateError
+from configdb_sync.infrastructure.web.errors import http_error
+from configdb_sync.infrastructure.web.responses import METRICS_CONTENT_TYPE, ApiResponse, json_response
+
+
+def check_health(request: ConfigDBRequest) -> ApiResponse:
+    """Report whether the database is reachable."""
+    request.database.read(lambda connection: connection.execute(sa.select(sa.literal(1))).scalar())
+    return json_response({"status": "ok"})
+
+
+def show_metrics(request: ConfigDBRequest) -> ApiResponse:
+    """Return the metrics in the Prometheus text format."""
+    if request.render_metrics is None:
+        raise http_error(404, "this server does not provide metrics")
+    try:
+        return ApiResponse(200, request.render_metrics(), content_type=METRICS_CONTENT_TYPE)
+    except StateError as error:
+        raise http_error(503, "the state database is unavailable", ("Retry-After", "5")) from error

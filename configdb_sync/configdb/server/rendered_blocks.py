@@ -1,0 +1,112 @@
+"""Keep the blocks that configdb-sync renders into a node's overrides out of the reach of other clients (U32).
+
+Such a client sees and replaces only the raw overrides. So its PUT can neither drop a rule's value, nor write back a
+copy that has become outdated since its GET. The node's ledger (``core/overrides/ledger.py``) says which blocks are
+rendered.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from contextlib import suppress
+from typing import Annotated
+
+import msgspec
+from sqlalchemy import Connection, select
+
+from configdb_sync.basics.common.jsonvalues import Document
+from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE
+from configdb_sync.configdb.server import schema
+from configdb_sync.configdb.server.contents import DocumentContent, build_content
+from configdb_sync.configdb.server.document_paths import DocumentPath, locate_document
+from configdb_sync.configdb.server.document_store import StoredDocument, read_content, read_pair, write_document
+from configdb_sync.configdb.server.errors import DataConflictError, MissingObjectError
+from configdb_sync.configdb.server.messages import ConfigDBRequest
+from configdb_sync.infrastructure.web.requests import Preconditions
+
+_LedgerEntries = list[tuple[str, str, Annotated[str, msgspec.Meta(min_length=1)]]]
+"""The data source, the top-level key and the start of the value's digest."""
+
+
+def hides_rendered_blocks(request: ConfigDBRequest, path: DocumentPath) -> bool:
+    """Return whether a document may have rendered blocks, and the client has not asked for them."""
+    return path.kind == "overrides" and bool(path.levels) and not request.is_own_client
+
+
+def split_content(
+    request: ConfigDBRequest, connection: Connection, environment_id: int, path: DocumentPath, content: DocumentContent
+) -> tuple[DocumentContent, DocumentContent]:
+    """Return the part of a stored document that the client sees and may change, and the part that it does not."""
+    if not content.members or not hides_rendered_blocks(request, path):
+        return content, DocumentContent()
+    data_source, stored_ledger = _locate_ledger(connection, environment_id, path)
+    ledger = read_content(connection, stored_ledger).to_json()
+    rendered = {
+        key: content.members[key]
+        for entries in _parse_block_lists(ledger).values()
+        for source, key, digest in entries
+        if source == data_source and key in content.members and content.members[key].digest.startswith(digest)
+    }
+    raw = {key: member for key, member in content.members.items() if key not in rendered}
+    return DocumentContent(raw), DocumentContent(rendered)
+
+
+def release_blocks(
+    request: ConfigDBRequest, connection: Connection, environment_id: int, path: DocumentPath, keys: Collection[str]
+) -> None:
+    """Remove keys that a client writes from the ledger, so that they become raw overrides even with the same values."""
+    data_source, _ = _locate_ledger(connection, environment_id, path)
+
+    def remove_entries(stored_ledger: StoredDocument) -> DocumentContent:
+        ledger = read_content(connection, stored_ledger).to_json()
+        for name, entries in _parse_block_lists(ledger).items():
+            ledger[name] = [
+                [source, key, digest] for source, key, digest in entries if source != data_source or key not in keys
+            ]
+        return build_content(ledger)
+
+    write_document(
+        request,
+        connection,
+        environment_id,
+        _get_ledger_path(path),
+        preconditions=Preconditions(),
+        authorship=request.read_authorship(),
+        transform=remove_entries,
+    )
+
+
+def _parse_block_lists(ledger: Document) -> dict[str, _LedgerEntries]:
+    """Return the fields of a ledger that list rendered blocks. As in a sync, a damaged field counts as lost."""
+    block_lists = {}
+    for name in ("rendered", "pending"):
+        with suppress(msgspec.ValidationError):
+            block_lists[name] = msgspec.convert(ledger.get(name, []), _LedgerEntries)
+    return block_lists
+
+
+def _get_ledger_path(path: DocumentPath) -> DocumentPath:
+    return DocumentPath(path.levels, BOOKKEEPING_DATA_SOURCE, "overrides")
+
+
+def check_revertible(request: ConfigDBRequest, connection: Connection, environment_id: int, path: DocumentPath) -> None:
+    """Raise ``DataConflictError`` if old versions may have rendered blocks, which would return as raw overrides."""
+    if hides_rendered_blocks(request, path):
+        data_source, ledger = _locate_ledger(connection, environment_id, path)
+        if ledger.version and data_source != BOOKKEEPING_DATA_SOURCE:
+            raise DataConflictError(
+                "earlier versions of this node's overrides may hold the values of earlier rules, so they cannot be"
+                " restored; PUT the keys that you need instead"
+            )
+
+
+def _locate_ledger(connection: Connection, environment_id: int, path: DocumentPath) -> tuple[str, StoredDocument]:
+    """Return the name of a document's data source, and the ledger at its level."""
+    definitions = schema.resource_definitions
+    definition_id = locate_document(connection, environment_id, path).definition_id
+    data_source = connection.execute(select(definitions.c.name).where(definitions.c.id == definition_id)).scalar_one()
+    ledger_path = _get_ledger_path(path)
+    try:
+        return data_source, read_pair(connection, locate_document(connection, environment_id, ledger_path)).overrides
+    except MissingObjectError:
+        return data_source, StoredDocument()

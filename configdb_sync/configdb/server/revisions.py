@@ -1,0 +1,41 @@
+"""Counts the writes to an environment's documents, so that one request shows whether anything has changed."""
+
+from __future__ import annotations
+
+import re
+
+from sqlalchemy import Connection, func, select
+
+from configdb_sync.configdb.server.api_types import RevisionResponse
+from configdb_sync.configdb.server.environments import get_environment
+from configdb_sync.configdb.server.messages import ConfigDBRequest
+from configdb_sync.configdb.server.schema import documents, versions
+from configdb_sync.infrastructure.web.errors import http_error
+from configdb_sync.infrastructure.web.responses import ApiResponse, json_response
+
+
+def show_revision(request: ConfigDBRequest, environment_id: int) -> ApiResponse:
+    """Return the environment's revision. With ``since`` and ``run``, also count that run's later writes."""
+    since, run_id = request.args.get("since"), request.args.get("run")
+    if since is not None and not re.fullmatch("[0-9]{1,18}", since):
+        raise http_error(400, f"'since' must be the 'last_write' of an earlier response, not {since[:40]!r}")
+    if run_id is not None and not run_id.isprintable():
+        raise http_error(400, f"'run' must be the ID of a run, not {run_id[:40]!r}")
+    in_environment = documents.c.environment_id == environment_id
+    totals = select(
+        func.sum(documents.c.values_version + documents.c.overrides_version),
+        func.max(documents.c.values_version_id),
+        func.max(documents.c.overrides_version_id),
+    ).where(in_environment)
+
+    def fetch_revision(connection: Connection) -> RevisionResponse:
+        get_environment(connection, environment_id)
+        writes, *last_ids = (int(number or 0) for number in connection.execute(totals).one())
+        own_writes = 0
+        if since is not None and run_id is not None:
+            conditions = in_environment, versions.c.id > int(since), versions.c.run == run_id
+            query = select(func.count()).select_from(versions.join(documents)).where(*conditions)
+            own_writes = connection.execute(query).scalar_one()
+        return RevisionResponse(writes, max(last_ids), own_writes)
+
+    return json_response(request.query(fetch_revision))

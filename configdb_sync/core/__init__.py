@@ -1,0 +1,1 @@
+"""Rules, syncs and rollouts, and the questions that operators ask about them."""

@@ -1,0 +1,206 @@
+"""Gather what a plan needs to know about each node, from the overrides and the tracker (U34). Nothing is stored."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import cache, cached_property
+
+from configdb_sync.basics.common.jsonvalues import ABSENT, Json, find_changed_paths
+from configdb_sync.basics.common.masking import Masker, contains_mask
+from configdb_sync.basics.common.names import CONFIGURATION_KEY
+from configdb_sync.basics.hiera.keys import KeyPath, format_key
+from configdb_sync.basics.hiera.option_files import OPTION_FILES
+from configdb_sync.core.deploy import direct
+from configdb_sync.core.deploy.plan import ChangedKey, NodeChanges, NodeCondition, SecretDigests
+from configdb_sync.core.deploy.tracker import DeploymentTracker
+from configdb_sync.core.deploy.tracking import NodeKeys, add_sync
+from configdb_sync.core.inventory.keys import get_value
+from configdb_sync.core.inventory.nodes import Inventory, Node
+from configdb_sync.core.overrides.derived_values import GLOBALS
+from configdb_sync.core.overrides.ledger import compute_digest
+from configdb_sync.core.overrides.node_data import Documents
+from configdb_sync.core.overrides.option_values import OptionTexts, format_option_texts, list_wanted_options
+from configdb_sync.core.overrides.rendering import Rendering, render
+from configdb_sync.core.overrides.rule_readers import list_reading_tasks
+from configdb_sync.core.overrides.rules import RuleSet, select_active_rules
+from configdb_sync.core.overrides.service_options import ServiceOption, is_file_option, list_options
+from configdb_sync.core.overrides.states import list_pending_keys
+from configdb_sync.core.overrides.view import OverrideView
+from configdb_sync.core.overrides.warnings import find_state_warnings
+from configdb_sync.core.readers.model import ReaderMap
+from configdb_sync.core.sync.observations import NodeObservation, observe_keys
+from configdb_sync.fuel.nailgun.client import NailgunClient
+
+
+@dataclass(frozen=True)
+class ChangeFinder:
+    """Finds the keys to deploy once the current rules are synced. Without ``nailgun``, it may find too many."""
+
+    tracker: DeploymentTracker
+    reader_map: ReaderMap | None
+    nailgun: NailgunClient | None
+
+    @cached_property
+    def _list_readers(self) -> Callable[[KeyPath, tuple[str, ...]], tuple[str, ...] | None]:
+        """Returns the readers of a key on a node with some roles. It is cached, because most nodes are alike."""
+        return cache(lambda key, roles: list_reading_tasks(self.reader_map, key, roles) if self.reader_map else None)
+
+    def list_unknown_nodes(self, inventory: Inventory) -> list[Node]:
+        """Return the nodes that Nailgun has, but that were never synced."""
+        known_ids = {node.id for node in inventory.nodes}
+        return [
+            Node(node.uid, fqdn=node.fqdn, name=node.name, roles=node.roles)
+            for node in (self.nailgun.list_nodes(self.tracker.environment_id) if self.nailgun else ())
+            if node.uid not in known_ids
+        ]
+
+    def find(self, view: OverrideView, conditions: Mapping[str, NodeCondition]) -> list[NodeChanges]:
+        """Return the changes of the nodes in ``conditions``. Raises ``ConfigDBSyncError``.
+
+        A node that ConfigDB has no values for is pending: only a sync can tell which overrides it needs, or still has.
+        """
+        nodes = [node for node in view.inventory.nodes if node.id in conditions]
+        rule_set = view.read_rules()
+        masker = view.load_masker(rule_set)
+        tracked = self.tracker.fetch_current_keys(self.nailgun) if self.nailgun else self.tracker.list_keys()
+        changes = {node.id: NodeChanges(node, (), condition=conditions[node.id], is_pending=True) for node in nodes}
+        secret_keys: set[KeyPath] = set()
+        for rendering in _render(view, rule_set, nodes):
+            node = rendering.data.node
+            keys = tuple(self._find_changed_keys(rendering, tracked.get(node.id, ()), masker))
+            secret_keys.update(
+                path for path in {key.path for key in keys} - secret_keys if _holds_secret(rendering, path, masker)
+            )
+            warnings = tuple(warning.message for warning in find_state_warnings(rendering))
+            is_pending = bool(list_pending_keys(rendering)) or any(key.is_pending for key in keys)
+            names = tuple(name for key in keys for name in _name_changes(rendering, key, masker))
+            changes[node.id] = replace(
+                changes[node.id], keys=keys, is_pending=is_pending, warnings=warnings, changed_names=names
+            )
+            changes[node.id] = self._add_options(changes[node.id], rendering, masker)
+        # Nodes are too large to keep in memory, so they are read again if a secret has changed.
+        for rendering in _render(view, rule_set, nodes if secret_keys else (), {key[0] for key in secret_keys}):
+            node_id = rendering.data.node.id
+            changes[node_id] = replace(changes[node_id], secrets=self._digest_secrets(rendering, secret_keys, masker))
+        for node in self.list_unknown_nodes(view.inventory):
+            condition = conditions.get(node.id)
+            if condition is None:
+                continue
+            if condition.has_failed:
+                condition = NodeCondition("its first deployment did not finish", is_online=condition.is_online)
+            # One that cannot be synced would be reported every time, so it is pending only if it lacks an override.
+            is_pending = not condition.obstacle or bool(select_active_rules(rule_set.rules, node, view.now))
+            changes[node.id] = NodeChanges(node, (), condition=condition, is_pending=is_pending)
+        return list(changes.values())
+
+    def _add_options(self, changes: NodeChanges, rendering: Rendering, masker: Masker) -> NodeChanges:
+        """Return a node's changes with what they want in the services' files, and whether that needs Fuel's tasks."""
+        options = {option for key in changes.keys for option in key.options}
+        if not options:
+            return changes
+        wanted = {option: entry for option, entry in list_wanted_options(rendering).items() if option in options}
+        data_obstacle = self.find_data_obstacle(rendering, masker)
+        direct_obstacle = data_obstacle or direct.find_key_obstacle(changes.keys, wanted)
+        reverted = dict(_iter_own_texts(rendering, options - wanted.keys()))
+        return replace(
+            changes,
+            wanted_options=wanted,
+            reverted_options=reverted,
+            direct_obstacle=direct_obstacle,
+            data_obstacle=data_obstacle,
+        )
+
+    def find_data_obstacle(self, rendering: Rendering, masker: Masker) -> str | None:
+        """Return why only Fuel's tasks may write a node's options, whichever they are, or None."""
+        return self._release_obstacle or direct.find_data_obstacle(rendering.effective, masker)
+
+    @cached_property
+    def _release_obstacle(self) -> str | None:
+        if self.nailgun is None:
+            return None
+        tasks = self.nailgun.get_deployment_tasks(self.tracker.environment_id)
+        return direct.find_release_obstacle([task.id for task in tasks])
+
+    def _find_changed_keys(self, rendering: Rendering, tracked: NodeKeys, masker: Masker) -> Iterator[ChangedKey]:
+        """Yield the keys that would be undeployed after a sync of the node."""
+        node, effective = rendering.data.node, rendering.effective
+        synced_digests = {entry.key: entry.digest for entry in tracked}
+        observation = NodeObservation(node.id, observe_keys(rendering, effective, effective, synced_digests))
+        for entry in add_sync(tracked, observation, stage=None, since=None):
+            if entry.state.is_outstanding and not entry.is_withdrawn:
+                # Another key may have taken an option over.
+                kept_options = list_options(effective, (CONFIGURATION_KEY,)) if entry.dropped_options else frozenset()
+                yield ChangedKey(
+                    masker.mask_path(entry.key),
+                    entry.key,
+                    entry.digest,
+                    self._list_readers(entry.key, node.roles),
+                    entry.is_removed,
+                    is_pending=synced_digests.get(entry.key) != entry.digest,
+                    options=entry.options,
+                    dropped_options=entry.dropped_options - kept_options,
+                )
+
+    def _digest_secrets(
+        self, rendering: Rendering, keys: Collection[KeyPath], masker: Masker
+    ) -> dict[KeyPath, SecretDigests]:
+        """Return the digests of those keys that a service on the node may read."""
+        data = rendering.data
+        return {
+            masker.mask_path(key): SecretDigests(
+                _digest_values(data.values, key), _digest_values(rendering.effective, key)
+            )
+            for key in keys
+            if self._list_readers(key, data.node.roles) != ()
+        }
+
+
+def _iter_own_texts(
+    rendering: Rendering, options: Collection[ServiceOption]
+) -> Iterator[tuple[ServiceOption, OptionTexts]]:
+    """Yield the lines that Fuel's own data gives some options. Those that Hiera joins or expands are omitted."""
+    for option in options:
+        if option.resource_type not in OPTION_FILES or not is_file_option(option):
+            continue
+        parameters: dict[str, Json] = {}
+        for source in reversed(rendering.data.hierarchy):
+            if isinstance(entry := get_value(rendering.effective, (source, CONFIGURATION_KEY, *option)), dict):
+                parameters |= entry
+        if parameters.get("ensure") == "absent":
+            yield option, ()
+        elif isinstance(parameters.get("value"), str | int | float) and "%{" not in str(parameters["value"]):
+            yield option, format_option_texts(parameters["value"])
+
+
+def _name_changes(rendering: Rendering, key: ChangedKey, masker: Masker) -> list[str]:
+    """Return the options under a key, or else its leaves that differ from Fuel's values, or else the key itself."""
+    if options := key.options | key.dropped_options:
+        return sorted(map(str, options))
+    paths = {
+        path
+        for source in rendering.targets.get(key.path, ())
+        if (own_value := get_value(rendering.data.values, (source, *key.path))) is not ABSENT
+        for path in find_changed_paths(own_value, get_value(rendering.effective, (source, *key.path)), key.path)
+    }
+    return sorted(format_key(masker.mask_path(path)) for path in paths or [key.path])
+
+
+def _holds_secret(rendering: Rendering, key: KeyPath, masker: Masker) -> bool:
+    values = (get_value(document, key) for document in rendering.effective.values())
+    return masker.is_secret(key) or any(contains_mask(masker.mask(key, value)) for value in values)
+
+
+def _digest_values(documents: Documents, key: KeyPath) -> frozenset[str]:
+    """Return the digests of a key's distinct values, whichever files hold them.
+
+    A copy in ``globals`` is ignored, because it may stem from an earlier override.
+    """
+    values = {source: value for source in documents if (value := get_value(documents[source], key)) is not ABSENT}
+    return frozenset(compute_digest(value) for source, value in values.items() if source != GLOBALS or len(values) == 1)
+
+
+def _render(
+    view: OverrideView, rule_set: RuleSet, nodes: Sequence[Node], keys: Collection[str] | None = None
+) -> Iterator[Rendering]:
+    return (render(data, rule_set.rules, view.now) for data in view.read_nodes(nodes, keys))

@@ -1,0 +1,131 @@
+"""Finish a batch that only writes service options, and roll back the nodes on which that fails (U38).
+
+The journal says what the next rollout must do if this one is killed:
+
+==================  ===================================  ====================================
+the batch is        the nodes' files have                the next rollout
+==================  ===================================  ====================================
+not open            the old lines                        plans it again
+open                either, and the old lines are kept   writes, restarts and checks again
+open, rolling back  either, and the old lines are kept   restores, restarts and checks again
+closed              what the tracker says                plans what is left
+==================  ===================================  ====================================
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.core.deploy.inspection import (
+    activate_options,
+    check_health,
+    close_batch,
+    inspect_batch,
+    report_outcome,
+    run_probe,
+)
+from configdb_sync.core.deploy.journal import OpenBatch
+from configdb_sync.core.deploy.plan import Batch
+from configdb_sync.core.deploy.probe import MISSING_PROBE_HINT, PROBE_ITEM, describe_missing_probe
+from configdb_sync.core.deploy.report import (
+    RolloutFailedError,
+    build_node_error,
+)
+from configdb_sync.core.deploy.rollout import Rollout
+from configdb_sync.core.overrides.states import OriginalLines
+from configdb_sync.errors import UnsafeError
+
+
+def finish_direct(rollout: Rollout, request: OpenBatch) -> None:
+    """Write a batch's options, restart their readers, check the nodes, and roll back those that have failed."""
+    batch = request.batch
+    verdict = inspect_batch(rollout, request, activate_options(rollout, request))
+    passed_ids = verdict.healthy_ids
+    # Controllers share a batch only if they must agree, so they also go back together.
+    if batch.is_control_plane and passed_ids != batch.keys.keys():
+        passed_ids = set()
+    rollback = None
+    if failed_ids := batch.keys.keys() - passed_ids:
+        peer_ids = request.services.keys() - batch.keys.keys()
+        rollback = replace(request.select(failed_ids | peer_ids), is_rolling_back=True)
+
+    rollout.tracker.record_lines(batch.select(passed_ids), None)
+    rollout.tracker.record_options(batch.select(passed_ids), verdict.unread)
+    close_batch(rollout, batch, verdict.down, rollback)
+    if rollback:
+        _roll_back(rollout, rollback)
+    report_outcome(rollout, batch.select(passed_ids), passed_ids, verdict.unread)
+    rollout.services.discard_saved_options(passed_ids)
+
+
+def resume_direct(rollout: Rollout, request: OpenBatch) -> None:
+    """Continue an interrupted direct batch. It may restart services, so it stays open unless that is still safe."""
+    rollout.transactions.check_idle(runs_tasks=False)
+    conditions = rollout.transactions.find_conditions()
+    # A peer that has gone offline meanwhile was not harmed by the batch.
+    request = request.select(
+        [node_id for node_id, node in conditions.items() if node.is_online or node_id in request.batch.keys]
+    )
+    batch = request.batch
+    if not batch.keys or rollout.transactions.has_deployed_since(request):
+        # The kept lines may be older than Fuel's. The keys are still undeployed, so the new plan has them.
+        close_batch(rollout, batch, check_health(rollout, request))
+        rollout.services.discard_saved_options(batch.keys)
+        return
+    rollout.services.check_restartable(batch)
+    if rollout.lacks_probe(request):
+        raise UnsafeError(describe_missing_probe(batch.keys), hint=MISSING_PROBE_HINT)
+    if not (request.is_rolling_back or rollout.allow_degraded):
+        rollout.health.check_peers([batch], rollout.target.plan().members, conditions)
+    rollout.has_started = True
+    if request.is_rolling_back:
+        rollout.add_errors(RolloutFailedError("an interrupted rollout had failed, and had begun to roll back"))
+        _roll_back(rollout, request)
+    else:
+        finish_direct(rollout, request)
+
+
+def _roll_back(rollout: Rollout, request: OpenBatch) -> None:
+    """Put the old lines back, restart their readers, and check again. One node's failure stops no other."""
+    rollout.listener.on_rollback(request.batch)
+    failures = rollout.services.restore_options(request.batch.options)
+    rollout.add_errors(
+        *(build_node_error(node_id, "put the old lines back", failures[node_id]) for node_id in failures)
+    )
+    down_before = rollout.transactions.journal.load().stopped_services
+    restored_ids = set()
+    for node_id in request.batch.select(request.batch.keys.keys() - failures.keys()).node_ids:
+        batch = request.batch.select([node_id])
+        try:
+            rollout.services.revive(batch, {node_id: down_before.get(node_id, ())})
+            if not rollout.services.reload_options(batch):
+                restored_ids.add(node_id)
+        except RolloutFailedError as error:
+            rollout.add_errors(error)
+
+    down = check_health(rollout, request, is_rollback=True)
+    recovered_ids = restored_ids - down.keys()
+    if recovered_ids and not run_probe(rollout, request, recovered_ids):
+        down |= dict.fromkeys(recovered_ids, frozenset({PROBE_ITEM}))
+        recovered_ids = set()
+    journal = rollout.transactions.journal
+    journal.save(journal.load().close_rollback(request, down, failures))
+    rollout.tracker.record_lines(request.batch.select(recovered_ids), OriginalLines.RESTORED)
+    rolled_back_ids = sorted({*rollout.report.rolled_back_ids, *recovered_ids}, key=natural_sort_key)
+    rollout.set_outcome(request.batch.select(recovered_ids), {})
+    rollout.report = replace(rollout.report, rolled_back_ids=tuple(rolled_back_ids))
+    rollout.services.discard_saved_options(request.batch.keys.keys() - failures.keys())
+    rollout.target.refresh()
+
+
+def restore_leftovers(rollout: Rollout, batch: Batch) -> None:
+    """Put back the lines that an earlier rollback could not, so that this batch does not take bad ones for old."""
+    unrestored = rollout.transactions.journal.load().unrestored
+    options = {node_id: unrestored[node_id] for node_id in batch.keys if node_id in unrestored}
+    for node_id, error in rollout.services.restore_options(options).items():
+        if batch.is_direct:
+            raise RolloutFailedError(
+                f"cannot finish an earlier rollback on node {node_id}: {error.message}",
+                hint="check the node, or go on without its old lines with `redeploy`",
+            )

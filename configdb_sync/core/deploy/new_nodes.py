@@ -1,0 +1,66 @@
+"""Have the services of a node that Fuel has just installed read their options (U38).
+
+Fuel writes an option that no manifest declares after it has started the service. On a node that is in use, only
+``deploy`` may restart that service. A new node has no instances yet, so the last stage does it. A new controller
+already serves requests, so it waits for ``deploy``, which checks its peers first.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.core.deploy.clusters import CONTROL_PLANE
+from configdb_sync.core.deploy.direct import find_key_obstacle
+from configdb_sync.core.deploy.health import HealthMonitor, describe_stopped
+from configdb_sync.core.deploy.journal import RolloutJournal
+from configdb_sync.core.deploy.plan import Batch, NodeChanges
+from configdb_sync.core.deploy.report import RolloutFailedError
+from configdb_sync.core.deploy.services import ServiceSupervisor
+from configdb_sync.core.deploy.tracker import DeploymentTracker
+
+_LOG = logging.getLogger(__name__)
+
+
+@dataclass(frozen=True)
+class NewNodeFinisher:
+    """Restarts the services of new nodes, and records the result."""
+
+    tracker: DeploymentTracker
+    journal: RolloutJournal
+    services: ServiceSupervisor
+    health: HealthMonitor
+
+    def finish(self, nodes: Mapping[str, NodeChanges]) -> None:
+        """Take one node, and then the others. Raises ``RolloutFailedError`` and ``BusError``."""
+        keys = {
+            node_id: tuple(key for key in changes.keys if not find_key_obstacle([key], changes.wanted_options))
+            for node_id, changes in nodes.items()
+            if not CONTROL_PLANE.includes(changes.node) and not changes.is_pending
+        }
+        batch = Batch({node_id: node_keys for node_id, node_keys in keys.items() if node_keys})
+        failures = self.services.ensure_options(batch, nodes)
+        for error in failures.values():
+            _LOG.warning("%s", error)
+        node_ids = sorted(batch.keys.keys() - failures.keys(), key=natural_sort_key)
+        for group in (node_ids[:1], node_ids[1:]):
+            if group:
+                self._restart(batch.select(group))
+
+    def _restart(self, batch: Batch) -> None:
+        baseline = self.health.take_baseline(batch.node_ids, {})
+        errors: list[RolloutFailedError] = []
+        try:
+            unread = self.services.reload_options(batch)
+        except RolloutFailedError as error:
+            errors.append(error)
+        stopped = self.health.find_stopped(baseline, batch.node_ids)
+        entry = self.journal.load()
+        down = {node_id: items for node_id, items in stopped.items() if isinstance(items, frozenset)}
+        self.journal.replace_stopped(entry, {**entry.stopped_services, **down})
+        if not errors:
+            self.tracker.record_options(batch.select(batch.keys.keys() - stopped.keys()), unread)
+        if errors := [*describe_stopped(stopped), *errors]:
+            raise errors[0]

@@ -1,0 +1,147 @@
+"""Find the deployed options that the services' files no longer have, for the watch and for ``deploy`` (U38).
+
+Such an option's key becomes undeployed again, so the status and the plan need no case of their own for it.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from dataclasses import dataclass
+from functools import cache
+from typing import NamedTuple
+
+from configdb_sync.basics.common.names import CONFIGURATION_KEY
+from configdb_sync.basics.hiera.option_files import OPTION_FILES
+from configdb_sync.core.deploy.changes import ChangeFinder
+from configdb_sync.core.deploy.tracker import Deployments
+from configdb_sync.core.deploy.tracking import NodeKeys
+from configdb_sync.core.deploy.transactions import FuelTransactions
+from configdb_sync.core.inventory.nodes import Node
+from configdb_sync.core.overrides.option_values import WantedOption, is_same_option, list_wanted_options
+from configdb_sync.core.overrides.rendering import Rendering, render
+from configdb_sync.core.overrides.service_options import ServiceOption, is_file_option
+from configdb_sync.core.overrides.states import KeyDeployment
+from configdb_sync.core.overrides.view import OverrideView
+from configdb_sync.errors import NodeError
+from configdb_sync.fuel.nodes.option_lines import FileOptions
+from configdb_sync.fuel.nodes.services import NodeServices
+
+_LOG = logging.getLogger(__name__)
+
+
+class OptionEdit(NamedTuple):
+    """An option whose lines on a node are not those of its override. ``entry`` is the override's tracked key."""
+
+    node_id: str
+    entry: KeyDeployment
+    option: ServiceOption
+
+
+def list_deployed_options(tracked: Deployments) -> dict[str, set[ServiceOption]]:
+    """Return the options of known files under the deployed keys, by ID of the nodes that have any."""
+    is_readable = cache(lambda option: option.resource_type in OPTION_FILES and is_file_option(option))
+    options_by_node = {}
+    for node_id, keys in tracked.items():
+        options = (option for entry in keys if not entry.state.is_outstanding for option in entry.options)
+        if readable_options := set(filter(is_readable, options)):
+            options_by_node[node_id] = readable_options
+    return options_by_node
+
+
+@dataclass(frozen=True)
+class OptionEditFinder:
+    """Compares the services' files with the overrides. It needs no lock, and changes nothing."""
+
+    finder: ChangeFinder
+    view: OverrideView
+    transactions: FuelTransactions
+    services: NodeServices
+
+    def find(self, tracked: Deployments, options: Mapping[str, Collection[ServiceOption]]) -> list[OptionEdit]:
+        """Return the edits of ``options``, which are by node ID, with one request per node.
+
+        Nodes that are offline or being deployed are skipped. Raises ``ConfigDBSyncError``.
+        """
+        idle_options = {node_id: options[node_id] for node_id in self._list_idle_ids() if node_id in options}
+        files = {}
+        for node_id, result in self.services.read_options(idle_options).items():
+            if isinstance(result, NodeError):
+                _LOG.warning("cannot check the service options of node %s for edits: %s", node_id, result.message)
+            elif result:
+                files[node_id] = result
+        edits = [
+            edit
+            for rendering in self._render(self._list_suspects(tracked, files))
+            for edit in self._find_on_node(rendering, tracked[rendering.data.node.id], files[rendering.data.node.id])
+        ]
+        # A deployment may have begun while the files were read.
+        idle_ids = self._list_idle_ids() if edits else ()
+        return [edit for edit in edits if edit.node_id in idle_ids]
+
+    def _list_idle_ids(self) -> list[str]:
+        transactions = self.transactions
+        if transactions.nailgun.list_running_transactions(transactions.environment_id):
+            return []
+        open_batch = transactions.journal.load().open_batch
+        busy_ids = open_batch.batch.keys if open_batch else {}
+        return [
+            node_id
+            for node_id, condition in transactions.find_conditions().items()
+            if condition.is_online and not condition.obstacle and node_id not in busy_ids
+        ]
+
+    def _list_suspects(self, tracked: Deployments, files: Mapping[str, FileOptions]) -> list[Node]:
+        """Return the nodes that may have an edit.
+
+        Reading a node's data from ConfigDB is slow. So of the nodes with the same overrides and the same lines, one
+        clears all if each of its lines is a wanted one.
+        """
+        groups = defaultdict(list)
+        for node in self.view.inventory.nodes:
+            if node.id in files:
+                digests = frozenset((entry.key, entry.digest) for entry in tracked[node.id] if entry.options)
+                groups[digests, frozenset(files[node.id].items())].append(node)
+        cleared_ids = set()
+        for rendering in self._render((nodes[0] for nodes in groups.values()), {CONFIGURATION_KEY}):
+            node_id = rendering.data.node.id
+            wanted = _list_settled_options(rendering, tracked[node_id])
+            if files[node_id].keys() <= wanted.keys() and not _list_differing_options(wanted, files[node_id]):
+                cleared_ids.add(node_id)
+        return [node for nodes in groups.values() if nodes[0].id not in cleared_ids for node in nodes]
+
+    def _find_on_node(self, rendering: Rendering, keys: NodeKeys, texts: FileOptions) -> Iterator[OptionEdit]:
+        node_id, entries = rendering.data.node.id, {entry.key: entry for entry in keys}
+        wanted = _list_settled_options(rendering, keys)
+        for option in _list_differing_options(wanted, texts):
+            # Where only Fuel's tasks write options, a rollout accepts a file that no daemon on the node reads.
+            if self.finder.find_data_obstacle(rendering, self.view.base_masker):
+                file = OPTION_FILES[option.resource_type]
+                readers = self.services.check_programs([node_id], file.path, file.programs)[node_id]
+                if not readers or isinstance(readers, NodeError):
+                    continue
+            yield OptionEdit(node_id, entries[wanted[option].key], option)
+
+    def _render(self, nodes: Iterable[Node], keys: Collection[str] | None = None) -> Iterator[Rendering]:
+        rules = self.view.read_rules().rules
+        return (render(data, rules, self.view.now) for data in self.view.read_nodes(nodes, keys))
+
+
+def _list_settled_options(rendering: Rendering, keys: NodeKeys) -> dict[ServiceOption, WantedOption]:
+    """Return the wanted options for which no change is on its way to the node."""
+    deployed_keys = {
+        entry.key
+        for entry in keys
+        if not entry.state.is_outstanding and entry.digest == rendering.digests.get(entry.key)
+    }
+    changing_options = {option for entry in keys if entry.key not in deployed_keys for option in entry.options}
+    return {
+        option: wanted
+        for option, wanted in list_wanted_options(rendering).items()
+        if wanted.key in deployed_keys and option not in changing_options
+    }
+
+
+def _list_differing_options(wanted: Mapping[ServiceOption, WantedOption], texts: FileOptions) -> list[ServiceOption]:
+    return [option for option in wanted if option in texts and not is_same_option(texts[option], wanted[option].texts)]

@@ -1,0 +1,250 @@
+"""The plan of a rollout, and what it is made from (U34, U37). ``planning`` builds it."""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, field, replace
+from typing import NamedTuple
+
+from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.core.deploy.clusters import ClusterKind
+from configdb_sync.core.inventory.nodes import Node
+from configdb_sync.core.overrides.option_values import OptionTexts, WantedOption
+from configdb_sync.core.overrides.service_options import ServiceOption, is_file_option
+from configdb_sync.errors import SettingsError
+
+
+class BatchSize(NamedTuple):
+    """The size of the batches that follow the first nodes, as a number or as a percentage of the nodes."""
+
+    number: int
+    is_percentage: bool
+
+    @classmethod
+    def parse(cls, size: int | str) -> BatchSize:
+        """Parse a size such as ``5`` or ``"20%"``. Raises ``SettingsError``."""
+        match = re.fullmatch(r"([1-9][0-9]{0,8})(%?)", str(size))
+        if match is None or (match[2] and int(match[1]) > 100):
+            raise SettingsError(
+                f"`batch` has the invalid value {size!r}", hint="give a number of nodes, or a percentage such as 20%"
+            )
+        return cls(int(match[1]), bool(match[2]))
+
+    def resolve(self, node_count: int) -> int:
+        """Return the number of nodes per batch, which is at least 1."""
+        return max(1, math.ceil(node_count * self.number / 100)) if self.is_percentage else self.number
+
+
+@dataclass(frozen=True)
+class PlanOptions:
+    """How to deploy. See ``Environment.plan_rollout``."""
+
+    batch_size: BatchSize
+    is_quick: bool = False
+    extra_tasks: tuple[str, ...] = ()
+    is_noop: bool = False
+    together: frozenset[ClusterKind] = frozenset()
+    is_redeployment: bool = False
+
+    @property
+    def allows_direct(self) -> bool:
+        """Whether a node may run no task at all. It is false if the operator has asked for tasks."""
+        return not (self.is_redeployment or self.is_noop or self.extra_tasks)
+
+
+@dataclass(frozen=True)
+class ChangedKey:
+    """A key whose override was set, changed or removed on a node since its last deployment.
+
+    Attributes:
+        key: The key, with secrets masked.
+        path, digest: The key and its override, as in ``KeyDeployment``.
+        readers: The tasks that may read it, or None without manifests. They only explain a complete rollout.
+        is_removed: Its override was removed or has expired.
+        is_pending: The change has not been synced yet.
+        options: The service options under the key.
+        dropped_options: The service options to take out of the services' files.
+    """
+
+    key: KeyPath
+    path: KeyPath = field(repr=False)
+    digest: str = field(repr=False)
+    readers: tuple[str, ...] | None = None
+    is_removed: bool = False
+    is_pending: bool = False
+    options: frozenset[ServiceOption] = frozenset()
+    dropped_options: frozenset[ServiceOption] = frozenset()
+
+    @property
+    def effect(self) -> tuple[object, ...]:
+        """What deploying the key does. It is the same before and after the sync, unless that finds something new."""
+        return self.path, self.digest, self.dropped_options
+
+    @property
+    def option_types(self) -> frozenset[str]:
+        """The resource types of the options in configuration files that change with the key."""
+        return frozenset(
+            option.resource_type for option in self.options | self.dropped_options if is_file_option(option)
+        )
+
+
+class SecretDigests(NamedTuple):
+    """The digests of a secret on one node: of Fuel's values, and of the values with the overrides."""
+
+    own: frozenset[str]
+    effective: frozenset[str]
+
+
+class NodeCondition(NamedTuple):
+    """A node's status in Fuel and in the journal.
+
+    Attributes:
+        obstacle: Why no task may run on it, if there is a reason.
+        has_failed: Its last deployment failed, or has left something down.
+        down: The health items that a rollout has left down.
+    """
+
+    obstacle: str | None = None
+    has_failed: bool = False
+    is_online: bool = True
+    down: frozenset[str] = frozenset()
+
+
+@dataclass(frozen=True)
+class NodeChanges:
+    """Everything about one node that a plan depends on.
+
+    Attributes:
+        secrets: The secrets that have changed on any node, and that a task of this node may read.
+        is_pending: A sync may change an overridden key, even if ``keys`` is empty.
+        warnings: Why some of its overrides have no effect.
+        changed_names: The single keys and options that change, with secrets masked. A rule on a mapping has several.
+        wanted_options: What the overrides want in the services' files, for the options under ``keys``.
+        reverted_options: What Fuel's own ``configuration`` has for those that are no longer overridden.
+        direct_obstacle: Why writing those options would not replace Fuel's tasks. See ``direct``.
+        data_obstacle: Why those tasks may not write them either.
+    """
+
+    node: Node
+    keys: tuple[ChangedKey, ...]
+    secrets: Mapping[KeyPath, SecretDigests] = field(default_factory=dict, repr=False)
+    condition: NodeCondition = field(default_factory=NodeCondition)
+    is_pending: bool = False
+    warnings: tuple[str, ...] = ()
+    changed_names: tuple[str, ...] = ()
+    wanted_options: Mapping[ServiceOption, WantedOption] = field(default_factory=dict, repr=False)
+    reverted_options: Mapping[ServiceOption, OptionTexts] = field(default_factory=dict, repr=False)
+    direct_obstacle: str | None = None
+    data_obstacle: str | None = None
+
+    @property
+    def file_options(self) -> dict[ServiceOption, OptionTexts]:
+        """The lines that the services' files must have once the node is deployed."""
+        return {**self.reverted_options, **{option: wanted.texts for option, wanted in self.wanted_options.items()}}
+
+    @property
+    def paths(self) -> tuple[KeyPath, ...]:
+        """The changed keys, unmasked."""
+        return tuple(key.path for key in self.keys)
+
+    @property
+    def dropped_types(self) -> frozenset[str]:
+        """The resource types of the options to remove."""
+        return frozenset(
+            option.resource_type for key in self.keys for option in filter(is_file_option, key.dropped_options)
+        )
+
+
+@dataclass(frozen=True)
+class Batch:
+    """The nodes that are deployed at once.
+
+    Attributes:
+        keys: The changed keys by node ID.
+        tasks: The tasks of a quick batch by node ID, or ``master``, apart from the plugin's own. None means all.
+        is_control_plane: The nodes are controllers, or have one of their tags.
+        is_direct: It runs no task. Its options are written to the services' files directly (U38).
+    """
+
+    keys: Mapping[str, tuple[ChangedKey, ...]]
+    tasks: Mapping[str, frozenset[str]] | None = None
+    is_control_plane: bool = False
+    is_direct: bool = False
+
+    def select(self, node_ids: Collection[str]) -> Batch:
+        """Return the batch with only those of its nodes that are in ``node_ids``."""
+        return replace(self, keys={node_id: self.keys[node_id] for node_id in self.node_ids if node_id in node_ids})
+
+    @property
+    def options(self) -> dict[str, set[ServiceOption]]:
+        """The service options under the keys, by node ID."""
+        return {node_id: {option for key in keys for option in key.options} for node_id, keys in self.keys.items()}
+
+    @property
+    def node_ids(self) -> list[str]:
+        """The nodes, in natural order."""
+        return sorted(self.keys, key=natural_sort_key)
+
+    @property
+    def is_quick(self) -> bool:
+        """Whether it runs only some of the tasks."""
+        return self.tasks is not None
+
+
+@dataclass(frozen=True)
+class RolloutPlan:
+    """What ``deploy`` would do.
+
+    Attributes:
+        batches: In order. A sync of its nodes precedes each.
+        complete_reasons: By node ID, why a node runs all tasks although a quick rollout was requested.
+        left_out: The selected nodes that need a deployment or a sync but cannot get it, each with the reason.
+        postponed_ids: The nodes that need a deployment, but were not selected.
+        pending_ids: The selected nodes that need a sync, even if there are no batches, except those that are left out.
+        is_deployed_known: False without Nailgun. The plan may then list nodes that Fuel has deployed.
+        members: The clustered roles of all nodes that have one, by node ID. See ``clusters``.
+        together_reasons: By node ID, why a member of a cluster shares its batch with others.
+        errors: Why the plan must not be carried out.
+        task_reasons: By node ID, why a node on which an option is set runs Fuel's tasks.
+        listed_options: The options that get several values, each with one of its nodes.
+    """
+
+    environment: int
+    batches: tuple[Batch, ...] = ()
+    complete_reasons: Mapping[str, str] = field(default_factory=dict)
+    left_out: Mapping[str, str] = field(default_factory=dict)
+    postponed_ids: tuple[str, ...] = ()
+    warnings: tuple[str, ...] = ()
+    is_noop: bool = False
+    pending_ids: frozenset[str] = frozenset()
+    is_deployed_known: bool = True
+    members: Mapping[str, frozenset[str]] = field(default_factory=dict)
+    together_reasons: Mapping[str, str] = field(default_factory=dict)
+    errors: tuple[str, ...] = ()
+    task_reasons: Mapping[str, str] = field(default_factory=dict)
+    listed_options: Mapping[ServiceOption, str] = field(default_factory=dict)
+
+    @property
+    def runs_tasks(self) -> bool:
+        """Whether any batch is a transaction in Fuel."""
+        return not all(batch.is_direct for batch in self.batches)
+
+    @property
+    def keys(self) -> dict[str, tuple[ChangedKey, ...]]:
+        """The changed keys of the nodes in the batches, by node ID in natural order."""
+        keys = {node_id: node_keys for batch in self.batches for node_id, node_keys in batch.keys.items()}
+        return {node_id: keys[node_id] for node_id in sorted(keys, key=natural_sort_key)}
+
+    def exceeds(self, confirmed: RolloutPlan) -> bool:
+        """Return whether this plan has a change, a task or a warning that a confirmed one lacks."""
+        return not (self._list_effects() <= confirmed._list_effects() and set(self.warnings) <= set(confirmed.warnings))
+
+    def _list_effects(self) -> set[tuple[str, object]]:
+        effects: set[tuple[str, object]] = {(node_id, None) for node_id in self.complete_reasons}
+        effects.update((node_id, batch.is_direct) for batch in self.batches for node_id in batch.keys)
+        effects.update((node_id, key.effect) for node_id, keys in self.keys.items() for key in keys)
+        task_lists = (item for batch in self.batches for item in (batch.tasks or {}).items())
+        return effects.union((node_id, task) for node_id, tasks in task_lists for task in tasks)

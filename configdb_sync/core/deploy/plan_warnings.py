@@ -1,0 +1,121 @@
+"""What the operator must know before confirming a plan (U34, U37). This module does no I/O."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterator, Mapping, Sequence
+
+from configdb_sync.basics.common.names import format_names
+from configdb_sync.basics.common.wording import format_node_ids, group_by_line
+from configdb_sync.basics.hiera.keys import KeyPath, format_key
+from configdb_sync.core.deploy.clusters import list_peers
+from configdb_sync.core.deploy.hazards import HAZARDS, match_keys
+from configdb_sync.core.deploy.plan import (
+    Batch,
+    NodeChanges,
+    RolloutPlan,
+    SecretDigests,
+)
+from configdb_sync.core.overrides.derived_values import GLOBALS_TASK
+
+
+def list_warnings(plan: RolloutPlan, nodes: Sequence[NodeChanges], selected: Sequence[NodeChanges]) -> list[str]:
+    """Return the warnings for a plan, given all ``nodes`` of the environment and the ``selected`` ones."""
+    warnings = group_by_line((changes.node.id, warning) for changes in selected for warning in changes.warnings)
+    warnings += _warn_about_outages(nodes)
+    if not plan.is_noop:
+        planned_ids = plan.keys.keys()
+        warnings += _warn_about_split_secrets(nodes, plan.batches)
+        warnings += _warn_about_clusters(nodes, plan.batches, plan.members)
+        warnings += _warn_about_hazards([changes for changes in selected if changes.node.id in planned_ids])
+    elif plan.batches:
+        warnings.append(f"in a noop run {GLOBALS_TASK} writes nothing, so changes to the values it derives are missed")
+    return warnings
+
+
+def describe_outage(items: Collection[str]) -> str:
+    """Return the sentence with which plans and findings name the health items that are down on a node."""
+    return f"down since a rollout: {format_names(sorted(items))}"
+
+
+def _warn_about_outages(nodes: Sequence[NodeChanges]) -> list[str]:
+    broken = [changes for changes in nodes if changes.condition.down]
+    return group_by_line((changes.node.id, describe_outage(changes.condition.down)) for changes in broken)
+
+
+def _warn_about_clusters(
+    nodes: Sequence[NodeChanges], batches: Sequence[Batch], members: Mapping[str, frozenset[str]]
+) -> Iterator[str]:
+    """Yield a warning for each batch for which no other node can stand in, and for the peers that are offline."""
+    offline_ids = {changes.node.id for changes in nodes if not changes.condition.is_online}
+    online_counts = Counter(role for node_id in members.keys() - offline_ids for role in members[node_id])
+    for batch in batches:
+        batch_counts = Counter(role for node_id in batch.keys for role in members.get(node_id, ()))
+        # Half of the members are enough, because Fuel requires no quorum of a cluster of two.
+        if roles := sorted(role for role, count in batch_counts.items() if online_counts[role] - count < count):
+            yield (
+                f"expect an interruption during the deployment of {format_node_ids(batch.node_ids)}: too few other"
+                f" nodes can serve as {format_names(roles)}"
+            )
+    peer_ids = list_peers({node_id for batch in batches for node_id in batch.keys}, members)
+    if offline_peer_ids := [peer_id for peer_id in peer_ids if peer_id in offline_ids]:
+        yield (
+            f"a member of the same cluster is offline ({format_node_ids(offline_peer_ids)}), so deploying another may"
+            " cost the quorum or the last replica. Except for a repair, that needs --allow-degraded"
+        )
+
+
+def _warn_about_hazards(nodes: Sequence[NodeChanges]) -> Iterator[str]:
+    for hazard in HAZARDS:
+        names_by_node = {
+            changes.node.id: match_keys(changes.changed_names, hazard.keys)
+            for changes in nodes
+            if any(map(changes.node.has_role, hazard.roles))
+        }
+        if node_ids := [node_id for node_id, names in names_by_node.items() if names]:
+            names = sorted({name for node_id in node_ids for name in names_by_node[node_id]})
+            yield f"deploying {format_names(names)} on {format_node_ids(node_ids)} {hazard.consequence}"
+
+
+def _warn_about_split_secrets(nodes: Sequence[NodeChanges], batches: Sequence[Batch]) -> Iterator[str]:
+    """Yield a warning for each secret that the nodes that share it do not all get at the same time."""
+    batch_numbers = {node_id: number for number, batch in enumerate(batches) for node_id in batch.keys}
+    deployed: dict[KeyPath, dict[str, SecretDigests]] = defaultdict(dict)
+    unfinished: set[tuple[str, KeyPath]] = set()
+    for changes in nodes:
+        for key in changes.keys:
+            if changes.node.id not in batch_numbers:
+                unfinished.add((changes.node.id, key.key))
+            elif key.key in changes.secrets:
+                deployed[key.key][changes.node.id] = changes.secrets[key.key]
+    for path, digests_by_node in deployed.items():
+        digests = set(digests_by_node.values())
+        lagging_ids = [
+            changes.node.id
+            for changes in nodes
+            if path in changes.secrets
+            and _is_split(changes.secrets[path], digests, is_unfinished=(changes.node.id, path) in unfinished)
+        ]
+        if lagging_ids:
+            yield (
+                f"this splits the shared secret {format_key(path)}: it keeps another value on"
+                f" {format_node_ids(lagging_ids)}, so services may fail to log in to each other"
+            )
+        elif len({batch_numbers[node_id] for node_id in digests_by_node}) > 1:
+            yield (
+                f"the shared secret {format_key(path)} differs between the nodes until the last batch has run, so"
+                " services may fail to log in to each other meanwhile"
+            )
+
+
+def _is_split(secret: SecretDigests, deployed_secrets: Collection[SecretDigests], *, is_unfinished: bool) -> bool:
+    """Return whether a node shares a secret with a node that is deployed, and ends up with another value."""
+    for deployed in deployed_secrets:
+        has_same_override = secret.effective == deployed.effective
+        # It is meant to get the same value, but this rollout does not deploy it.
+        if has_same_override and is_unfinished:
+            return True
+        # Fuel gave both nodes the same value, and the override leaves this one out.
+        if not has_same_override and secret.own and secret.own == deployed.own:
+            return True
+    return False

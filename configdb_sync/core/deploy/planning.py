@@ -1,0 +1,287 @@
+"""Decide which nodes to deploy, in which batches, and with which tasks (U34, U37). This module does no I/O."""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from enum import IntEnum, auto
+from functools import cache, partial
+from typing import NamedTuple
+
+from configdb_sync.basics.common.names import format_names, natural_sort_key
+from configdb_sync.core.deploy import quick
+from configdb_sync.core.deploy.clusters import CLUSTERS, CONTROL_PLANE, ClusterKind, list_clustered_roles
+from configdb_sync.core.deploy.hazards import match_keys
+from configdb_sync.core.deploy.plan import (
+    Batch,
+    BatchSize,
+    NodeChanges,
+    PlanOptions,
+    RolloutPlan,
+)
+from configdb_sync.core.deploy.plan_warnings import list_warnings
+from configdb_sync.core.overrides.service_options import ServiceOption
+from configdb_sync.core.readers.model import ReaderMap
+from configdb_sync.fuel.nailgun.model import MASTER_UID
+
+
+class _Method(IntEnum):
+    """How a node is deployed. Outside the clusters, the batches have this order."""
+
+    COMPLETE = auto()
+    QUICK = auto()
+    DIRECT = auto()
+
+
+class _Methods(NamedTuple):
+    """The method of each planned node, and the reasons of ``RolloutPlan`` against a cheaper one. All are by node ID."""
+
+    by_node: Mapping[str, _Method]
+    task_reasons: Mapping[str, str]
+    complete_reasons: Mapping[str, str]
+
+
+@dataclass
+class _Scope:
+    """The nodes that the operator has ``selected``, and those of them that are ``planned``. See ``RolloutPlan``."""
+
+    selected: list[NodeChanges] = field(default_factory=list)
+    planned: list[NodeChanges] = field(default_factory=list)
+    left_out: dict[str, str] = field(default_factory=dict)
+    postponed_ids: list[str] = field(default_factory=list)
+
+
+class _Group(NamedTuple):
+    """Members of a cluster that share a batch. Several need a ``reason``, and ``error`` says why it is too risky."""
+
+    nodes: list[NodeChanges]
+    reason: str = ""
+    error: str = ""
+
+
+def build_plan(
+    environment_id: int,
+    nodes: Sequence[NodeChanges],
+    selected_ids: Collection[str] | None,
+    options: PlanOptions,
+    reader_map: ReaderMap | None,
+) -> RolloutPlan:
+    """Plan the rollout of the changed keys. Raises ``UnknownTaskError``.
+
+    The members of clusters go first, one at a time. One other node follows alone, and then the rest in batches. With
+    the controllers 1 to 3, the computes 4 to 8 and a batch size of 2, that is: 1; 2; 3; 4; 5 and 6; 7 and 8.
+
+    Every node that is due ends up in exactly one place: a batch, ``left_out`` or ``postponed_ids``. If node 6 is
+    offline and node 8 is not selected, the last batch is 5 and 7. A batch never mixes methods, because a transaction
+    has one list of tasks. So if node 7 only gets an option, and the others get ``debug``, it goes last and alone.
+
+    Args:
+        nodes: All nodes of the environment.
+        selected_ids: The nodes to deploy, or None for all.
+        reader_map: Required for a quick rollout.
+    """
+    scope = _find_scope(nodes, selected_ids, options)
+    groups, others = _group_members(scope.planned, options)
+    methods = _choose_methods(scope.planned, groups, options, reader_map)
+    node_lists = [group.nodes for group in groups]
+    node_lists += _split_into_batches(others, options.batch_size, methods.by_node)
+    batches = tuple(_build_batch(node_list, methods.by_node, reader_map, options) for node_list in node_lists)
+
+    # Nodes that are not deployed are members too, because they must serve meanwhile.
+    members = {changes.node.id: roles for changes in nodes if (roles := list_clustered_roles(changes.node))}
+    pending_ids = frozenset(changes.node.id for changes in scope.selected if changes.is_pending)
+    plan = RolloutPlan(
+        environment_id,
+        batches=batches,
+        complete_reasons=methods.complete_reasons,
+        task_reasons=methods.task_reasons,
+        left_out=scope.left_out,
+        postponed_ids=tuple(sorted(scope.postponed_ids, key=natural_sort_key)),
+        is_noop=options.is_noop,
+        pending_ids=pending_ids.difference(scope.left_out),
+        members=members,
+        together_reasons={changes.node.id: group.reason for group in groups if group.reason for changes in group.nodes},
+        errors=tuple(group.error for group in groups if group.error),
+        listed_options=dict(_iter_listed_options(scope.planned)),
+    )
+    return replace(plan, warnings=tuple(list_warnings(plan, nodes, scope.selected)))
+
+
+def _find_scope(nodes: Sequence[NodeChanges], selected_ids: Collection[str] | None, options: PlanOptions) -> _Scope:
+    """Sort the nodes by whether they are due, selected and able to be deployed."""
+    scope = _Scope()
+    for changes in nodes:
+        node_id, condition = changes.node.id, changes.condition
+        # A node on which a rollout has left something down is due even without a changed key, so that Fuel starts it.
+        is_due = bool(changes.keys) or (bool(condition.down) and not options.is_noop)
+        if selected_ids is not None and node_id not in selected_ids:
+            if is_due:
+                scope.postponed_ids.append(node_id)
+            continue
+        scope.selected.append(changes)
+        if condition.obstacle and (is_due or changes.is_pending):
+            scope.left_out[node_id] = condition.obstacle
+        elif is_due:
+            scope.planned.append(changes)
+    return scope
+
+
+def _iter_listed_options(nodes: Sequence[NodeChanges]) -> Iterator[tuple[ServiceOption, str]]:
+    for changes in nodes:
+        for option, wanted in changes.wanted_options.items():
+            if len(wanted.texts) > 1:
+                yield option, changes.node.id
+
+
+def _choose_methods(
+    nodes: Sequence[NodeChanges], groups: Sequence[_Group], options: PlanOptions, reader_map: ReaderMap | None
+) -> _Methods:
+    """Give each node the cheapest method that is safe and allowed. The nodes of a group get the same one."""
+    direct_ids, task_reasons = _choose_direct_nodes(nodes, groups, options)
+    methods = dict.fromkeys(direct_ids, _Method.DIRECT)
+    remaining = [changes for changes in nodes if changes.node.id not in direct_ids]
+    complete_reasons = {}
+    if options.is_quick and reader_map:
+        roles = {role for changes in nodes for role in changes.node.roles}
+        quick.check_tasks(reader_map, options.extra_tasks, roles if nodes else None)
+        complete_reasons = _find_complete_reasons(remaining, groups, reader_map)
+        methods |= {changes.node.id: _Method.QUICK for changes in remaining if changes.node.id not in complete_reasons}
+    for changes in remaining:
+        methods.setdefault(changes.node.id, _Method.COMPLETE)
+    return _Methods(methods, task_reasons, complete_reasons)
+
+
+def _choose_direct_nodes(
+    nodes: Sequence[NodeChanges], groups: Sequence[_Group], options: PlanOptions
+) -> tuple[set[str], dict[str, str]]:
+    """Return the nodes that need no task, and why each of the other nodes with an option to set does."""
+    candidates = [changes for changes in nodes if changes.wanted_options and options.allows_direct]
+    reasons = {}
+    for changes in candidates:
+        if changes.condition.has_failed:
+            reasons[changes.node.id] = "the last deployment failed"
+        elif changes.direct_obstacle:
+            reasons[changes.node.id] = changes.direct_obstacle
+    direct_ids = {changes.node.id for changes in candidates} - reasons.keys()
+    for group in groups:
+        node_ids = {changes.node.id for changes in group.nodes}
+        if not node_ids <= direct_ids:
+            reasons |= dict.fromkeys(sorted(node_ids & direct_ids), "another node of its batch runs tasks")
+    return direct_ids - reasons.keys(), reasons
+
+
+def _group_members(nodes: Sequence[NodeChanges], options: PlanOptions) -> tuple[list[_Group], list[NodeChanges]]:
+    """Return the batches of the clusters' members in order, and the other nodes. A node goes with its first cluster."""
+    groups: list[_Group] = []
+    remaining = list(nodes)
+    # A noop run can break nothing, so it need not be slow.
+    for cluster in [CONTROL_PLANE] if options.is_noop else CLUSTERS:
+        members = _sort_members([changes for changes in remaining if cluster.includes(changes.node)])
+        remaining = [changes for changes in remaining if not cluster.includes(changes.node)]
+        joint_group = _find_joint_group(cluster, members, options)
+        if len(joint_group.nodes) > 1:
+            groups.append(joint_group)
+            members = [changes for changes in members if changes not in joint_group.nodes]
+        groups += [_Group([changes]) for changes in members]
+    return groups, remaining
+
+
+def _sort_members(members: Sequence[NodeChanges]) -> list[NodeChanges]:
+    """Put a broken member first, so that no second one is at risk. Next is the primary, which creates the accounts."""
+
+    def rank(changes: NodeChanges) -> tuple[object, ...]:
+        condition = changes.condition
+        is_primary = any(role.startswith("primary-") for role in changes.node.roles)
+        return not condition.down, not condition.has_failed, not is_primary, natural_sort_key(changes.node.id)
+
+    return sorted(members, key=rank)
+
+
+def _find_joint_group(cluster: ClusterKind, members: list[NodeChanges], options: PlanOptions) -> _Group:
+    """Return the members that cannot or need not go one at a time. There may be none."""
+    if options.is_noop:
+        return _Group(members)
+    if cluster in options.together:
+        return _Group(members, "you have asked for it")
+    sharing = [changes for changes in members if match_keys(changes.changed_names, cluster.shared_keys)]
+    names = sorted({name for changes in sharing for name in changes.changed_names})
+    shared_names = match_keys(names, cluster.shared_keys)
+    reason = f"{format_names(shared_names)} must be the same on all members"
+    # A deployment applies all of a node's changes, so the others would lose their protection.
+    if other_names := [name for name in names if name not in shared_names]:
+        error = (
+            f"{reason}, so {format_names(other_names)} would reach them all at once too, unchecked. Set and deploy the"
+            f" two kinds one after the other, as separate rules, or accept that with"
+            f" `configdb-sync deploy --together {cluster.name}`"
+        )
+        return _Group(sharing, reason, error)
+    return _Group(sharing, reason)
+
+
+def _find_complete_reasons(
+    nodes: Sequence[NodeChanges], groups: Sequence[_Group], reader_map: ReaderMap
+) -> dict[str, str]:
+    find_doubt = cache(partial(quick.find_doubt, reader_map))
+    reasons = {}
+    for changes in nodes:
+        if changes.condition.has_failed:
+            # Any task that succeeds would make the node `ready`, although Fuel never finished deploying it.
+            reasons[changes.node.id] = "the last deployment failed"
+        elif doubt := find_doubt(changes.paths, changes.node.roles):
+            reasons[changes.node.id] = doubt
+    for group in groups:
+        node_ids = [changes.node.id for changes in group.nodes]
+        if any(node_id in reasons for node_id in node_ids):
+            reasons = dict.fromkeys(node_ids, "another node of its batch runs all tasks") | reasons
+    return reasons
+
+
+def _split_into_batches(
+    nodes: Sequence[NodeChanges], size: BatchSize, methods: Mapping[str, _Method]
+) -> Iterator[list[NodeChanges]]:
+    """Yield one node, and then the rest. The nodes of a batch have the same method."""
+    # A node that has failed goes first, so that a second attempt puts no other node at risk.
+    ordered = sorted(
+        nodes,
+        key=lambda changes: (
+            not changes.condition.has_failed,
+            methods[changes.node.id],
+            natural_sort_key(changes.node.id),
+        ),
+    )
+    if ordered:
+        yield ordered[:1]
+    count = size.resolve(len(ordered))
+    for _, same_kind in itertools.groupby(ordered[1:], key=lambda changes: methods[changes.node.id]):
+        group = list(same_kind)
+        yield from (group[start : start + count] for start in range(0, len(group), count))
+
+
+def _build_batch(
+    nodes: Sequence[NodeChanges], methods: Mapping[str, _Method], reader_map: ReaderMap | None, options: PlanOptions
+) -> Batch:
+    method, tasks = methods[nodes[0].node.id], None
+    if reader_map and method is _Method.QUICK:
+        tasks = _choose_quick_tasks(nodes, reader_map, options)
+    keys = {changes.node.id: changes.keys for changes in nodes}
+    return Batch(keys, tasks, CONTROL_PLANE.includes(nodes[0].node), is_direct=method is _Method.DIRECT)
+
+
+def _choose_quick_tasks(
+    nodes: Sequence[NodeChanges], reader_map: ReaderMap, options: PlanOptions
+) -> dict[str, frozenset[str]]:
+    """Return the tasks of a batch by node ID. A node runs every named task that it has, and needs its companions."""
+    role_lists = {changes.node.roles for changes in nodes}
+    needs = {(changes.paths, changes.dropped_types, changes.node.roles) for changes in nodes}
+    named = frozenset(options.extra_tasks).union(*(quick.choose_tasks(reader_map, *need) for need in needs))
+    # One role's companion may also be a task of another role, with further companions there.
+    while True:
+        tasks_by_roles = {roles: quick.add_companions(reader_map, named, roles) for roles in role_lists}
+        if all(tasks <= named for tasks in tasks_by_roles.values()):
+            break
+        named = named.union(*tasks_by_roles.values())
+    master_tasks = frozenset(reader_map.master_tasks) - quick.PLUGIN_TASKS
+    # Some of the nodes' tasks also name the master. Only its exact name selects it, not a pattern.
+    master_tasks |= {task.id for task in reader_map.tasks if task.id in named and MASTER_UID in task.roles}
+    return {changes.node.id: tasks_by_roles[changes.node.roles] for changes in nodes} | {MASTER_UID: master_tasks}

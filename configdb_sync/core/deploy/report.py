@@ -1,0 +1,249 @@
+"""The outcome of a rollout, and the errors and exit code that follow from it (U34). This module does no I/O."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from dataclasses import dataclass, field
+from typing import TypeVar
+
+from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
+from configdb_sync.basics.common.masking import Masker
+from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.basics.common.wording import format_count, format_node_ids
+from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.core.deploy.noop import PropertyChange, extract_changes
+from configdb_sync.core.deploy.plan import Batch, RolloutPlan
+from configdb_sync.core.overrides.derived_values import GLOBALS_TASK
+from configdb_sync.core.sync.report import Report
+from configdb_sync.core.sync.run_options import STAGE_TASKS, Stage
+from configdb_sync.errors import ConfigDBSyncError, NodeError, UnsafeError
+from configdb_sync.fuel.nailgun.model import MASTER_UID
+from configdb_sync.fuel.nailgun.transactions import FINAL_STATUSES, TaskRun, TaskStatus
+
+T = TypeVar("T")
+
+RETRY_HINT = "run `configdb-sync deploy` again"
+
+_PUPPET_LOG = "/var/log/puppet.log"
+
+
+class RolloutFailedError(ConfigDBSyncError):
+    """A task failed or did not run, or its outcome could not be checked."""
+
+
+class ServiceStoppedError(RolloutFailedError):
+    """Something that was healthy before a batch is not healthy after it."""
+
+
+class DegradedClusterError(UnsafeError):
+    """A node was not deployed, because another member of its cluster is offline or unhealthy (U37)."""
+
+
+def unwrap_results(results: Mapping[str, T | NodeError], action: str) -> dict[str, T]:
+    """Return the nodes' results of an action such as "list the services", or raise ``RolloutFailedError``."""
+    values = {}
+    for node_id, result in results.items():
+        if isinstance(result, NodeError):
+            raise build_node_error(node_id, action, result)
+        values[node_id] = result
+    return values
+
+
+def build_node_error(node_id: str, action: str, cause: NodeError) -> RolloutFailedError:
+    """Return the error for an action that has failed on a node."""
+    return RolloutFailedError(
+        f"cannot {action} on node {node_id}: {cause.message}", hint=f"check the node, then {RETRY_HINT}"
+    )
+
+
+@dataclass(frozen=True)
+class TaskResult:
+    """One task on one node, or on ``master``.
+
+    After a noop run, ``out_of_sync`` counts the resources that Puppet would change (None if it sent no report), and
+    ``changes`` lists those that it described, masked.
+    """
+
+    node: str
+    task: str
+    status: TaskStatus
+    out_of_sync: int | None = None
+    changes: tuple[PropertyChange, ...] = ()
+
+
+@dataclass(frozen=True)
+class TransactionResult:
+    """A transaction of ``deploy``, finished or not.
+
+    Attributes:
+        status: Nailgun's: ``pending``, ``running``, ``ready`` or ``error``.
+        tasks: Empty until it has ended. A complete deployment lists no tasks that Fuel has skipped.
+        message: Nailgun's explanation of an error, masked.
+        progress: In percent.
+        is_resumed: An earlier call started it.
+        is_stopped: Someone has stopped it in Fuel.
+    """
+
+    id: int
+    status: str
+    tasks: tuple[TaskResult, ...] = ()
+    message: str = ""
+    is_noop: bool = False
+    progress: int = 0
+    is_quick: bool = False
+    is_resumed: bool = False
+    is_stopped: bool = False
+
+    @property
+    def is_running(self) -> bool:
+        """Whether it has not ended yet."""
+        return self.status not in FINAL_STATUSES
+
+    def group_nodes(self, *statuses: TaskStatus) -> dict[str, list[str]]:
+        """Return, by task, the nodes on which it has one of these statuses."""
+        node_ids_by_task = defaultdict(list)
+        for result in self.tasks:
+            if result.status in statuses:
+                node_ids_by_task[result.task].append(result.node)
+        return dict(node_ids_by_task)
+
+    def find_failures(self, offline_ids: Collection[str] = ()) -> Iterator[RolloutFailedError]:
+        """Yield why the finished transaction did not do its work, even if Nailgun calls it ``ready``.
+
+        One cause leaves many rows of the history unfinished, so only the cause is named. ``offline_ids`` are the nodes
+        that Nailgun now lists as offline.
+        """
+        if self.is_stopped:
+            yield RolloutFailedError(f"transaction {self.id} was stopped in Fuel", hint=f"to go on, {RETRY_HINT}")
+            return
+        failed_tasks = self.group_nodes(TaskStatus.ERROR)
+        for task, node_ids in failed_tasks.items():
+            yield RolloutFailedError(
+                f"the task {task} failed on {_format_location(node_ids)} in transaction {self.id}",
+                hint=f"see {_PUPPET_LOG} there, then {RETRY_HINT}",
+            )
+        if failed_tasks:
+            return
+        if self.status == "error":
+            yield RolloutFailedError(
+                f"transaction {self.id} failed: {self.message or 'Nailgun gives no reason'}",
+                hint=f"see the logs of Nailgun and Astute on the master, then {RETRY_HINT}",
+            )
+            return
+        yield from self._explain_unfinished_tasks(offline_ids)
+
+    def _explain_unfinished_tasks(self, offline_ids: Collection[str]) -> Iterator[RolloutFailedError]:
+        statuses = [TaskStatus.PENDING, TaskStatus.MISSING]
+        if not self.is_noop:  # In noop mode, Astute never reports the end of a task that uploads or copies files.
+            statuses.append(TaskStatus.RUNNING)
+        unfinished = self.group_nodes(*statuses)
+        affected_ids = {node_id for node_ids in unfinished.values() for node_id in node_ids}
+        if lost_ids := sorted(affected_ids.intersection(offline_ids), key=natural_sort_key):
+            yield RolloutFailedError(
+                f"transaction {self.id} did not finish, because {format_node_ids(lost_ids)} went offline",
+                hint=f"when `fuel node` shows it online, {RETRY_HINT}",
+            )
+        elif unfinished:
+            (task, node_ids), *others = unfinished.items()
+            suffix = f", and {format_count(len(others), 'other task')}" if others else ""
+            yield RolloutFailedError(
+                f"transaction {self.id} ended without running the task {task} on {_format_location(node_ids)}{suffix}",
+                hint=f"Nailgun gives no reason; see /var/log/astute/astute.log on the master, then {RETRY_HINT}",
+            )
+
+
+def _format_location(node_ids: list[str]) -> str:
+    return "the master" if node_ids == [MASTER_UID] else format_node_ids(node_ids)
+
+
+def build_task_results(
+    batch: Batch, runs: Iterable[TaskRun], masker: Masker, *, is_noop: bool
+) -> tuple[TaskResult, ...]:
+    """Return the result of each task of a batch, from the history. One that had to run but did not is ``missing``."""
+    runs_by_task = {(run.node, run.task): run for run in runs}
+    planned = [(node_id, task) for node_id, tasks in (batch.tasks or {}).items() for task in sorted(tasks)]
+    started = [key for key, run in runs_by_task.items() if run.status != TaskStatus.SKIPPED]
+    started_ids = {node_id for node_id, _ in started}
+    # Fuel skips a task whose service is switched off. But without these, the other tasks would not see the overrides.
+    # Nailgun drops an offline node from the transaction without a word, so a node without any run lacks them too.
+    required = [
+        (node_id, GLOBALS_TASK)
+        for node_id in batch.node_ids
+        if (node_id, GLOBALS_TASK) in runs_by_task or node_id not in started_ids
+    ]
+    required += [] if is_noop else [(MASTER_UID, STAGE_TASKS[stage]) for stage in (Stage.PRE, Stage.MAIN)]
+    for key in set(required).difference(started):
+        runs_by_task.pop(key, None)
+    node_tasks = dict.fromkeys([*started, *planned, *required])
+    return tuple(_build_task_result(key, runs_by_task.get(key), masker) for key in node_tasks)
+
+
+def _build_task_result(node_task: tuple[str, str], run: TaskRun | None, masker: Masker) -> TaskResult:
+    if run is None or run.status not in set(TaskStatus):
+        return TaskResult(*node_task, TaskStatus.MISSING)
+    if run.summary is None:
+        return TaskResult(*node_task, TaskStatus(run.status))
+    messages = [(line.source, line.message) for line in run.summary.messages]
+    # A noop run reports a task as ready even if resources failed.
+    status = TaskStatus.ERROR if run.summary.failed else TaskStatus(run.status)
+    return TaskResult(*node_task, status, run.summary.out_of_sync, tuple(extract_changes(messages, masker)))
+
+
+def mask_message(message: str, masker: Masker) -> str:
+    """Return an error message from Nailgun, which may quote deployment data, with each secret word masked."""
+    words = (str(masker.mask((), word)) for word in message.split())
+    return str(masker.mask((), " ".join(words)))
+
+
+@dataclass(frozen=True)
+class RolloutReport:
+    """The outcome of ``deploy``.
+
+    Attributes:
+        plan: The last plan that was offered for confirmation, or the one without batches.
+        syncs: The reports of its syncs, in order.
+        errors: What stopped it.
+        deployed_ids: The nodes that now have all their changes, and on which no service has stopped.
+        undeployed: The keys that are not deployed on the nodes whose batch began, by node ID, with secrets masked.
+        notes: What was done to the nodes' services, and what could not be checked.
+        has_unchecked: Some of the notes are of the second kind.
+        is_declined: The plan was not confirmed.
+        checked: The checks that the nodes have passed.
+        not_checked: What is beyond those checks.
+        way_back: How to revert it, if it has stopped halfway.
+        rolled_back_ids: The nodes of a failed direct batch that have their old lines, and are healthy again (U38).
+    """
+
+    plan: RolloutPlan
+    syncs: tuple[Report, ...] = ()
+    transactions: tuple[TransactionResult, ...] = ()
+    errors: tuple[ConfigDBSyncError, ...] = ()
+    deployed_ids: tuple[str, ...] = ()
+    undeployed: Mapping[str, tuple[KeyPath, ...]] = field(default_factory=dict)
+    notes: tuple[str, ...] = ()
+    has_unchecked: bool = False
+    is_declined: bool = False
+    checked: tuple[str, ...] = ()
+    not_checked: tuple[str, ...] = ()
+    way_back: str | None = None
+    rolled_back_ids: tuple[str, ...] = ()
+
+    @property
+    def problems(self) -> tuple[ConfigDBSyncError, ...]:
+        """The distinct failures of the syncs, and then the ``errors``."""
+        return (*{str(problem): problem for sync in self.syncs for problem in sync.failures}.values(), *self.errors)
+
+    @property
+    def unstarted_ids(self) -> list[str]:
+        """The planned nodes whose batch has not begun."""
+        started_ids = {*self.deployed_ids, *self.undeployed, *self.rolled_back_ids}
+        return [] if self.plan.is_noop else [node_id for node_id in self.plan.keys if node_id not in started_ids]
+
+    @property
+    def exit_code(self) -> ExitCode:
+        """``OK`` only if everything that was asked for has been done."""
+        failure_codes = [*(sync.outcome for sync in self.syncs if sync.failures), *map(get_exit_code, self.errors)]
+        if failure_codes:
+            return failure_codes[0]
+        return ExitCode.PARTIAL if self.is_declined or self.undeployed or self.plan.left_out else ExitCode.OK

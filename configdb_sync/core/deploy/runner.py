@@ -1,0 +1,259 @@
+"""The flow of a rollout: resume, plan, confirm, and then sync, run and check each batch (U34, U37, U38).
+
+A batch is either a transaction in Fuel (``task_batches``), or only writes service options (``direct_batches``).
+
+Only the open batch is recorded. What remains to be done after an interruption follows from a new plan.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import replace
+
+from configdb_sync.basics.common.names import format_names, natural_sort_key
+from configdb_sync.basics.common.wording import format_node_ids, group_by_line
+from configdb_sync.basics.hiera.keys import format_key
+from configdb_sync.core.deploy.clusters import CLUSTERS, CONTROL_PLANE
+from configdb_sync.core.deploy.direct_batches import finish_direct, restore_leftovers, resume_direct
+from configdb_sync.core.deploy.inspection import (
+    take_baseline,
+)
+from configdb_sync.core.deploy.journal import OpenBatch
+from configdb_sync.core.deploy.plan import Batch, RolloutPlan
+from configdb_sync.core.deploy.probe import MISSING_PROBE_HINT, PROBE_ITEM, describe_missing_probe
+from configdb_sync.core.deploy.report import (
+    RETRY_HINT,
+    DegradedClusterError,
+    RolloutFailedError,
+    RolloutReport,
+)
+from configdb_sync.core.deploy.rollout import Rollout
+from configdb_sync.core.deploy.task_batches import finish_transaction
+from configdb_sync.core.deploy.way_back import describe_way_back
+from configdb_sync.core.overrides.rules import Change
+from configdb_sync.core.overrides.states import OriginalLines
+from configdb_sync.errors import ConfigDBSyncError, PlanChangedError, RunOutcomeUnknownError, UnsafeError
+
+
+def run_rollout(rollout: Rollout) -> RolloutReport:
+    """Deploy until the first failure. An error is raised if nothing has been done yet, and reported otherwise."""
+    try:
+        _deploy(rollout)
+    except ConfigDBSyncError as error:
+        if not rollout.has_started:
+            raise
+        rollout.add_errors(error.detach())
+    unchecked = [*rollout.health.unchecked, *rollout.services.unchecked]
+    return replace(
+        rollout.report,
+        notes=tuple(group_by_line(dict.fromkeys([*rollout.services.notes, *unchecked]))),
+        has_unchecked=bool(unchecked),
+        checked=tuple(
+            group_by_line(sorted(set(rollout.health.checked), key=lambda pair: (pair[1], natural_sort_key(pair[0]))))
+        ),
+        not_checked=tuple(_list_blind_spots(rollout)),
+        way_back=_describe_way_back(rollout) if rollout.report.problems or rollout.report.undeployed else None,
+    )
+
+
+def _deploy(rollout: Rollout) -> None:
+    """Plan, refuse what is unsafe, and ask. Only then does the first sync change a node."""
+    _finish_earlier_rollout(rollout)
+    plan = rollout.target.plan()
+    rollout.report = replace(rollout.report, plan=plan)
+    if rollout.report.errors or not (plan.batches or plan.pending_ids):
+        return
+    rollout.transactions.list_plugin_tasks()  # It raises if the plugin is not enabled.
+    rollout.transactions.check_idle(runs_tasks=plan.runs_tasks)
+    _check_safe(rollout, plan, plan.batches)
+    rollout.services.check_lists(plan.listed_options)
+    if not _ask(rollout, plan):
+        return
+    # The later batches are synced in their turn, so that a failure leaves their files as they are.
+    first_ids = {*(plan.batches[0].keys if plan.batches else ()), *(plan.pending_ids - plan.keys.keys())}
+    unsynced_ids = rollout.sync_nodes(sorted(first_ids, key=natural_sort_key))
+    # The sync may have found changes that ConfigDB did not know of, such as a file that Fuel has rewritten.
+    plan = rollout.target.plan()
+    if plan.exceeds(rollout.report.plan) and not _ask(rollout, plan):
+        return
+    left_out = {node_id: "the node could not be synced" for node_id in unsynced_ids if node_id not in plan.keys}
+    rollout.report = replace(rollout.report, plan=replace(plan, left_out={**plan.left_out, **left_out}))
+    _run_batches(rollout, first_ids, unsynced_ids)
+
+
+def _finish_earlier_rollout(rollout: Rollout) -> None:
+    """Finish an interrupted batch, and forget the outages that have ended, so that the plan starts from the truth."""
+    entry = rollout.transactions.journal.load()
+    if entry.open_batch is not None:
+        _finish(rollout, entry.open_batch, is_resumed=True)
+    if entry.stopped_services:
+        is_online = {node_id: node.is_online for node_id, node in rollout.transactions.find_conditions().items()}
+        rollout.health.recheck_outages(rollout.transactions.journal, is_online)
+        rollout.target.refresh()
+
+
+def _run_batches(rollout: Rollout, first_ids: set[str], unsynced_ids: Collection[str]) -> None:
+    """Run the confirmed batches until one fails. The first sync covered ``first_ids``, except ``unsynced_ids``."""
+    plan = rollout.report.plan
+    for number, batch in enumerate(plan.batches, start=1):
+        _check_safe(rollout, plan, [batch])
+        rollout.listener.on_batch_start(batch, number, len(plan.batches))
+        if number > 1 or not first_ids.issuperset(batch.keys):
+            unsynced_ids = rollout.sync_nodes(batch.node_ids)
+        if failed_ids := [node_id for node_id in unsynced_ids if node_id in batch.keys]:
+            raise RolloutFailedError(
+                f"{format_node_ids(failed_ids)} could not be synced, so the batch was not started",
+                hint="see `configdb-sync plan` for the cause, or leave the nodes out with `node`",
+            )
+        _finish(rollout, _start(rollout, batch, noop=plan.is_noop), is_resumed=False)
+        # A value that a member's daemon has not read is untested. On the others, it would wait for their restart.
+        if rollout.report.errors or rollout.report.undeployed.keys() & batch.keys.keys() & plan.members.keys():
+            return
+
+
+def _check_safe(rollout: Rollout, plan: RolloutPlan, batches: Sequence[Batch]) -> None:
+    """Raise ``UnsafeError`` if these batches put more than one member of a cluster at risk without consent."""
+    if plan.errors:
+        raise UnsafeError(plan.errors[0])
+    down = rollout.transactions.journal.load().stopped_services
+    probed_ids = [node_id for batch in batches for node_id in batch.node_ids if PROBE_ITEM in down.get(node_id, ())]
+    if probed_ids and not plan.is_noop and rollout.is_probe_missing:
+        raise UnsafeError(describe_missing_probe(probed_ids), hint=MISSING_PROBE_HINT)
+    for batch in batches:
+        if batch.is_direct:
+            rollout.services.check_restartable(batch)
+    has_member = any(node_id in plan.members for batch in batches for node_id in batch.keys)
+    if has_member and not plan.is_noop and not rollout.allow_degraded:
+        _check_not_suspect(rollout, batches[0])
+        rollout.health.check_peers(batches, plan.members, rollout.transactions.find_conditions())
+
+
+def _check_not_suspect(rollout: Rollout, batch: Batch) -> None:
+    """Raise ``DegradedClusterError`` if a node would get the very change that has harmed it from another node."""
+    suspects = rollout.transactions.journal.load().suspects
+    for node_id, keys in batch.keys.items():
+        if names := [format_key(key.key) for key in keys if (key.path, key.digest) in suspects.get(node_id, ())]:
+            raise DegradedClusterError(
+                f"a service went down on node {node_id} when another member got the change of"
+                f" {format_names(names)}, so the same change would be no repair",
+                hint="correct the override, or start the service. If the change was not the cause, or all members"
+                " need it, give `allow_degraded`",
+            )
+
+
+def _ask(rollout: Rollout, plan: RolloutPlan) -> bool:
+    is_confirmed = rollout.confirm(plan)
+    rollout.report = replace(rollout.report, plan=plan, is_declined=not is_confirmed)
+    return is_confirmed
+
+
+def _start(rollout: Rollout, batch: Batch, *, noop: bool) -> OpenBatch:
+    """Record a synced batch in the journal and, unless it is direct, have Nailgun start its tasks."""
+    rollout.check_lock()
+    rollout.transactions.check_idle(runs_tasks=not batch.is_direct)
+    rollout.target.refresh()  # If the sync could not reach Nailgun, the transaction would not count as later than it.
+    _check_unchanged(rollout, batch)
+    if noop:
+        return rollout.transactions.start(batch, {}, rollout.masker, noop=True)
+    expected = take_baseline(rollout, batch)
+    restore_leftovers(rollout, batch)
+    if batch.is_direct:
+        # A resumed batch must not take its own lines for the old ones, so they are kept before it is opened.
+        rollout.services.save_options(batch)
+        request = OpenBatch(batch, expected, is_noop=False, previous_id=rollout.transactions.find_last_id())
+        rollout.tracker.record_lines(batch, OriginalLines.PRESERVED)
+        rollout.transactions.save(request)
+        return request
+    if any(key.dropped_options for keys in batch.keys.values() for key in keys):
+        rollout.set_outcome(batch, batch.keys)
+        rollout.services.remove_options(batch)
+    try:
+        return rollout.transactions.start(batch, expected, rollout.masker, noop=False)
+    except RunOutcomeUnknownError:
+        rollout.set_outcome(batch, batch.keys)
+        raise
+
+
+def _check_unchanged(rollout: Rollout, batch: Batch) -> None:
+    """Raise unless a batch is as it was confirmed. The plugin's stages would sync, and so deploy, any new rule."""
+    nodes = rollout.target.find_changes(batch.node_ids)
+    for node_id in batch.node_ids:
+        changes = nodes.get(node_id)
+        if changes is None or changes.condition.obstacle:
+            reason = changes.condition.obstacle if changes else "the node has left the environment"
+            raise RolloutFailedError(str(reason), node=node_id, hint=RETRY_HINT)
+        is_confirmed = {key.effect for key in changes.keys} <= {key.effect for key in batch.keys[node_id]}
+        needs_all_tasks = changes.condition.has_failed and (batch.is_quick or batch.is_direct)
+        if not is_confirmed or needs_all_tasks or (batch.is_direct and changes.direct_obstacle):
+            raise PlanChangedError(
+                f"the overrides or the status of node {node_id} have changed since the plan was confirmed",
+                hint=RETRY_HINT,
+            )
+
+
+def _finish(rollout: Rollout, request: OpenBatch, *, is_resumed: bool) -> None:
+    """Bring an open batch to its end. Each step can be repeated, so the next call starts over if one raises."""
+    rollout.begun_keys |= request.batch.keys
+    if not request.is_noop:
+        rollout.set_outcome(request.batch, request.batch.keys)
+    if not request.batch.is_direct:
+        finish_transaction(rollout, request, is_resumed=is_resumed)
+    elif is_resumed:
+        resume_direct(rollout, request)
+    else:
+        finish_direct(rollout, request)
+
+
+def _list_blind_spots(rollout: Rollout) -> Iterator[str]:
+    """Yield what may be broken on the deployed nodes although they have passed."""
+    report = rollout.report
+    roles = {role for node_id in report.deployed_ids for role in report.plan.members.get(node_id, ())}
+    if storage_roles := sorted(roles.difference(CONTROL_PLANE.roles)):
+        yield f"whether the replicas of {format_names(storage_roles)} have caught up"
+    if report.deployed_ids and rollout.probe is None:
+        yield "whether real requests succeed; --check runs your own probe"
+
+
+def _describe_way_back(rollout: Rollout) -> str:
+    """Return how to revert the values that have begun to be deployed, also where they are still waiting."""
+    planned_keys = rollout.report.plan.keys
+    begun_effects = {key.effect for keys in (rollout.begun_keys or planned_keys).values() for key in keys}
+    suspect_keys = [
+        (node_id, key.path)
+        for node_id, keys in (planned_keys | rollout.begun_keys).items()
+        for key in keys
+        if key.effect in begun_effects
+    ]
+    causes: list[Change] = []
+    down: Mapping[str, frozenset[str]] = {}
+    # The state or ConfigDB may be what has failed. The advice is then less specific.
+    with suppress(ConfigDBSyncError):
+        down = rollout.transactions.journal.load().stopped_services
+        causes = rollout.target.find_causes(suspect_keys)
+    report = rollout.report
+    is_rolled_back = bool(report.rolled_back_ids) and not (down or report.undeployed or report.deployed_ids)
+    return describe_way_back(causes, list(_iter_way_back_arguments(rollout, down)), is_rolled_back=is_rolled_back)
+
+
+def _iter_way_back_arguments(rollout: Rollout, down: Mapping[str, frozenset[str]]) -> Iterator[str]:
+    """Yield the arguments with which ``deploy`` is not refused, and cannot reach a node that is still untouched."""
+    plan = rollout.report.plan
+    if node_ids := sorted({*rollout.begun_keys, *down}, key=natural_sort_key):
+        yield from ("--node", ",".join(node_ids))
+    joint_clusters = {
+        next(cluster.name for cluster in CLUSTERS if plan.members[node_id].intersection(cluster.roles))
+        for node_id in plan.together_reasons
+    }
+    if joint_clusters:
+        yield from ("--together", ",".join(sorted(joint_clusters)))
+    # The operator's command may keep failing until the last node has gone back.
+    if allowed_stops := {
+        *rollout.health.allowed_stops,
+        *(PROBE_ITEM for items in down.values() if PROBE_ITEM in items),
+    }:
+        yield from ("--allow-stop", ",".join(sorted(allowed_stops)))
+    if rollout.allow_degraded or any(isinstance(error, DegradedClusterError) for error in rollout.report.errors):
+        yield "--allow-degraded"
+    if rollout.services.may_restart_agents:
+        yield "--allow-agent-restart"

@@ -1,0 +1,80 @@
+"""Finish a batch that Fuel deploys, completely or with some of its tasks (U34)."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from configdb_sync.basics.common.wording import format_node_ids
+from configdb_sync.core.deploy.inspection import (
+    activate_options,
+    close_batch,
+    inspect_batch,
+    report_outcome,
+)
+from configdb_sync.core.deploy.journal import OpenBatch
+from configdb_sync.core.deploy.plan import Batch
+from configdb_sync.core.deploy.report import (
+    RETRY_HINT,
+    RolloutFailedError,
+    TransactionResult,
+)
+from configdb_sync.core.deploy.rollout import Rollout
+
+
+def finish_transaction(rollout: Rollout, request: OpenBatch, *, is_resumed: bool) -> None:
+    """Follow a transaction, and look at its result."""
+
+    def report_progress(result: TransactionResult) -> None:
+        rollout.has_started = True
+        rollout.listener.on_progress(replace(result, is_resumed=is_resumed))
+
+    result = rollout.transactions.follow(request, rollout.masker, report_progress)
+    if result is not None:
+        transactions = (*rollout.report.transactions, replace(result, is_resumed=is_resumed))
+        rollout.report = replace(rollout.report, transactions=transactions)
+    conditions = rollout.transactions.find_conditions()
+    # One that was found without its ID may be someone else's, so it proves nothing, and the batch is repeated.
+    if result is not None and request.id is not None:
+        offline_ids = [node_id for node_id, condition in conditions.items() if not condition.is_online]
+        rollout.add_errors(*result.find_failures(offline_ids))
+        if request.is_noop and not result.is_noop:
+            rollout.add_errors(
+                RolloutFailedError(
+                    f"Nailgun ignored `noop`, and really ran the tasks of transaction {result.id}",
+                    hint="check the services on these nodes, and use `dry_run` with this release",
+                )
+            )
+    elif not is_resumed:
+        rollout.add_errors(RolloutFailedError(f"transaction {request.id} was deleted", hint=RETRY_HINT))
+    if request.is_noop and (result is None or result.is_noop):
+        rollout.transactions.save(None)
+        return
+
+    has_succeeded = bool(result and request.id and not rollout.report.errors)
+    remaining = request.select(conditions)
+    rollout.services.restore_quorum_policy(remaining.services)
+    unsynced_ids = _sync_after_tasks(rollout, remaining.batch)
+    unread = activate_options(rollout, remaining) if has_succeeded else None
+    verdict = inspect_batch(rollout, remaining, unread, unsynced_ids)
+    if result is not None:
+        history_id = rollout.transactions.find_history_id(result.id)
+        rollout.tracker.record_batch(remaining.batch, history_id, verdict.healthy_ids, verdict.unread)
+    close_batch(rollout, request.batch, verdict.down)
+    report_outcome(rollout, request.batch, verdict.healthy_ids, verdict.unread)
+
+
+def _sync_after_tasks(rollout: Rollout, batch: Batch) -> list[str]:
+    """Sync a batch, and return the nodes on which that failed.
+
+    After a failed task, Fuel's own files may be in place. And a plugin's task may rewrite a file at any time.
+    """
+    unsynced_ids = rollout.sync_nodes(batch.node_ids) if batch.keys else []
+    if unsynced_ids:
+        rollout.add_errors(
+            RolloutFailedError(
+                f"{format_node_ids(unsynced_ids)} could not be synced after the tasks, so it is unknown which"
+                " values they read",
+                hint=f"see `configdb-sync plan` for the cause, then {RETRY_HINT}",
+            )
+        )
+    return unsynced_ids

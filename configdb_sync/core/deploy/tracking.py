@@ -1,0 +1,183 @@
+"""Decide whether an overridden key is deployed on a node (U34). This module does no I/O.
+
+A key is deployed once a complete deployment of the node, or a successful ``deploy``, has followed its sync. The order
+comes from Nailgun's transaction IDs, never from a clock. ``tracker`` does the I/O.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Sequence
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from configdb_sync.basics.common.names import CONFIGURATION_KEY
+from configdb_sync.basics.hiera.layers import BASE_SOURCES
+from configdb_sync.core.deploy.plan import ChangedKey
+from configdb_sync.core.overrides.states import NOT_WRITTEN, DeploymentState, KeyDeployment, OriginalLines
+from configdb_sync.core.sync.observations import KeyObservation, NodeObservation
+from configdb_sync.core.sync.run_options import Stage
+
+NodeKeys = tuple[KeyDeployment, ...]
+"""The tracked keys of one node."""
+
+
+class NodeHistory(NamedTuple):
+    """What Nailgun has done on one node, as transaction IDs. 0 means that there is no such transaction.
+
+    Attributes:
+        next_id: No transaction has this ID yet, or a higher one.
+        unsettled_id: The first that is running, or whose result ``deploy`` has yet to check. Else ``next_id``.
+        completed_id: The last one that deployed the node completely, apart from those of ``deploy``.
+        running_id: One that is deploying the node completely now.
+        batch_id: The transaction of ``deploy`` that is running on the node now.
+    """
+
+    next_id: int
+    unsettled_id: int
+    completed_id: int = 0
+    running_id: int = 0
+    batch_id: int = 0
+
+
+def add_sync(keys: NodeKeys, observation: NodeObservation, stage: Stage | None, since: int | None) -> NodeKeys:
+    """Return a node's keys after a sync. ``since`` is the first transaction that can deploy what it wrote, if known."""
+    old_keys = {entry.key: entry for entry in keys}
+    new_keys = []
+    for observed in observation.keys:
+        old = old_keys.get(observed.key)
+        if old is not None and _was_removed_by_task(old, observed):
+            old = replace(old, digest=observed.digest)
+        if old is None or old.digest != observed.digest or observation.is_new or _was_lost(observed, stage):
+            entry = reset_key(_build_entry(old, observed, is_new_node=observation.is_new), since)
+            new_keys.append(entry if stage else _follow_original_lines(old, entry, observed))
+        elif stage is Stage.PRE and since is not None and old.state.is_outstanding:
+            # The stage has seen the override in place, so the transaction that runs the stage can deploy it.
+            new_keys.append(reset_key(old, min(since, old.since or since)))
+        else:
+            new_keys.append(old)
+    return tuple(new_keys)
+
+
+def _build_entry(old: KeyDeployment | None, observed: KeyObservation, *, is_new_node: bool) -> KeyDeployment:
+    """Return the entry for a key that has changed in the files. ``old`` is its previous one, if any."""
+    former_options, is_initial = observed.former_options, is_new_node
+    if old is not None:
+        # An option stays in the service's file until a rollout removes it, however often the key changes before.
+        former_options |= old.options | old.dropped_options
+        # Fuel rewrites files throughout a first deployment, so the same override may be written several times.
+        is_initial |= old.is_initial and old.digest in {observed.digest, NOT_WRITTEN}
+    return KeyDeployment(
+        observed.key,
+        observed.digest,
+        observed.is_removed,
+        options=observed.options,
+        dropped_options=former_options - observed.options,
+        is_initial=is_initial and bool(observed.options),
+    )
+
+
+def _follow_original_lines(old: KeyDeployment | None, entry: KeyDeployment, observed: KeyObservation) -> KeyDeployment:
+    """Return a key that a sync outside a deployment has changed, with its ``original_lines``."""
+    if old is None and entry.options and observed.changed_sources and not entry.is_removed:
+        return replace(entry, original_lines=OriginalLines.PRESERVED)
+    if old is not None and old.original_lines and old.digest != entry.digest:
+        # Fuel may have written the previous value, so the transactions since its sync must still be examined.
+        return replace(entry, original_lines=old.original_lines, since=old.since)
+    return entry
+
+
+def _was_removed_by_task(old: KeyDeployment, observed: KeyObservation) -> bool:
+    """Return whether an ended override that a sync had to leave in a file is gone now, without another write (F8).
+
+    The file's own task has replaced it, so the deployment in which that task ran counts.
+    """
+    return old.is_removed and old.digest == NOT_WRITTEN and observed.is_removed and not observed.changed_sources
+
+
+def _was_lost(observed: KeyObservation, stage: Stage | None) -> bool:
+    """Return whether tasks may have read the files while they lacked the override.
+
+    Every deployment rewrites the base files just before the stage ``pre``, and the others just before ``main``.
+    """
+    if stage is Stage.MAIN:
+        return not observed.changed_sources.isdisjoint(BASE_SOURCES)
+    return stage is not Stage.PRE and bool(observed.changed_sources)
+
+
+def reset_key(entry: KeyDeployment, since: int | None) -> KeyDeployment:
+    """Return a key as undeployed, until the transaction ``since`` or a later one deploys it."""
+    return replace(entry, state=DeploymentState.UNKNOWN if since is None else DeploymentState.WAITING, since=since)
+
+
+def apply_history(keys: NodeKeys, history: NodeHistory) -> NodeKeys:
+    """Return a node's keys after the transactions since their syncs."""
+    return _drop_finished_removals(_apply_history_to_key(entry, history) for entry in keys)
+
+
+def _apply_history_to_key(entry: KeyDeployment, history: NodeHistory) -> KeyDeployment:
+    # Any transaction may have written the override to a service's file, even one that has failed.
+    if entry.since != history.next_id:
+        entry = replace(entry, original_lines=None)
+    # A restored master has lost transactions, and uses their IDs again.
+    since = min(entry.since or history.next_id, history.next_id)
+    # Fuel writes a new service option after it has started the service, and never removes one.
+    can_fuel_deploy = entry.digest != NOT_WRITTEN and entry.key[0] != CONFIGURATION_KEY
+    if entry.is_withdrawn or (can_fuel_deploy and history.completed_id >= since):
+        state = DeploymentState.DEPLOYED
+    elif not entry.state.is_outstanding:
+        state = entry.state
+    elif history.batch_id >= since or (can_fuel_deploy and history.running_id >= since):
+        state = DeploymentState.RUNNING
+    else:
+        state = DeploymentState.WAITING
+    return replace(entry, state=state, since=max(since, history.unsettled_id))
+
+
+def apply_batch(
+    keys: NodeKeys, transaction_id: int, changes: Collection[ChangedKey], unread: Collection[str], *, is_quick: bool
+) -> NodeKeys:
+    """Return a node's keys after a transaction of ``deploy``, which has succeeded for ``changes``.
+
+    It never counts for the other keys, because ``deploy`` has not checked them. ``unread`` are the resource types whose
+    options a service has yet to read.
+    """
+    changes_by_key = {(change.path, change.digest): change for change in changes}
+    new_keys = []
+    for entry in keys:
+        if entry.since is None or entry.since > transaction_id:
+            new_keys.append(entry)
+            continue
+        change = changes_by_key.get((entry.key, entry.digest))
+        new_entry = replace(entry, since=transaction_id + 1, original_lines=None)
+        if change is not None and not change.option_types.isdisjoint(unread):
+            # Removing the options again would change the file again, so the service could never catch up.
+            new_entry = replace(new_entry, options=entry.options | entry.dropped_options, dropped_options=frozenset())
+        elif change is not None:
+            state = DeploymentState.QUICK if is_quick else DeploymentState.DEPLOYED
+            new_entry = replace(new_entry, state=state, dropped_options=frozenset())
+        elif changes and not is_quick and entry.state is DeploymentState.QUICK:
+            new_entry = replace(new_entry, state=DeploymentState.DEPLOYED)
+        new_keys.append(new_entry)
+    return _drop_finished_removals(new_keys)
+
+
+def apply_options(keys: NodeKeys, changes: Collection[ChangedKey], unread: Collection[str]) -> NodeKeys:
+    """Return a node's keys once its services have read the options of ``changes``, apart from the ``unread`` types."""
+    deployed = {(change.path, change.digest) for change in changes if change.option_types.isdisjoint(unread)}
+    return tuple(
+        replace(entry, state=DeploymentState.DEPLOYED, dropped_options=frozenset())
+        if (entry.key, entry.digest) in deployed
+        else entry
+        for entry in keys
+    )
+
+
+def discard_after_restore(keys: NodeKeys, deployment_ids: Sequence[int], next_id: int) -> NodeKeys:
+    """Return keys from a backup. If Fuel has run tasks since, it is unknown which overrides the files had then."""
+    last_id = max(deployment_ids, default=0)
+    return tuple(reset_key(entry, next_id) if (entry.since or next_id) <= last_id else entry for entry in keys)
+
+
+def _drop_finished_removals(keys: Iterable[KeyDeployment]) -> NodeKeys:
+    return tuple(entry for entry in keys if entry.state.is_outstanding or not entry.is_removed)

@@ -1,0 +1,212 @@
+"""Start and follow Nailgun's transactions, and check that it is safe to start one (U34).
+
+A request is recorded before it is sent. However the process ends, the next call finds the transaction and follows it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, replace
+
+from configdb_sync.basics.common import failpoints
+from configdb_sync.basics.common.clock import Clock
+from configdb_sync.basics.common.masking import Masker
+from configdb_sync.basics.common.names import format_names
+from configdb_sync.core.deploy.journal import OpenBatch, RolloutJournal
+from configdb_sync.core.deploy.plan import Batch, NodeCondition
+from configdb_sync.core.deploy.quick import PLUGIN_TASKS
+from configdb_sync.core.deploy.report import (
+    RETRY_HINT,
+    RolloutFailedError,
+    TransactionResult,
+    build_task_results,
+    mask_message,
+)
+from configdb_sync.core.deploy.tracker import get_next_id
+from configdb_sync.core.sync.run_options import STAGE_TASKS
+from configdb_sync.errors import (
+    AccessError,
+    BusyError,
+    RunOutcomeUnknownError,
+    RunRefusedError,
+    SettingsError,
+    UnsafeError,
+)
+from configdb_sync.fuel.nailgun.client import NailgunClient
+from configdb_sync.fuel.nailgun.model import MASTER_UID, NailgunNode
+from configdb_sync.fuel.nailgun.roster import FAILED_STATUSES, READY, get_skip_reason
+from configdb_sync.fuel.nailgun.transactions import PARENT_NAME, TaskStatus, Transaction, was_stopped
+
+PENDING_SECONDS = 900.0
+"""How long a transaction may wait for its start. Nailgun needs some minutes to prepare one for a large cloud."""
+
+_POLL_SECONDS = 2.0
+
+
+class UndeployedChangesError(UnsafeError):
+    """Changes were saved in Fuel but not deployed. After a forced task, Fuel would skip them."""
+
+
+@dataclass(frozen=True)
+class FuelTransactions:
+    """The transactions of one environment. Every method may raise ``NailgunError`` and ``AccessError``."""
+
+    nailgun: NailgunClient
+    environment_id: int
+    journal: RolloutJournal
+    clock: Clock
+
+    def check_idle(self, *, runs_tasks: bool) -> None:
+        """Raise ``BusyError`` during a transaction, and ``UndeployedChangesError`` if tasks must not be forced now."""
+        environment = f"environment {self.environment_id}"
+        if running := self.nailgun.list_running_transactions(self.environment_id):
+            raise BusyError(
+                f"transaction {running[0].id} ({running[0].name}) is running in {environment}",
+                hint="wait until it has ended; `fuel task` shows its progress",
+            )
+        if runs_tasks and (changes := self.nailgun.list_undeployed_changes(self.environment_id)):
+            names = [
+                change.name if change.node is None else f"{change.name} of node {change.node}" for change in changes
+            ]
+            raise UndeployedChangesError(
+                f"{environment} has changes that were saved in Fuel but not deployed: {format_names(names)};"
+                " after a forced task, Fuel would skip them",
+                # Discarding saves the old values as one more change, and disables the UI's button.
+                hint=f"press Deploy Changes first; if Fuel shows none, run `fuel2 env deploy {self.environment_id}`",
+            )
+
+    def list_plugin_tasks(self) -> frozenset[str]:
+        """Return the plugin's tasks in the environment. Raises ``SettingsError`` if its stages are not among them."""
+        task_ids = PLUGIN_TASKS.intersection(task.id for task in self.nailgun.get_deployment_tasks(self.environment_id))
+        if not task_ids.issuperset(STAGE_TASKS.values()):
+            raise SettingsError(
+                f"the plugin is not enabled in environment {self.environment_id}, so Fuel would overwrite the overrides"
+                " before its tasks read them",
+                hint="enable ConfigDB synchronization in the environment's settings, and press Deploy Changes",
+            )
+        return task_ids
+
+    def list_warnings(self, *, runs_tasks: bool) -> list[str]:
+        """Return what would delay or prevent a rollout now."""
+        if self.journal.load().open_batch is not None:
+            return ["an earlier rollout was interrupted; its batch will be finished first"]
+        try:
+            self.list_plugin_tasks()
+            self.check_idle(runs_tasks=runs_tasks)
+        except (BusyError, SettingsError, UnsafeError) as error:
+            return [f"nothing can be deployed now: {error}"]
+        return []
+
+    def find_conditions(self) -> dict[str, NodeCondition]:
+        """Return the condition of each node of the environment, by ID."""
+        entry = self.journal.load()
+        open_ids = entry.open_transaction.batch.keys if entry.open_transaction else {}
+        return {
+            node.uid: NodeCondition(
+                _get_obstacle(node, is_ours=node.uid in open_ids),
+                has_failed=node.status in FAILED_STATUSES or node.uid in entry.stopped_services,
+                is_online=node.online,
+                down=entry.stopped_services.get(node.uid, frozenset()),
+            )
+            for node in self.nailgun.list_nodes(self.environment_id)
+        }
+
+    def find_last_id(self) -> int:
+        """Return the ID of the newest transaction, or 0."""
+        return get_next_id(self.nailgun.list_transactions(self.environment_id)) - 1
+
+    def has_deployed_since(self, request: OpenBatch) -> bool:
+        """Return whether Fuel has run a task on one of a direct batch's nodes since that batch began."""
+        return any(
+            run.status != TaskStatus.SKIPPED
+            for transaction in self.nailgun.list_transactions(self.environment_id)
+            if transaction.id > request.previous_id and transaction.is_real_deployment
+            for run in self.nailgun.get_task_runs(transaction, request.batch.node_ids)
+        )
+
+    def start(self, batch: Batch, services: Mapping[str, frozenset[str]], masker: Masker, *, noop: bool) -> OpenBatch:
+        """Have Nailgun deploy a batch. Raises ``RunRefusedError`` and ``RunOutcomeUnknownError``."""
+        tasks = None if batch.tasks is None else self.list_plugin_tasks().union(*batch.tasks.values())
+        request = OpenBatch(batch, services, noop, self.find_last_id())
+        self.save(request)
+        failpoints.hit("transaction-recorded")
+        try:
+            transaction = self.nailgun.run_tasks(self.environment_id, batch.node_ids, tasks, noop=noop)
+        except (RunRefusedError, AccessError) as error:
+            self.save(None)
+            raise replace(error, message=mask_message(error.message, masker)) from None
+        except RunOutcomeUnknownError as error:
+            raise replace(error, hint=f"{RETRY_HINT}; it follows the transaction if there is one") from None
+        failpoints.hit("transaction-requested")
+        started = replace(request, id=transaction.id)
+        self.save(started)
+        failpoints.hit("transaction-started")
+        return started
+
+    def follow(
+        self, request: OpenBatch, masker: Masker, on_progress: Callable[[TransactionResult], None]
+    ) -> TransactionResult | None:
+        """Wait for a transaction to end, and return its result, or None if Nailgun has no such transaction.
+
+        Raises ``RolloutFailedError`` if it does not start in time. It then stays open, because it still might.
+        """
+        deadline, has_started = self.clock.monotonic() + PENDING_SECONDS, False
+        while (transaction := self._find_transaction(request)) and transaction.is_running:
+            on_progress(TransactionResult(transaction.id, transaction.status, progress=transaction.progress))
+            if not has_started:
+                # From Fuel 9.1 on, the parent is "running" at once, and only its child waits.
+                owner = self.nailgun.find_history_owner(transaction)
+                has_started = owner is not None and owner.status != "pending"
+            if not has_started and self.clock.monotonic() > deadline:
+                raise RolloutFailedError(
+                    f"transaction {transaction.id} has not started after {PENDING_SECONDS / 60:.0f} minutes",
+                    hint="see /var/log/nailgun/app.log, and check that Astute is running; to give up, run"
+                    f" `fuel task --delete --force --task {transaction.id}`; then {RETRY_HINT}",
+                )
+            self.clock.sleep(_POLL_SECONDS)
+        if transaction is None:
+            return None
+        batch = request.batch
+        runs = self.nailgun.get_task_runs(transaction, [*batch.node_ids, MASTER_UID], include_summary=request.is_noop)
+        tasks = build_task_results(batch, runs, masker, is_noop=transaction.is_dry_run)
+        message = mask_message(transaction.message, masker) if transaction.status == "error" else ""
+        all_transactions = self.nailgun.list_transactions(self.environment_id)
+        result = TransactionResult(
+            transaction.id,
+            transaction.status,
+            tasks,
+            message,
+            is_noop=transaction.is_dry_run,
+            progress=100,
+            is_quick=batch.is_quick,
+            is_stopped=was_stopped(self.find_history_id(transaction.id), all_transactions),
+        )
+        on_progress(result)
+        failpoints.hit("transaction-ended")
+        return result
+
+    def _find_transaction(self, request: OpenBatch) -> Transaction | None:
+        """Return a request's transaction. If the response was lost, that can only be the next one."""
+        if request.id is not None:
+            return self.nailgun.get_transaction(request.id)
+        transactions = self.nailgun.list_transactions(self.environment_id)
+        candidate = next((other for other in transactions if other.id > request.previous_id), None)
+        return candidate if candidate and (candidate.has_history or candidate.name == PARENT_NAME) else None
+
+    def find_history_id(self, transaction_id: int) -> int:
+        """Return the ID of the child that has a transaction's history, or else its own."""
+        transaction = self.nailgun.get_transaction(transaction_id)
+        owner = transaction and self.nailgun.find_history_owner(transaction)
+        return owner.id if owner else transaction_id
+
+    def save(self, request: OpenBatch | None) -> None:
+        """Record the open batch, or that there is none."""
+        self.journal.save(replace(self.journal.load(), open_batch=request))
+
+
+def _get_obstacle(node: NailgunNode, *, is_ours: bool) -> str | None:
+    if reason := get_skip_reason(node):
+        return reason
+    if node.status == READY or node.status in FAILED_STATUSES or is_ours:
+        return None
+    return f"the node's status is {node.status}, so Fuel must finish deploying it first"

@@ -1,0 +1,95 @@
+"""The entries of the log: runs from the master's database, and changes from ConfigDB (U14, U17)."""
+
+from __future__ import annotations
+
+import heapq
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from datetime import datetime
+from typing import Any, TypeAlias
+
+from configdb_sync.basics.common.jsonvalues import ABSENT
+from configdb_sync.basics.common.masking import Masker
+from configdb_sync.core.history.undo import find_blocks_by_digest, group_blocks_by_document
+from configdb_sync.core.overrides.raw_documents import RawDocuments
+from configdb_sync.core.overrides.rules import BlockChange, Change, Rule
+from configdb_sync.core.sync import diff
+from configdb_sync.errors import ConfigDBSyncError
+from configdb_sync.infrastructure.store.runs import RunNode, StoredRun
+
+
+@dataclass(frozen=True)
+class ChangeEntry:
+    """A change of an environment. The values of its rules are masked."""
+
+    environment_id: int
+    change: Change
+
+    @classmethod
+    def from_change(cls, environment_id: int, change: Change, masker: Masker) -> ChangeEntry:
+        """Return the entry for a stored change."""
+
+        def mask(rules: Iterable[Rule]) -> tuple[Rule, ...]:
+            return tuple(rule.mask(masker) for rule in rules)
+
+        return cls(environment_id, replace(change, added=mask(change.added), removed=mask(change.removed)))
+
+
+Entry: TypeAlias = StoredRun | ChangeEntry
+
+
+@dataclass(frozen=True)
+class Log:
+    """Runs and changes, the newest first. ``errors`` explains why changes are missing, if any are."""
+
+    entries: Sequence[Entry]
+    errors: Sequence[ConfigDBSyncError] = ()
+
+
+@dataclass(frozen=True)
+class RunDetails:
+    """A run with what it did on each node.
+
+    Attributes:
+        report: Its report as ``json``, ``text`` and ``markdown``, or None if it has none.
+        errors: Errors from reading the changes. If there are any, this run may not be the newest entry.
+    """
+
+    run: StoredRun
+    nodes: Sequence[RunNode]
+    report: Mapping[str, Any] | None = field(repr=False)
+    errors: Sequence[ConfigDBSyncError] = ()
+
+
+@dataclass(frozen=True)
+class ChangeDetails(ChangeEntry):
+    """A change with the masked differences of each raw block, or None where its versions are no longer kept."""
+
+    differences: Mapping[BlockChange, Sequence[diff.LeafChange] | None]
+
+
+def get_entry_time(entry: Entry) -> datetime:
+    """Return when a run started or a change was made."""
+    return entry.started if isinstance(entry, StoredRun) else entry.change.time
+
+
+def merge_entries(*logs: Iterable[Entry]) -> list[Entry]:
+    """Merge logs that are ordered newest first. Each keeps its own order, even if a clock was wrong."""
+    return list(heapq.merge(*logs, key=get_entry_time, reverse=True))
+
+
+def read_change_details(documents: RawDocuments, change: Change, masker: Masker) -> ChangeDetails:
+    """Return a change with the differences that it made to raw documents. Raises ``ConfigDBError``."""
+    storage = documents.view.storage
+    differences: dict[BlockChange, Sequence[diff.LeafChange] | None] = dict.fromkeys(change.blocks)
+    readable_blocks = [block for block in change.blocks if block.data_source in storage.definitions]
+    for (address, kind), blocks in group_blocks_by_document(documents, readable_blocks).items():
+        old_values = find_blocks_by_digest(storage.client, address, kind, {block.key: block.before for block in blocks})
+        new_values = find_blocks_by_digest(storage.client, address, kind, {block.key: block.after for block in blocks})
+        for block in blocks:
+            key = block.key
+            if key in old_values and key in new_values:
+                old, new = ({} if values[key] is ABSENT else {key: values[key]} for values in (old_values, new_values))
+                differences[block] = diff.diff_documents(old, new, masker)
+    entry = ChangeEntry.from_change(storage.environment_id, change, masker)
+    return ChangeDetails(entry.environment_id, entry.change, differences)

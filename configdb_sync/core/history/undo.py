@@ -1,0 +1,177 @@
+"""Reverse one history entry, as a new entry (U17)."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import replace
+from functools import partial
+
+from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent
+from configdb_sync.configdb.client.changes import list_versions, read_document, read_version
+from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.configdb.client.model import DocumentAddress
+from configdb_sync.core.inventory.keys import replace_value
+from configdb_sync.core.overrides.editor import ChangeRequest
+from configdb_sync.core.overrides.expiry import format_time
+from configdb_sync.core.overrides.ledger import compute_digest
+from configdb_sync.core.overrides.raw_documents import RawDocuments, RawEdit, RawEditor, RawResult
+from configdb_sync.core.overrides.rules import BlockChange, Change, Rule, RuleSet
+from configdb_sync.errors import SettingsError
+
+_LIST_HINT = "`configdb-sync history list` shows the history"
+_ABSENT_DIGEST = compute_digest(ABSENT)
+
+
+class NoSuchEntryError(SettingsError):
+    """The history does not have the change or version, or no longer keeps it."""
+
+
+class UndoConflictError(SettingsError):
+    """A rule or key was changed again after the entry that is to be undone."""
+
+
+def find_change(rule_set: RuleSet, revision: int | None) -> Change:
+    """Return a change by its number, or the last one for None. Raises ``NoSuchEntryError``."""
+    for change in reversed(rule_set.history):
+        if revision in {None, change.revision}:
+            return change
+    if revision is None:
+        raise NoSuchEntryError("no change has been recorded", hint=_LIST_HINT)
+    problem = "is no longer kept" if 0 < revision <= rule_set.revision else "does not exist"
+    raise NoSuchEntryError(f"change {revision} {problem}", hint=_LIST_HINT)
+
+
+def undo_change(documents: RawEditor, revision: int | None, *, reason: str | None) -> RawResult:
+    """Reverse change number ``revision``, or the last change if ``revision`` is None.
+
+    Restored rules keep their reason, author and expiry. Raises ``NoSuchEntryError``, ``UndoConflictError`` and the
+    errors of ``RawEditor.write``.
+    """
+    editor = documents.editor
+    rule_set = editor.read_rules()
+    change = find_change(rule_set, revision)
+    request = ChangeRequest(f"undo {change.revision}", partial(_reverse_rules, change), reason)
+    if change.blocks:
+        edits = _build_undo_edits(documents, rule_set, change)
+        result = documents.write(edits, request)
+        if result.change is None:
+            raise _build_conflict_error(rule_set, change, change.blocks[0])
+    else:
+        result = RawResult(**vars(editor.change(request)))
+    notes = [
+        f"Warning: {rule} expired at {format_time(rule.expires_at)}, so restoring it has no effect."
+        for rule in change.removed
+        if rule.expires_at and rule.is_expired(editor.now)
+    ]
+    return replace(result, notes=(*result.notes, *notes))
+
+
+def group_blocks_by_document(
+    documents: RawDocuments, blocks: Iterable[BlockChange]
+) -> dict[tuple[DocumentAddress, str], list[BlockChange]]:
+    """Return changed blocks by the address and kind of their document."""
+    groups = defaultdict(list)
+    for block in blocks:
+        groups[documents.locate(block.levels, block.data_source), block.kind].append(block)
+    return groups
+
+
+def find_blocks_by_digest(
+    client: ConfigDBClient, address: DocumentAddress, kind: str, digests_by_key: dict[str, str]
+) -> dict[str, JsonOrAbsent]:
+    """Search a document's versions for the top-level values that have these digests, and return them by key.
+
+    A key is omitted if no remaining version has its value. On a server without versions, only the current one remains.
+    """
+    values_by_key: dict[str, JsonOrAbsent] = {
+        key: ABSENT for key, digest in digests_by_key.items() if digest == _ABSENT_DIGEST
+    }
+    versions = _iter_version_contents(client, address, kind)
+    while missing_keys := digests_by_key.keys() - values_by_key.keys():
+        document = next(versions, None)
+        if document is None:
+            break
+        values_by_key |= {
+            key: document[key]
+            for key in missing_keys
+            if compute_digest(document.get(key, ABSENT)) == digests_by_key[key]
+        }
+    return values_by_key
+
+
+def _restore_blocks(
+    changed_blocks: Sequence[BlockChange],
+    original_values: dict[str, JsonOrAbsent],
+    build_conflict_error: Callable[[BlockChange], UndoConflictError],
+    document: Json,
+) -> Json:
+    """Return a document with the original blocks instead of the changed ones.
+
+    A block that is already restored is no conflict, so that an interrupted undo can be repeated.
+    """
+    for block in changed_blocks:
+        if compute_digest(document.get(block.key, ABSENT)) not in {block.before, block.after}:
+            raise build_conflict_error(block)
+        document = replace_value(document, (block.key,), original_values[block.key])
+    return document
+
+
+def _iter_version_contents(client: ConfigDBClient, address: DocumentAddress, kind: str) -> Iterator[Document]:
+    if not client.keeps_versions:
+        yield read_document(client, address, kind)
+        return
+    for version in list_versions(client, address, kind):
+        yield read_version(client, address, kind, version.number)
+
+
+def _reverse_rules(change: Change, rule_set: RuleSet) -> list[Rule]:
+    """Return the current rules with ``change`` reversed. Raises ``UndoConflictError`` if its rules changed since."""
+    current_by_id = {rule.id: rule for rule in rule_set.rules}
+    added_by_id = {rule.id: rule for rule in change.added}
+    for rule in (*change.added, *change.removed):
+        if current_by_id.get(rule.id) != added_by_id.get(rule.id):
+            raise _build_conflict_error(rule_set, change, rule)
+    return [*(rule for rule in rule_set.rules if rule.id not in added_by_id), *change.removed]
+
+
+def _build_undo_edits(documents: RawDocuments, rule_set: RuleSet, change: Change) -> list[RawEdit]:
+    """Return the edits that restore the raw blocks that ``change`` replaced."""
+    edits = []
+    for (address, kind), blocks in group_blocks_by_document(documents, change.blocks).items():
+        original_values = find_blocks_by_digest(
+            documents.view.storage.client, address, kind, {block.key: block.before for block in blocks}
+        )
+        for block in blocks:
+            if block.key not in original_values:
+                raise NoSuchEntryError(
+                    f"change {change.revision} cannot be undone: the earlier value of {block} is no longer kept",
+                    hint="set the earlier value by hand; the embedded ConfigDB keeps only the newest versions of a"
+                    " document, and tuning-box keeps none",
+                )
+        update = partial(_restore_blocks, blocks, original_values, partial(_build_conflict_error, rule_set, change))
+        edits.append(RawEdit(address, kind, update, tuple(original_values)))
+    return edits
+
+
+def _build_conflict_error(rule_set: RuleSet, change: Change, subject: Rule | BlockChange) -> UndoConflictError:
+    """Return the error for a rule or block that was modified after ``change``, naming the later change if known."""
+    prefix = f"change {change.revision} cannot be undone: {subject} was changed again by"
+    for later_change in reversed(rule_set.history):
+        changed_ids = {
+            *(rule.id for rule in (*later_change.added, *later_change.removed)),
+            *(block.id for block in later_change.blocks),
+        }
+        if later_change.revision > change.revision and subject.id in changed_ids:
+            if later_change.action == f"undo {change.revision}":
+                return UndoConflictError(
+                    f"change {change.revision} was already undone by change {later_change.revision}", hint=_LIST_HINT
+                )
+            return UndoConflictError(
+                f"{prefix} change {later_change.revision} ({later_change.action} by {later_change.author})",
+                hint=f"undo the later change first; see `configdb-sync history show {later_change.revision}`",
+            )
+    return UndoConflictError(
+        f"{prefix} a sync or another tool",
+        hint="`configdb-sync history list --data-source NAME --level LEVEL` shows a document's versions",
+    )

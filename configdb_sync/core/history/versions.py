@@ -1,0 +1,71 @@
+"""The versions that the server keeps of one raw document, whoever wrote them (U17)."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from functools import cached_property
+
+from configdb_sync.basics.common.jsonvalues import Json
+from configdb_sync.configdb.client.changes import list_versions, read_version
+from configdb_sync.configdb.client.model import DocumentAddress, DocumentVersion
+from configdb_sync.core.history.undo import NoSuchEntryError
+from configdb_sync.core.overrides.view import OverrideView
+from configdb_sync.core.sync import diff
+
+
+@dataclass(frozen=True)
+class VersionDiff:
+    """The masked differences between two versions of a document."""
+
+    address: DocumentAddress
+    kind: str
+    old: int
+    new: int
+    changes: tuple[diff.LeafChange, ...]
+
+
+@dataclass(frozen=True)
+class DocumentVersions:
+    """The versions of a document. Version 0 is the empty document, and None means the newest.
+
+    The methods raise ``NoSuchEntryError`` for a version that is not kept, ``UnsupportedError`` if the server keeps
+    none, and ``ConfigDBError``.
+    """
+
+    view: OverrideView
+    address: DocumentAddress
+    kind: str
+    _contents_by_number: dict[int, dict[str, Json]] = field(default_factory=lambda: {0: {}}, repr=False)
+
+    @cached_property
+    def versions(self) -> list[DocumentVersion]:
+        """The versions that are kept, the newest first."""
+        return list_versions(self.view.storage.client, self.address, self.kind)
+
+    def compare(self, old: int | None, new: int | None) -> VersionDiff:
+        """Return the differences between two versions. ``old`` defaults to the newest version before ``new``."""
+        new = self._find_version(new).number
+        if old is None:
+            old = next((version.number for version in self.versions if version.number < new), 0)
+        masker = self.view.load_masker(self.view.read_rules(), self.address.levels)
+        masker = masker.with_keys_of_copies(self._read_content(self.versions[0].number))
+        changes = diff.diff_documents(self._read_content(old), self._read_content(new), masker)
+        return VersionDiff(self.address, self.kind, old, new, changes)
+
+    def _find_version(self, number: int | None) -> DocumentVersion:
+        """Return the version with this number, or the newest for None. Raises ``NoSuchEntryError``."""
+        for version in self.versions:
+            if number in {None, version.number}:
+                return version
+        problem = "no versions" if number is None else f"no version {number}"
+        raise NoSuchEntryError(
+            f"the {self.kind} of {self.address.data_source} at {self.address.level_text} have {problem}",
+            hint=f"available versions: {', '.join(str(version.number) for version in self.versions) or 'none'}",
+        )
+
+    def _read_content(self, number: int) -> dict[str, Json]:
+        if number not in self._contents_by_number:
+            self._contents_by_number[number] = read_version(
+                self.view.storage.client, self.address, self.kind, self._find_version(number).number
+            )
+        return self._contents_by_number[number]

@@ -1,0 +1,143 @@
+"""Parse key paths, and get or replace the values at them."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+
+from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, is_valid_unicode
+from configdb_sync.basics.common.names import CONFIGURATION_KEY, find_similar_names
+from configdb_sync.basics.common.secret_patterns import may_be_secret
+from configdb_sync.basics.hiera.keys import KeyPath, format_key, get_option_title, parse_option_key, split_key
+from configdb_sync.basics.hiera.option_files import FILE_NAMES
+from configdb_sync.errors import SettingsError
+
+_SYNTAX_HINT = 'separate segments with dots (a.b), and quote a segment that contains a dot (a."b.c")'
+_ASSIGNMENT = re.compile(r"""((?:"[^"]*"|'[^']*'|[^='"])+)=(.*)""", re.DOTALL)
+_GUESSED_OPTION = re.compile(
+    r"(?P<service>[\w-]+)(\.conf|\.ini)?+[.:/](?P<section>[\w-]+)[.:/](?P<name>[\w-]+)(\.value)?"
+)
+_MAX_SEGMENTS = 50
+_MAX_SUGGESTIONS = 5
+_MIN_SIMILARITY = 0.7
+_OTHER_BLOCK_SCORE = 0.5
+
+
+class NotAMappingError(ValueError):
+    """A key path leads through a list or a scalar."""
+
+
+def parse_key(key: str | Sequence[str]) -> KeyPath:
+    """Return the path for ``a."b.c".d``, for ``nova.conf:DEFAULT/debug``, or for a sequence of literal segments.
+
+    Raises ``SettingsError`` if the key is empty or malformed.
+    """
+    if isinstance(key, str):
+        try:
+            path = parse_option_key(key) or tuple(segment for segment, _ in split_key(key))
+        except ValueError as error:
+            raise SettingsError(str(error), hint=_SYNTAX_HINT) from None
+        if not all(segment.strip() for segment in path):
+            raise SettingsError(f"the key {key!r} is empty or has an empty segment", hint=_SYNTAX_HINT)
+    else:
+        path = tuple(key)
+    if not 0 < len(path) <= _MAX_SEGMENTS:
+        raise SettingsError(f"the key has {len(path)} segments", hint=f"use 1 to {_MAX_SEGMENTS} segments")
+    if not all(isinstance(segment, str) and is_valid_unicode(segment) and "\0" not in segment for segment in path):
+        raise SettingsError(f"the key {key!a} is not UTF-8 text without NUL characters", hint=_SYNTAX_HINT)
+    return path
+
+
+def parse_assignment(text: str) -> tuple[KeyPath, str]:
+    """Split ``KEY=VALUE`` at the first ``=`` outside quotes. Raises ``SettingsError``, which never shows the value."""
+    match = _ASSIGNMENT.fullmatch(text)
+    if match is None:
+        raise SettingsError("an argument is not of the form KEY=VALUE", hint="for example: debug=true")
+    return parse_key(match[1]), match[2]
+
+
+def is_prefix(prefix: KeyPath, path: KeyPath) -> bool:
+    """Return whether ``path`` equals ``prefix`` or lies below it."""
+    return path[: len(prefix)] == prefix
+
+
+def is_overlapping(first: KeyPath, second: KeyPath) -> bool:
+    """Return whether either path is a prefix of the other."""
+    return is_prefix(first, second) or is_prefix(second, first)
+
+
+def get_value(data: JsonOrAbsent, path: KeyPath) -> JsonOrAbsent:
+    """Return the value at ``path``, or ``ABSENT``. Lists are not entered."""
+    for segment in path:
+        if not isinstance(data, (dict, Mapping)):
+            return ABSENT
+        data = data.get(segment, ABSENT)
+    return data
+
+
+def replace_value(data: JsonOrAbsent, path: KeyPath, value: JsonOrAbsent) -> JsonOrAbsent:
+    """Return a copy of ``data`` with ``value`` at ``path``; ``ABSENT`` removes the key.
+
+    Missing and null parents become mappings. Raises ``NotAMappingError`` if a parent has any other type.
+    """
+    if not path:
+        return value
+    if value is ABSENT and get_value(data, path) is ABSENT:
+        return data
+    if data is ABSENT or data is None:
+        data = {}
+    if not isinstance(data, dict):
+        raise NotAMappingError
+    child = replace_value(data.get(path[0], ABSENT), path[1:], value)
+    if child is ABSENT:
+        return {key: sibling for key, sibling in data.items() if key != path[0]}
+    return {**data, path[0]: child}
+
+
+def iter_leaves(data: Json, path: KeyPath = ()) -> Iterator[tuple[KeyPath, Json]]:
+    """Yield ``(path, value)`` for every scalar, list and empty mapping in ``data``."""
+    if isinstance(data, dict) and data:
+        for key, child in data.items():
+            yield from iter_leaves(child, (*path, key))
+    else:
+        yield path, data
+
+
+def guess_option_key(path: KeyPath) -> str | None:
+    """Return the service option that a key like ``SERVICE.SECTION.OPTION`` was probably meant to be (U25)."""
+    if match := _GUESSED_OPTION.fullmatch(".".join(path)):
+        for resource_type, file_name in FILE_NAMES.items():
+            if match["service"] in {resource_type, resource_type.removesuffix("_config"), file_name.partition(".")[0]}:
+                return format_key((CONFIGURATION_KEY, resource_type, f"{match['section']}/{match['name']}", "value"))
+    return None
+
+
+def suggest_keys(documents: Iterable[Document], path: KeyPath) -> list[str]:
+    """Return up to five keys that resemble ``path``, the closest first (U25).
+
+    A key qualifies if one segment is spelled similarly, or if it has the same last segment in another block or as
+    a service option. If the path looks like an option and its parent does not exist, that option comes first.
+    """
+    scores: dict[KeyPath, float] = {}
+    guessed_option = guess_option_key(path)
+    for document in documents:
+        if path[2:] and isinstance(get_value(document, path[:-1]), Mapping):
+            guessed_option = None
+        for option, _ in iter_leaves(document.get(CONFIGURATION_KEY), (CONFIGURATION_KEY,)):
+            if (get_option_title(option) or "").endswith(f"/{get_option_title(path) or path[-1]}"):
+                scores.setdefault(option, _OTHER_BLOCK_SCORE)
+        for depth, segment in enumerate(path):
+            parent = get_value(document, path[:depth])
+            if not isinstance(parent, Mapping):
+                break
+            for name, similarity in find_similar_names(segment, parent, _MIN_SIMILARITY).items():
+                candidate = (*path[:depth], name, *path[depth + 1 :])
+                if get_value(document, candidate) is not ABSENT and not may_be_secret(name):
+                    scores[candidate] = similarity
+        for top_key, top_value in document.items():
+            if isinstance(top_value, dict) and path[-1] in top_value and (top_key, path[-1]) != path:
+                scores.setdefault((top_key, path[-1]), _OTHER_BLOCK_SCORE)
+    if guessed_option:
+        scores[parse_key(guessed_option)] = 1
+    ranked_paths = sorted(scores, key=lambda candidate: (-scores[candidate], candidate))
+    return [format_key(candidate) for candidate in ranked_paths[:_MAX_SUGGESTIONS]]

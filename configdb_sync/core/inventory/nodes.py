@@ -1,0 +1,198 @@
+"""The nodes of an environment, and the resolver for their names and roles (U16, U25)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+
+from configdb_sync.basics.common.jsonvalues import Json
+from configdb_sync.basics.common.names import LevelPath, format_names, suggest_names
+from configdb_sync.basics.hiera.layouts import NodeFacts
+from configdb_sync.configdb.client.addresses import Addresses
+from configdb_sync.errors import SettingsError
+
+
+class UnknownNodeError(SettingsError):
+    """No node has the given name or role."""
+
+
+class AmbiguousNodeError(SettingsError):
+    """Several nodes have the given name (R7)."""
+
+
+@dataclass(frozen=True)
+class Node:
+    """A node as Fuel describes it.
+
+    Attributes:
+        id: Nailgun's ID, the fact ``uid``.
+        levels: Where ConfigDB stores the node's documents.
+        name: The name in the Fuel UI.
+        roles: Fuel's role names, such as ``primary-controller``.
+    """
+
+    id: str
+    levels: LevelPath = ()
+    fqdn: str | None = None
+    name: str | None = None
+    roles: tuple[str, ...] = ()
+
+    @classmethod
+    def from_facts(cls, facts: NodeFacts, levels: LevelPath = ()) -> Node:
+        """Create a node from the contents of its base files."""
+        role_list, name = facts.scope.get("roles"), facts.scope.get("user_node_name")
+        role_candidates = [*(role_list if isinstance(role_list, list) else []), facts.scope.get("role")]
+        roles = tuple(dict.fromkeys(role for role in role_candidates if isinstance(role, str) and role))
+        return cls(facts.uid, levels, facts.fqdn, name if isinstance(name, str) else None, roles)
+
+    @property
+    def aliases(self) -> tuple[str, ...]:
+        """Every name of the node: ID, ``node-<ID>``, FQDN, host name, UI name and level value."""
+        hostname = self.fqdn and self.fqdn.partition(".")[0]
+        level_value = get_innermost_value(self.levels) if self.levels else None
+        names = (self.id, f"node-{self.id}", self.fqdn, hostname, self.name, level_value)
+        return tuple(dict.fromkeys(name for name in names if name))
+
+    def has_name(self, name: str) -> bool:
+        """Return whether ``name`` is one of the node's aliases, ignoring case."""
+        return name.casefold() in map(str.casefold, self.aliases)
+
+    def has_role(self, role: str) -> bool:
+        """Return whether the node has a role. A ``primary-controller`` is also a ``controller``."""
+        return role in self.roles or f"primary-{role}" in self.roles
+
+
+def get_innermost_name(levels: LevelPath) -> str:
+    """Return the name of the last level in a path, such as ``nodes`` for ``/cluster/5/nodes/46/``."""
+    name, _ = levels[-1]
+    return name
+
+
+def get_innermost_value(levels: LevelPath) -> str:
+    """Return the value of the last level in a path, such as ``46`` for ``/cluster/5/nodes/46/``."""
+    _, value = levels[-1]
+    return value
+
+
+def is_node_id(name: str) -> bool:
+    """Return whether a name has the form of Nailgun's node IDs."""
+    return name.isascii() and name.isdigit() and not name.startswith("0")
+
+
+def resolve_node(name: str, nodes: Sequence[Node]) -> Node:
+    """Return the node with this name. An ID takes precedence over the other aliases.
+
+    Raises ``UnknownNodeError`` with close matches, or ``AmbiguousNodeError``.
+    """
+    matches = [node for node in nodes if node.id == name] or [node for node in nodes if node.has_name(name)]
+    if len(matches) > 1:
+        node_ids = format_names(node.id for node in matches)
+        raise AmbiguousNodeError(f"nodes {node_ids} all have the name {name!r}", hint="use the node's ID")
+    if not matches:
+        hint = suggest_names(name, (alias for node in nodes for alias in node.aliases)).strip()
+        node_ids = format_names(node.id for node in nodes) or "none"
+        raise UnknownNodeError(f"there is no node {name!r}", hint=hint or f"known nodes: {node_ids}")
+    return matches[0]
+
+
+def select_nodes(nodes: Sequence[Node], names: Iterable[str] = (), roles: Iterable[str] = ()) -> list[Node]:
+    """Return the named nodes and those with any of the roles, or all nodes if neither is given.
+
+    Raises ``UnknownNodeError`` for a name or role that no node has, and ``AmbiguousNodeError``.
+    """
+    selected_nodes = [resolve_node(name, nodes) for name in names]
+    selected_nodes += [node for role in roles for node in _find_by_role(role, nodes)]
+    return list(dict.fromkeys(selected_nodes) or nodes)
+
+
+def list_roles(nodes: Iterable[Node]) -> list[str]:
+    """Return the sorted roles of nodes, without the prefix ``primary-``."""
+    return sorted({name.removeprefix("primary-") for node in nodes for name in node.roles})
+
+
+def _find_by_role(role: str, nodes: Sequence[Node]) -> list[Node]:
+    matches = [node for node in nodes if node.has_role(role)]
+    if not matches:
+        roles = list_roles(nodes)
+        hint = suggest_names(role, roles).strip() or f"known roles: {', '.join(roles) or 'none'}"
+        raise UnknownNodeError(f"no node has the role {role!r}", hint=hint)
+    return matches
+
+
+@dataclass(frozen=True)
+class Inventory:
+    """The nodes that have been uploaded to ConfigDB.
+
+    Attributes:
+        nodes: The nodes, ordered by ID.
+        data_sources: The ``data_sources`` setting of the last sync.
+        vacant_levels: Levels that exist in ConfigDB but contain no node. They may still hold raw overrides.
+        missing_ids: The nodes that the last sync of all nodes did not find. They may be removed, or just powered off.
+    """
+
+    addresses: Addresses
+    nodes: tuple[Node, ...]
+    data_sources: tuple[Json, ...] = ()
+    vacant_levels: tuple[LevelPath, ...] = ()
+    missing_ids: tuple[str, ...] = ()
+
+    def resolve(self, name: str) -> Node:
+        """Return the node with this name; see ``resolve_node``."""
+        return resolve_node(name, self.nodes)
+
+    def resolve_id(self, name: str) -> str:
+        """Return the ID for a node name. ``7`` and ``node-7`` are accepted even if there is no such node."""
+        try:
+            return self.resolve(name).id
+        except UnknownNodeError:
+            node_id = name.removeprefix("node-")
+            if is_node_id(node_id):
+                return node_id
+            raise
+
+    def find_by_role(self, role: str) -> list[Node]:
+        """Return the nodes that have a role. Raises ``UnknownNodeError`` with close matches if none has."""
+        return _find_by_role(role, self.nodes)
+
+    def select(self, names: Iterable[str] = (), roles: Iterable[str] = ()) -> list[Node]:
+        """Return the nodes with any of these names or roles; see ``select_nodes``."""
+        return select_nodes(self.nodes, names, roles)
+
+    def resolve_levels(self, levels: LevelPath, *, allow_new: bool = False) -> LevelPath:
+        """Resolve the node name in a level path such as ``(("nodes", "<FQDN>"),)``, and add omitted outer levels.
+
+        With ``allow_new``, the path may name a node that has not been synced yet. Raises ``SettingsError`` if the node
+        is unknown, or if an outer level contradicts the node's.
+        """
+        name = dict(levels).get(self.addresses.node_level)
+        if name is None:
+            return levels
+        try:
+            node = self.resolve(name)
+        except UnknownNodeError:
+            if not allow_new:
+                raise
+            return self._build_new_node_levels(name, levels)
+        for level, value in levels:
+            if level != self.addresses.node_level and (level, value) not in node.levels:
+                actual_levels = ",".join(map("=".join, node.levels))
+                raise SettingsError(
+                    f"node {node.id} is not in {level}={value}", hint=f"the node's levels are {actual_levels}"
+                )
+        return node.levels
+
+    def _build_new_node_levels(self, name: str, levels: LevelPath) -> LevelPath:
+        """Return the full level path of a node that has not been synced, filling in the levels that are constant."""
+        addresses = self.addresses
+        node_level_value = (
+            name if addresses.matches_node_template(name) else addresses.get_level_value(self.resolve_id(name), None)
+        )
+        values_by_level = {**addresses.constant_levels, **dict(levels), addresses.node_level: node_level_value}
+        level_names = [level for level, _ in addresses.levels]
+        path = tuple((level, value) for level in level_names if (value := values_by_level.get(level)))
+        if not len(path) == len(level_names) == len(values_by_level):
+            raise SettingsError(
+                f"the levels of the new node {name!r} cannot be derived from its name",
+                hint=f"give a value for each level: {','.join(map('='.join, addresses.levels))}",
+            )
+        return path

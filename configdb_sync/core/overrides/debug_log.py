@@ -1,0 +1,46 @@
+"""Say in the debug log what became of each rule on a node.
+
+The log has no values and no keys, because a key can be a secret too, as in ``tokens: {TOKEN: user}``. That also rules
+out ``str(rule)`` and a state's ``cause``. A rule is named by its position in ``override list`` and by its scope.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Mapping
+
+from configdb_sync.core.overrides.rendering import Rendering, find_conflicts, find_target_sources
+from configdb_sync.core.overrides.rules import Rule, RuleSet
+from configdb_sync.core.overrides.states import State, compute_state
+
+_LOG = logging.getLogger(__name__)
+
+
+def log_rule_outcomes(rendering: Rendering, rule_set: RuleSet) -> None:
+    """Log whether each rule in force on a node is applied, blocked or shadowed. The rendering is of ``rule_set``."""
+    if not _LOG.isEnabledFor(logging.DEBUG):
+        return
+    names = {rule: f"rule {number} for {rule.scope}" for number, rule in enumerate(rule_set.rules, 1)}
+    for rule in rendering.rules:
+        _LOG.debug("node %s: %s is %s", rendering.data.node.id, names[rule], _describe_outcome(rendering, rule, names))
+
+
+def _describe_outcome(rendering: Rendering, rule: Rule, names: Mapping[Rule, str]) -> str:
+    state = compute_state(rendering, rule)
+    if state.state is State.BLOCKED:
+        return f"blocked by {_describe_obstacle(rendering, rule, names)}"
+    if isinstance(state.winner, Rule):
+        return f"shadowed by {names[state.winner]}"
+    if state.state is State.SHADOWED:
+        return "shadowed by other data in the node's hierarchy"
+    return f"applied to {', '.join(find_target_sources(rendering.data, rule))}"
+
+
+def _describe_obstacle(rendering: Rendering, rule: Rule, names: Mapping[Rule, str]) -> str:
+    for raw in rendering.data.raw:
+        if raw.address.key == rule.key[0] and raw.address.levels == rendering.data.node.levels:
+            return f"a raw override {raw.address.location}"
+    for first, second in find_conflicts(rendering.rules):
+        if rule in {first, second}:
+            return f"the conflict between {names[first]} and {names[second]}"
+    return "a key path or data source that does not fit the node's data"

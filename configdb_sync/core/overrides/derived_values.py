@@ -1,0 +1,146 @@
+"""Track the values that Fuel's ``globals`` task derives from overridden keys.
+
+The task computes ``globals.yaml`` from the base files, and an override never triggers it. A value that it derived from
+an override therefore outlives the override, until the task runs again.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from fnmatch import fnmatchcase
+
+from configdb_sync.basics.common.jsonvalues import ABSENT, Document, JsonOrAbsent, is_json_equal
+from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.basics.hiera.layers import BASE_SOURCES
+from configdb_sync.core.inventory.keys import get_value, iter_leaves
+from configdb_sync.core.overrides.ledger import CopiedValue, compute_digest
+from configdb_sync.core.overrides.node_data import Documents
+from configdb_sync.core.readers.model import ReaderMap
+
+GLOBALS = "globals"
+"""The data source that the task writes."""
+
+GLOBALS_TASK = "globals"
+
+DERIVED_KEYS: Mapping[str, tuple[str, ...]] = {
+    "amqp_hosts": ("transport_url",),
+    "amqp_ports": ("amqp_port", "amqp_hosts", "transport_url"),
+    "aodh": ("aodh_hash",),
+    "ceilometer": ("use_ceilometer", "apache_ports"),
+    "cinder_report_interval": ("cinder",),
+    "cinder_service_down_time": ("cinder",),
+    "debug": ("default_log_levels", "*::default_log_levels"),
+    "heat_roles": ("heat_nodes",),
+    "memcache_roles": ("memcached_addresses", "memcached_servers"),
+    "memcache_server_port": ("memcached_port", "memcached_servers", "local_memcached_server"),
+    "memcached_addresses": ("memcached_servers",),
+    "mp": ("mountpoints",),
+    "murano_roles": ("murano_nodes",),
+    "murano_settings": ("murano",),
+    "network_metadata": (
+        *("*_vip", "*_nodes", "service_endpoint", "node", "roles", "amqp_hosts", "memcached_*", "transport_url"),
+        *("node_name", "*primary_*", "swift_proxies", "external_lb", "sql_connection"),
+    ),
+    "network_scheme": (
+        *("*_vip", "apache_*", "amqp_hosts", "local_memcached_server", "transport_url", "service_endpoint"),
+        *("private_int", "management_network_range", "sql_connection"),
+    ),
+    "neutron_agent_down_time": ("neutron_config",),
+    "neutron_report_interval": ("neutron_config",),
+    "nova": ("nova_db_password", "sql_connection"),
+    "nova_rate_limits": ("nova",),
+    "nova_report_interval": ("nova",),
+    "nova_service_down_time": ("nova",),
+    "novanetwork_parameters": ("nova", "network_config", "novanetwork_params", "vlan_start"),
+    "public_ssl": ("nova",),
+    "quantum": ("use_neutron", "use_ovs"),
+    "quantum_settings": ("neutron_config", "neutron_*_password", "neutron_metadata_proxy_secret", "base_mac"),
+    "rabbit": ("transport_url",),
+    "sahara_roles": ("sahara_nodes",),
+    "storage": ("ceph_tuning_settings", "glance_backend", "glance_known_stores", "manage_volumes"),
+    "swift_object_roles": ("swift_nodes",),
+    "swift_proxy_roles": ("swift_proxies",),
+    "use_ssl": ("nova",),
+    "workers_ratio": ("workers_max",),
+}
+"""The task's inputs in fuel-library 9.0 to 10, with patterns for the differently named keys derived from each."""
+
+OPTIONAL_INPUTS = frozenset({("rabbit", "user"), ("storage", "tuning_settings")})
+"""Leaves that the task derives other keys from, although Fuel leaves them out of its base files."""
+
+_MIN_SUBSTRING_LENGTH = 4
+"""Shorter strings occur in other values by chance."""
+
+
+def is_read_by_globals_task(source: str) -> bool:
+    """Return whether the task may read a data source. It reads the ``override/`` files only before Fuel 9.2."""
+    return source in BASE_SOURCES or source.startswith("override/")
+
+
+def find_affected_tasks(reader_map: ReaderMap, key: KeyPath, roles: Collection[str] | None) -> frozenset[str]:
+    """Return a node's tasks that may read a key, or a key that its ``globals`` task derives from it."""
+    tasks = frozenset(reader.task for reader in reader_map.find_readers(key, roles))
+    patterns = DERIVED_KEYS.get(key[0], ())
+    if not patterns or GLOBALS_TASK not in tasks:
+        return tasks
+    derived_keys = [name for name in reader_map.keys if any(fnmatchcase(name, pattern) for pattern in patterns)]
+    return tasks.union(reader.task for name in derived_keys for reader in reader_map.find_readers((name,), roles))
+
+
+def find_values_copied_to_globals(
+    source: str, key: KeyPath, value: JsonOrAbsent, globals_before: Document, globals_after: Document
+) -> Iterator[CopiedValue]:
+    """Yield the values that a run of the task took from an override.
+
+    Args:
+        source, key, value: The overridden leaf of a file that the task reads.
+        globals_before, globals_after: The node's own values of ``globals`` before and after the task ran.
+    """
+    patterns = DERIVED_KEYS.get(key[0], ())
+    for globals_key, block in globals_after.items():
+        is_derived = any(fnmatchcase(globals_key, pattern) for pattern in patterns)
+        if globals_key != key[0] and not is_derived:
+            continue
+        paths = {path for path, leaf in iter_leaves(block, (globals_key,)) if is_derived and contains_copy(leaf, value)}
+        same_path = (globals_key, *key[1:])
+        if isinstance(get_value(globals_after, same_path[:-1]), Mapping) and is_json_equal(
+            get_value(globals_after, same_path), value
+        ):
+            paths.add(same_path)
+        # A scalar input leaves no recognizable copy, as with the log levels that follow from `debug`.
+        if is_derived and len(key) == 1 and globals_key in globals_before:
+            paths.add((globals_key,))
+        for path in paths:
+            copy = get_value(globals_after, path)
+            is_new = (
+                not is_json_equal(get_value(globals_before, path), copy)
+                if globals_before
+                else copy is not ABSENT or not is_derived
+            )
+            if is_new:
+                yield CopiedValue(path, compute_digest(copy), source, key, compute_digest(value))
+
+
+def list_input_keys(derived_key: str) -> list[str]:
+    """Return the top-level keys of the base files from which the task derives a differently named key."""
+    return [key for key, patterns in DERIVED_KEYS.items() if any(fnmatchcase(derived_key, name) for name in patterns)]
+
+
+def contains_copy(leaf: JsonOrAbsent, value: JsonOrAbsent) -> bool:
+    """Return whether a leaf is or includes a string, as a connection URL includes a password."""
+    return isinstance(leaf, str) and isinstance(value, str) and len(value) >= _MIN_SUBSTRING_LENGTH and value in leaf
+
+
+def is_still_in_globals(copy: CopiedValue, values: Documents) -> bool:
+    """Return whether a node's ``globals`` still has the value that the task copied from an override."""
+    return compute_digest(get_value(values, (GLOBALS, *copy.key))) == copy.digest
+
+
+def find_stale_copies(copies: Iterable[CopiedValue], effective: Documents) -> list[CopiedValue]:
+    """Return the copies that the node still reads, although their input has changed."""
+    return [
+        copy
+        for copy in sorted(copies)
+        if is_still_in_globals(copy, effective)
+        and compute_digest(get_value(effective, (copy.input_source, *copy.input_key))) != copy.input_digest
+    ]

@@ -1,0 +1,431 @@
+"""Change override rules: validate them, store them with a history entry, and render them (U17, U25, U32)."""
+
+from __future__ import annotations
+
+import logging
+from collections import defaultdict
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import cache, partial
+from itertools import chain, islice
+from typing import NamedTuple, TypeAlias
+
+from configdb_sync.basics.common import failpoints
+from configdb_sync.basics.common.jsonvalues import Document, is_json_equal
+from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.core.inventory.nodes import Node
+from configdb_sync.core.overrides import validation
+from configdb_sync.core.overrides.debug_log import log_rule_outcomes
+from configdb_sync.core.overrides.node_data import NodeData, RawAddress, RawOverride
+from configdb_sync.core.overrides.preview import ValueChanges, find_covered_rules, iter_node_warnings
+from configdb_sync.core.overrides.progress import is_tracked
+from configdb_sync.core.overrides.rendering import Rendering, render
+from configdb_sync.core.overrides.results import ChangeResult, OverrideStatus
+from configdb_sync.core.overrides.rule_readers import find_reader_warnings, list_reading_tasks
+from configdb_sync.core.overrides.rules import (
+    NO_RULES,
+    BlockChange,
+    Change,
+    DamagedRulesError,
+    Rule,
+    RuleSet,
+    Scope,
+)
+from configdb_sync.core.overrides.secrets import is_secret_key
+from configdb_sync.core.overrides.states import (
+    NodeState,
+    list_pending_keys,
+)
+from configdb_sync.core.overrides.storage import check_rules_exist
+from configdb_sync.core.overrides.validation import InvalidRuleError, Proposal
+from configdb_sync.core.overrides.view import OverrideView
+from configdb_sync.core.overrides.warnings import (
+    OverrideWarning,
+    WarningKind,
+    find_interpolation_warnings,
+    find_logging_warnings,
+)
+from configdb_sync.core.readers.model import ReaderMap
+from configdb_sync.errors import ConcurrentChangeError, ConfigDBSyncError, ConflictError
+
+Edit: TypeAlias = Callable[[RuleSet], Iterable[Rule | Proposal]]
+"""Returns all the rules that should exist, given the current ones. It is called again after a concurrent change."""
+
+_LOG = logging.getLogger(__name__)
+_MAX_ATTEMPTS = 30
+
+
+@dataclass(frozen=True)
+class ChangeRequest:
+    """A requested change of the rules.
+
+    Attributes:
+        action, reason: For the history entry.
+        check: Called with the validated change before it is stored. It may raise to reject the change.
+        replace_damaged: Start from no rules if the rules document is unreadable or missing.
+        blocks: Changes of raw documents to record for undo. ``RawEditor.write`` makes and records such changes.
+    """
+
+    action: str
+    edit: Edit
+    reason: str | None = None
+    check: Callable[[Change], None] = lambda _: None
+    replace_damaged: bool = False
+    blocks: tuple[BlockChange, ...] = ()
+
+
+class _PlannedChange(NamedTuple):
+    """The rules to store, the nodes and top-level keys to render them for (None for all keys), and the preview."""
+
+    rule_set: RuleSet
+    node_data: Sequence[NodeData]
+    keys: Collection[str] | None
+    result: ChangeResult
+
+
+class WriteAccess(NamedTuple):
+    """What the holder of an environment's lock gives to an editor, so that it can store changes.
+
+    Attributes:
+        check_writable: Raises ``ConfigDBSyncError`` if the given data source must not be written now, because the lock
+            was lost or the tenant registry forbids it.
+        record_pending: Receives the pending keys of each rendered node, and the top-level keys that were rendered,
+            or None for all.
+        on_untracked_change: Is called if a change may have done more to the keys' states than ``record_pending`` shows.
+    """
+
+    check_writable: Callable[[str], None]
+    record_pending: Callable[[Mapping[str, frozenset[KeyPath]], Collection[str] | None], None]
+    on_untracked_change: Callable[[], None]
+
+
+@dataclass(frozen=True, kw_only=True)
+class OverrideEditor(OverrideView):
+    """Changes the overrides of one environment.
+
+    An editor either has ``access`` and checks its writes with it, or makes a dry run and stores nothing.
+
+    Attributes:
+        access: The permission to write, or None for a dry run.
+        reader_map: The tasks that may read each key, if they are known.
+        has_nailgun: Whether Nailgun is configured, so that these tasks can be run.
+        secret_options: The keys that their services declare as secret. A rule that is set on one is sensitive (U38).
+    """
+
+    access: WriteAccess | None
+    author: str
+    reader_map: ReaderMap | None
+    has_nailgun: bool
+    secret_options: Collection[KeyPath] = ()
+
+    @property
+    def is_dry_run(self) -> bool:
+        """Whether changes are only validated and previewed."""
+        return self.access is None
+
+    def check_writable(self, data_source: str) -> None:
+        """Raise ``ConfigDBSyncError`` if a data source must not be written now. A dry run must not call this."""
+        self._require_access().check_writable(data_source)
+
+    def _require_access(self) -> WriteAccess:
+        if self.access is None:
+            raise RuntimeError("an editor that was opened for a dry run cannot write")
+        return self.access
+
+    def change(self, request: ChangeRequest, *, preview_only: bool = False) -> ChangeResult:
+        """Change the rules in one conditional write, and render them for the known nodes.
+
+        Another master may change the rules at the same time, because it need not share our lock. The write then fails,
+        and the request is applied again to that master's rules. With ``preview_only``, and in a dry run, nothing is
+        stored.
+
+        Raises ``SettingsError`` for an invalid change, ``DamagedRulesError`` and ``ConfigDBError``.
+        """
+        validation.check_reason(request.reason)
+        for _ in range(_MAX_ATTEMPTS):
+            document, etag = self.storage.read_rules_document()
+            plan = self._plan_change(request, document)
+            if preview_only or self.is_dry_run:
+                _LOG.debug("left the rules: this is only a preview")
+                return plan.result
+            if plan.result.change is None:
+                _LOG.debug("left the rules: the request changes nothing")
+            elif self.storage.write_rules(plan.rule_set, document, etag):
+                _LOG.debug("stored revision %d of the rules", plan.rule_set.revision)
+            else:
+                _LOG.debug("someone else has changed the rules; starting again")
+                continue
+            failpoints.hit("rules-written")
+            # From here on the change stands. A node that cannot be rendered is reported, and the next sync repairs it.
+            errors = self._render_and_store_nodes(plan.node_data, plan.rule_set, plan.keys)
+            return replace(plan.result, errors=errors)
+        raise ConcurrentChangeError(
+            "the override rules kept changing concurrently, so nothing was stored", hint="try again"
+        )
+
+    def render_nodes(self, nodes: Iterable[Node], keys: Collection[str] | None = None) -> tuple[ConfigDBSyncError, ...]:
+        """Render the current rules, as needed after values or raw overrides change. Return the failures."""
+        return self._render_and_store_nodes(self.read_nodes(nodes, keys), self.storage.read_rules(), keys)
+
+    def _plan_change(self, request: ChangeRequest, rules_document: Document) -> _PlannedChange:
+        """Apply a request to the stored rules in memory, validate the outcome against the nodes, and preview it."""
+        try:
+            current, is_damaged = self._check_rules_not_lost(RuleSet.from_document(rules_document)), False
+        except DamagedRulesError:
+            if not request.replace_damaged:
+                raise
+            current, is_damaged = NO_RULES, True
+        entries = list(request.edit(current))
+        rules_with_new_value = self._validate_and_select_new_values(entries, current)
+
+        nodes, keys = self._find_affected_nodes_and_keys(entries, current)
+        if is_damaged:
+            # The lost rules may have been rendered into any key of any node.
+            nodes, keys = self.inventory.nodes, None
+        node_data = list(self.read_nodes(nodes, keys))
+
+        rules = [self._build_rule_to_store(entry, rules_with_new_value, node_data, current) for entry in entries]
+        change = self._build_validated_change(request, current, rules)
+        if change.added or change.removed or change.blocks or is_damaged:
+            rule_set, history_entry = current.apply(change), change
+        else:
+            rule_set, history_entry = current, None
+
+        # A rule that was asked for is reported even if it exists already.
+        requested_rules = {rule for rule, entry in zip(rules, entries, strict=True) if isinstance(entry, Proposal)}
+        result = self.preview(rule_set, requested_rules.union(change.added), ((data, data) for data in node_data))
+        node_ids = frozenset(node.id for node in nodes)
+        result = replace(result, change=history_entry, replaced_damaged=is_damaged, node_ids=node_ids)
+        result = self._add_readers(result, [data.node for data in node_data])
+        return _PlannedChange(rule_set, node_data, keys, result)
+
+    def _validate_and_select_new_values(
+        self, rules_and_proposals: Sequence[Rule | Proposal], current: RuleSet
+    ) -> set[Rule]:
+        """Check the proposals that request a new value, and return their rules.
+
+        A value that is already stored was checked when it was set. Converting it again could change it.
+        """
+        stored_values = defaultdict(list)
+        for rule in current.rules:
+            stored_values[rule.scope, rule.key, rule.data_source].append(rule.target)
+        rules_with_new_value, rule_ids = set(), set()
+        for entry in rules_and_proposals:
+            rule = _unwrap_rule(entry)
+            if rule.id in rule_ids:
+                raise InvalidRuleError(f"{rule} is specified twice", hint="remove one of the two entries")
+            rule_ids.add(rule.id)
+            if isinstance(entry, Proposal):
+                validation.check_reason(rule.reason)
+                if not any(
+                    is_json_equal(rule.target, value) for value in stored_values[rule.scope, rule.key, rule.data_source]
+                ):
+                    validation.check_proposal(entry, self.inventory, self.storage.data_sources)
+                    rules_with_new_value.add(rule)
+        return rules_with_new_value
+
+    def _find_affected_nodes_and_keys(
+        self, rules_and_proposals: Sequence[Rule | Proposal], current: RuleSet
+    ) -> tuple[Sequence[Node], set[str] | None]:
+        """Return the nodes and top-level keys to render. Repeating a request repairs an interrupted rendering."""
+        rules = {*current.rules} ^ {entry for entry in rules_and_proposals if isinstance(entry, Rule)}
+        rules |= {entry.rule for entry in rules_and_proposals if isinstance(entry, Proposal)}
+        scopes = {rule.scope for rule in rules}
+        nodes = [node for node in self.inventory.nodes if any(scope.matches(node) for scope in scopes)]
+        return nodes, {rule.key[0] for rule in rules}
+
+    def _build_rule_to_store(
+        self,
+        rule_or_proposal: Rule | Proposal,
+        rules_with_new_value: set[Rule],
+        node_data: Sequence[NodeData],
+        current: RuleSet,
+    ) -> Rule:
+        """Return the rule to store: a new value is checked against the nodes, and a secret is marked as sensitive."""
+        rule = _unwrap_rule(rule_or_proposal)
+        is_proposal = isinstance(rule_or_proposal, Proposal)
+        nodes_in_scope = [data for data in node_data if rule.scope.matches(data.node)] if is_proposal else []
+        if isinstance(rule_or_proposal, Proposal) and rule in rules_with_new_value:
+            # One change may set both a mapping and a key in it.
+            rules = [*current.rules, *validation.find_parent_rules(rule, rules_with_new_value)]
+            rule = validation.validate_and_convert_value(
+                rule_or_proposal,
+                nodes_in_scope,
+                rules,
+                self.now,
+                self._read_sample_documents(rule.scope),
+                reader_map=self.reader_map,
+            )
+        if is_proposal and rule.key in self.secret_options:
+            return replace(rule, sensitive=True)
+        documents = (document for data in nodes_in_scope for document in data.values.values())
+        return replace(rule, sensitive=True) if not rule.sensitive and is_secret_key(rule.key, documents) else rule
+
+    def _read_sample_documents(self, scope: Scope) -> Iterator[Document]:
+        """Yield the documents of one node per combination of roles in the scope, for suggesting similar keys."""
+        one_per_role_set = {node.roles: node for node in self.inventory.nodes if scope.matches(node)}
+        for data in self.read_nodes(one_per_role_set.values()):
+            yield from data.values.values()
+
+    def _build_validated_change(self, request: ChangeRequest, current: RuleSet, rules: Sequence[Rule]) -> Change:
+        """Return the history entry that turns ``current`` into ``rules``. Raises if a check rejects the change."""
+        old_rules, new_rules = set(current.rules), set(rules)
+        change = Change(
+            revision=current.revision + 1,
+            action=request.action,
+            author=self.author,
+            time=self.now,
+            reason=request.reason,
+            removed=tuple(rule for rule in current.rules if rule not in new_rules),
+            added=tuple(rule for rule in rules if rule not in old_rules),
+            blocks=request.blocks,
+        )
+        validation.check_conflicts(rules, new_rules - old_rules, self.inventory.nodes, self.now)
+        request.check(change)
+        return change
+
+    def preview(
+        self,
+        rule_set: RuleSet,
+        reported_rules: set[Rule],
+        old_and_new_data: Iterable[tuple[NodeData, NodeData]],
+        reported_raw: Iterable[RawOverride] = (),
+    ) -> ChangeResult:
+        """Return what rendering ``rule_set`` would do to the nodes. Nothing is stored (U25).
+
+        Each node is rendered in memory, which gives the states of the reported overrides, the changes of effective
+        values, and the warnings. For example, let nodes 1 and 2 have ``workers_max: 2`` from Fuel, and node 2 a rule
+        that makes it 4. A new rule ``workers_max = 8`` for all nodes is then pending on node 1 and shadowed on node 2,
+        and the only change of a value is 2 -> 8 on node 1.
+
+        Args:
+            rule_set: The rules as they will be after the change.
+            reported_rules, reported_raw: The overrides that get a status in the result.
+            old_and_new_data: Each node's data as it is stored, and as it will be before rendering. The two differ only
+                if raw documents are edited. It is iterated once, so it may read the nodes one at a time.
+
+        Unless this is a dry run, raises ``ConfigDBSyncError`` if a data source that would change must not be written.
+        """
+        # The masker needs the secrets of one node, so look at the first one ahead of the loop.
+        remaining_pairs = iter(old_and_new_data)
+        first_pairs = list(islice(remaining_pairs, 1))
+        sample_levels = next((old_data.node.levels for old_data, _ in first_pairs), ())
+        value_changes = ValueChanges(self.load_masker(rule_set, sample_levels))
+
+        rules = [rule for rule in rule_set.rules if rule in reported_rules]
+        raw_overrides = {override.address: override for override in reported_raw}
+        states: dict[Rule | RawAddress, dict[str, NodeState]] = defaultdict(dict)
+
+        # These warnings are about the overrides themselves, so their lists of nodes stay empty.
+        warnings: dict[OverrideWarning, list[str]] = defaultdict(list)
+        for warning in find_interpolation_warnings([*rules, *raw_overrides.values()]):
+            warnings[warning] = []
+        for warning in find_logging_warnings(rules, rule_set, value_changes.masker):
+            warnings[warning] = []
+
+        for old_data, new_data in chain(first_pairs, remaining_pairs):
+            rendering = self._render_as_if_stored(new_data, rule_set)
+            for override in new_data.raw:
+                if override.address in raw_overrides:
+                    states[override.address] |= self._compute_node_state(rendering, override)
+            for rule in reported_rules.intersection(rendering.rules):
+                states[rule] |= self._compute_node_state(rendering, rule)
+            before = old_data.compute_effective(old_data.rendered)
+            value_changes.add_node(before, rendering)
+            for warning in iter_node_warnings(before, old_data.ledger, rendering, reported_rules):
+                warnings[warning].append(old_data.node.id)
+
+        # The overrides' own values are masked last, when the secrets of all nodes are known.
+        masker = value_changes.masker
+        statuses = [self._build_status(rule, states[rule], masker) for rule in rules]
+        for address, override in raw_overrides.items():
+            statuses.append(OverrideStatus(override, masker.mask(override.key, override.value), states[address]))
+        covered_rules = find_covered_rules(rules, rule_set, self.now)
+        return ChangeResult(None, tuple(statuses), tuple(value_changes), dict(warnings), masker, covered=covered_rules)
+
+    def _render_as_if_stored(self, data: NodeData, rule_set: RuleSet) -> Rendering:
+        """Return a node's rendering as it will be after the change and before the next sync."""
+        rendering = render(data, rule_set.rules, self.now)
+        log_rule_outcomes(rendering, rule_set)
+        if not self.is_dry_run:
+            # Once the rules are stored, it is too late to refuse the change as a whole.
+            self._check_changed_sources_writable(rendering)
+        return rendering.assume_stored(data.ledger)
+
+    def _add_readers(self, result: ChangeResult, nodes: Sequence[Node]) -> ChangeResult:
+        """Return ``result`` with the tasks that may read its keys on ``nodes``, and warnings about them."""
+        nodes_by_set_rule = {}
+        for status in result.statuses:
+            if isinstance(status.override, Rule):
+                # Where a rule is blocked or shadowed, no task reads its value.
+                reached_ids = {node_id for node_id, state in status.nodes.items() if state.has_effect}
+                nodes_by_set_rule[status.override] = [node for node in nodes if node.id in reached_ids]
+        # The same tasks must run again when a rule is removed.
+        nodes_by_rule = {rule: list(filter(rule.scope.matches, nodes)) for rule in result.removed_rules}
+        nodes_by_rule |= nodes_by_set_rule
+
+        readers, warnings = {}, dict(result.warnings)
+        if self.reader_map is not None:
+            list_tasks = cache(partial(list_reading_tasks, self.reader_map))
+            for rule, affected_nodes in nodes_by_rule.items():
+                readers[rule] = {node.id: list_tasks(rule.key, node.roles) for node in affected_nodes}
+            # The readers include `globals` where it must run. Keep only the warning that it ignores a data source.
+            for warning in result.warnings:
+                if warning.kind is WarningKind.GLOBALS_INPUT and not warning.data_source:
+                    del warnings[warning]
+        for rule, affected_nodes in nodes_by_set_rule.items():
+            if affected_nodes:
+                for warning in find_reader_warnings(rule, readers.get(rule, {}), self.reader_map):
+                    warnings[warning] = [node.id for node in affected_nodes]
+        can_deploy = self.has_nailgun and any(nodes_by_rule.values())
+        return replace(result, readers=readers, warnings=warnings, can_deploy=can_deploy)
+
+    def _check_changed_sources_writable(self, rendering: Rendering) -> None:
+        """Raise ``ConfigDBSyncError`` if the rendering changes a data source that must not be written now."""
+        for source in filter(rendering.is_changed, rendering.data.values):
+            self.check_writable(source)
+
+    def _render_and_store_nodes(
+        self, node_data: Iterable[NodeData], rule_set: RuleSet, keys: Collection[str] | None
+    ) -> tuple[ConfigDBSyncError, ...]:
+        """Render and store the nodes' blocks, and return the errors.
+
+        Starts over if a master that does not share our lock changes them at the same time.
+        """
+        access = self._require_access()
+        conflicts: list[ConfigDBSyncError] = []
+        pending_by_node: dict[str, frozenset[KeyPath]] = {}
+        try:
+            for _ in range(_MAX_ATTEMPTS):
+                conflicts, nodes = [], []
+                for data in node_data:
+                    nodes.append(data.node)
+                    check_rules_exist(rule_set, data.ledger)
+                    rendering = render(data, rule_set.rules, self.now)
+                    self._check_changed_sources_writable(rendering)
+                    try:
+                        if not any(map(rendering.is_changed, data.values)):
+                            # No conditional write will show that the data, read before the rules changed, is current.
+                            self.storage.check_unchanged(data)
+                        self.storage.write_rendering(rendering, rule_set.revision, data.values)
+                        rendering = rendering.assume_stored(data.ledger)
+                    except ConflictError as error:
+                        conflicts.append(error.with_context(node=data.node.id))
+                    if data.node.id not in self._missing_ids:
+                        pending_by_node[data.node.id] = pending = list_pending_keys(rendering)
+                        if not is_tracked(rendering, self._deployments.get(data.node.id, ()), pending):
+                            access.on_untracked_change()
+                latest_rule_set = self.storage.read_rules()
+                if latest_rule_set.revision == rule_set.revision and not conflicts:
+                    break
+                node_data, rule_set = self.read_nodes(nodes, keys), latest_rule_set
+        except ConfigDBSyncError as error:
+            conflicts.append(error)
+        if conflicts:
+            access.on_untracked_change()
+        access.record_pending(pending_by_node, keys)
+        return tuple(conflicts)
+
+
+def _unwrap_rule(rule_or_proposal: Rule | Proposal) -> Rule:
+    return rule_or_proposal.rule if isinstance(rule_or_proposal, Proposal) else rule_or_proposal

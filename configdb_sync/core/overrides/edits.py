@@ -1,0 +1,69 @@
+"""How each operation changes the list of rules. No I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from dataclasses import replace
+
+from configdb_sync.basics.common.jsonvalues import is_json_equal
+from configdb_sync.basics.common.names import format_names, suggest_names
+from configdb_sync.basics.hiera.keys import KeyPath, format_key, get_option_title
+from configdb_sync.core.inventory.keys import is_overlapping
+from configdb_sync.core.overrides.rules import Rule, RuleSet, Scope
+from configdb_sync.core.overrides.validation import Proposal, RuleConflictError
+from configdb_sync.errors import SettingsError
+
+
+class NoSuchRuleError(SettingsError):
+    """The rule to remove does not exist."""
+
+
+def set_rules(current: RuleSet, proposals: Sequence[Proposal]) -> list[Rule | Proposal]:
+    """Add rules, dropping those that they replace."""
+    remaining_rules = [
+        rule for rule in current.rules if not any(proposal.rule.replaces(rule) for proposal in proposals)
+    ]
+    return [*remaining_rules, *proposals]
+
+
+def move_rules(current: RuleSet, old_scope: Scope, new_scope: Scope) -> list[Rule]:
+    """Move the rules of one scope to another, keeping their metadata.
+
+    Raises ``NoSuchRuleError`` if there are none, and ``RuleConflictError`` if one would replace a different rule.
+    """
+    moved_rules = [replace(rule, scope=new_scope) for rule in current.rules if rule.scope == old_scope]
+    if not moved_rules:
+        raise NoSuchRuleError(f"{old_scope} has no rules to move", hint="see `configdb-sync override list`")
+    rules_by_id = {rule.id: rule for rule in current.rules if rule.scope != old_scope}
+    for rule in moved_rules:
+        existing_rule = rules_by_id.setdefault(rule.id, rule)
+        has_same_source_and_expiry = (existing_rule.data_source, existing_rule.expires_at) == (
+            rule.data_source,
+            rule.expires_at,
+        )
+        if not has_same_source_and_expiry or not is_json_equal(existing_rule.target, rule.target):
+            raise RuleConflictError(
+                f"{existing_rule} differs from the rule for {old_scope}",
+                hint="remove one of the two rules, for example with `configdb-sync override unset KEY --node NODE`",
+            )
+    return list(rules_by_id.values())
+
+
+def unset_rules(current: RuleSet, scopes: Collection[Scope], keys: Collection[KeyPath]) -> list[Rule]:
+    """Remove the rules of these scopes and keys. Raises ``NoSuchRuleError`` for a key that has none."""
+    existing_keys = {rule.key for rule in current.rules if rule.scope in scopes}
+    for key in keys:
+        if key not in existing_keys:
+            overlapping_rules = format_names(str(rule) for rule in current.rules if is_overlapping(rule.key, key))
+            hint_prefix = (
+                f"there is {overlapping_rules}; "
+                if overlapping_rules
+                else suggest_names(format_key(key), map(format_key, existing_keys))
+            )
+            raise NoSuchRuleError(
+                f"there is no rule on {format_key(key)} for {format_names(map(str, scopes))}",
+                hint=f"{hint_prefix}`configdb-sync override list` shows rules and raw overrides",
+            )
+    # On its own, the parameter `secret` would keep the option in Hiera, and so its value in the service's file.
+    unset_keys = {*keys, *((*key[:-1], "secret") for key in keys if get_option_title(key))}
+    return [rule for rule in current.rules if rule.scope not in scopes or rule.key not in unset_keys]

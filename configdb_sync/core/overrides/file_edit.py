@@ -1,0 +1,103 @@
+"""How applying an overrides file changes the list of rules (U28). No I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, replace
+from datetime import datetime
+
+from configdb_sync.basics.common.jsonvalues import is_json_equal
+from configdb_sync.basics.common.names import format_names
+from configdb_sync.core.overrides.rules import Change, Rule, RuleID, RuleSet
+from configdb_sync.core.overrides.validation import Proposal
+from configdb_sync.errors import SettingsError
+
+
+class TakeoverError(SettingsError):
+    """The file would change the value of a rule that it does not manage."""
+
+
+def describe_manager(rule: Rule) -> str:
+    """Return who manages a rule, as a noun phrase."""
+    return f"the file {rule.manager!r}" if rule.manager else rule.author
+
+
+@dataclass(frozen=True)
+class FileEdit:
+    """The entries of one overrides file.
+
+    Attributes:
+        name: The file's name, which is the manager of its rules.
+        proposals: The entries that have not expired.
+        expired: The expiry times of the other entries.
+        superseded: The file's own rules with these IDs are removed even without ``prune``.
+    """
+
+    name: str
+    proposals: Sequence[Proposal]
+    expired: Mapping[RuleID, datetime]
+    now: datetime
+    superseded: Collection[RuleID] = ()
+
+    def apply(self, current: RuleSet, *, prune: bool) -> list[Rule | Proposal]:
+        """Return the rules that should exist.
+
+        Unlike ``override set``, a permanent entry leaves a temporary rule on its key in place: a pipeline that applies
+        the file every night must not cancel someone's emergency override.
+        """
+        dropped_ids = {proposal.rule.id for proposal in self.proposals}
+        dropped_ids |= {rule.id for rule in self.find_undeclared(current) if prune or rule.id in self.superseded}
+        return [
+            *(self._expire_if_entry_expired(rule) for rule in current.rules if rule.id not in dropped_ids),
+            *self.proposals,
+        ]
+
+    def find_undeclared(self, current: RuleSet) -> tuple[Rule, ...]:
+        """Return the rules that the file manages but no longer has an entry for."""
+        declared_ids = {*self.expired, *(proposal.rule.id for proposal in self.proposals)}
+        return tuple(rule for rule in current.rules if rule.manager == self.name and rule.id not in declared_ids)
+
+    def find_unmanaged(self, current: RuleSet) -> tuple[Rule, ...]:
+        """Return the rules in force that the file neither manages nor declares."""
+        declared_ids = {proposal.rule.id for proposal in self.proposals}
+        return tuple(
+            rule
+            for rule in current.rules
+            if rule.manager != self.name and rule.id not in declared_ids and not rule.is_expired(self.now)
+        )
+
+    def is_difference(self, change: Change) -> bool:
+        """Return whether a change does more than take rules over, mark them as sensitive, or drop expired ones.
+
+        Applying a fresh export may do those things, although it equals the rules.
+        """
+        added, removed = (
+            {replace(rule, manager=None, sensitive=False) for rule in rules if not rule.is_expired(self.now)}
+            for rules in (change.added, change.removed)
+        )
+        return added != removed
+
+    def find_taken_over(self, change: Change) -> tuple[Rule, ...]:
+        """Return the old versions of the rules that a change takes over from another file or the command line."""
+        return tuple(rule for rule in change.removed if rule.manager != self.name)
+
+    def check_takeovers(self, change: Change) -> None:
+        """Raise ``TakeoverError`` if a rule that is taken over gets another value or data source."""
+        added_rules = {rule.id: rule for rule in change.added}
+        conflicts = [
+            f"{rule} (set by {describe_manager(rule)})"
+            for rule in self.find_taken_over(change)
+            if not is_json_equal(rule.target, added_rules[rule.id].target)
+            or rule.data_source != added_rules[rule.id].data_source
+        ]
+        if conflicts:
+            raise TakeoverError(
+                f"the file has a different value or data source for {format_names(conflicts)}",
+                hint="use `force` to replace the existing rules, and `dry_run` to preview the change",
+            )
+
+    def _expire_if_entry_expired(self, rule: Rule) -> Rule:
+        """Expire one of the file's rules if its ``until`` was moved into the past."""
+        if rule.manager == self.name and rule.id in self.expired and not rule.is_expired(self.now):
+            return replace(rule, expires_at=self.expired[rule.id])
+        return rule

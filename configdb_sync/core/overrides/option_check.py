@@ -1,0 +1,188 @@
+"""Judge the values of service options by what the installed services say about them (U38). No I/O."""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+
+from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent
+from configdb_sync.basics.common.masking import Masker
+from configdb_sync.basics.common.names import CONFIGURATION_KEY, format_names, sanitize_line
+from configdb_sync.basics.common.value_format import format_value
+from configdb_sync.basics.hiera.keys import KeyPath, get_option_title
+from configdb_sync.basics.hiera.option_files import FILE_NAMES, OPTION_FILES
+from configdb_sync.core.overrides.option_values import format_option_texts
+from configdb_sync.core.overrides.results import ValueChange
+from configdb_sync.core.overrides.service_options import ServiceOption, is_file_option, iter_option_leaves, parse_option
+from configdb_sync.core.overrides.warnings import OverrideWarning, WarningKind
+from configdb_sync.fuel.nodes.option_descriptions import OptionQuestion
+from configdb_sync.fuel.nodes.option_survey import OptionFacts, Survey
+
+_REFERENCE = re.compile(r"\$(?:\$|(?P<named>[_a-z][.\w]*)|\{(?P<braced>[_a-z][.\w]*)\})", re.ASCII | re.IGNORECASE)
+"""The syntax of oslo.config, for when no node can be asked."""
+
+
+def list_questions(key: KeyPath, value: JsonOrAbsent) -> list[OptionQuestion]:
+    """Return the options of known files that an override sets, or removes with ``ensure: absent``."""
+    questions = []
+    for path, leaf in iter_option_leaves(key, value):
+        option = parse_option(path)
+        if option is None or option.resource_type not in OPTION_FILES or not is_file_option(option):
+            continue
+        if path[3:] == ("value",):
+            questions.append(OptionQuestion(*option, format_option_texts(leaf)))
+        elif path[3:] == ("ensure",) and leaf == "absent":
+            questions.append(OptionQuestion(*option))
+    return questions
+
+
+def format_option(question: OptionQuestion) -> str:
+    """Return a name such as ``nova.conf:DEFAULT/debug``."""
+    return str(ServiceOption(*question.name))
+
+
+def _build_key(question: OptionQuestion) -> KeyPath:
+    return (CONFIGURATION_KEY, *question.name, "value")
+
+
+def _is_secret(key: KeyPath, facts: OptionFacts, masker: Masker) -> bool:
+    other_keys = {(*key[:2], title, "value") for title in facts.description.titles} - {key}
+    return facts.description.is_secret or any(map(masker.is_secret, other_keys))
+
+
+def find_secret_options(survey: Survey, masker: Masker) -> set[KeyPath]:
+    """Return the keys of the options that are secret for their service, or under another of their names."""
+    return {
+        _build_key(question)
+        for node_facts in survey.values()
+        for question, facts in node_facts.items()
+        if _is_secret(_build_key(question), facts, masker)
+    }
+
+
+def mask_option_value(key: KeyPath, value: JsonOrAbsent, facts: OptionFacts, masker: Masker) -> JsonOrAbsent:
+    """Mask a value as usual, and also if the option is secret for its service or under another of its names."""
+    if _is_secret(key, facts, masker):
+        masker = masker.with_secrets(keys=[key])
+    return masker.mask(key, value)
+
+
+def describe_rejection(key: KeyPath, question: OptionQuestion, facts: OptionFacts, masker: Masker) -> str:
+    """Return the message for a value that the option's type rejects. ``key`` is that of the override."""
+    if masker.is_secret(key):
+        masker = masker.with_secrets(keys=[_build_key(question)])
+    value = mask_option_value(_build_key(question), ", ".join(question.texts), facts, masker)
+    return sanitize_line(
+        f"{OPTION_FILES[question.resource_type].project} cannot read {format_value(value)} as"
+        f" {format_option(question)}, whose type is {facts.description.type}"
+    )
+
+
+def find_name_problems(node_facts: Mapping[OptionQuestion, OptionFacts]) -> dict[str, str | None]:
+    """Return why a node's service would ignore each option that could be checked, or None if it would not."""
+    future_texts = {question.name: question.texts for question in node_facts}
+    problems: dict[str, str | None] = {}
+    for question, facts in node_facts.items():
+        if facts.problem is None:
+            problem = _find_name_problem(question, facts, future_texts) if question.texts else None
+            problems[format_option(question)] = problem and sanitize_line(problem)
+    return problems
+
+
+def _find_name_problem(
+    question: OptionQuestion, facts: OptionFacts, future_texts: Mapping[tuple[str, str], Sequence[str]]
+) -> str | None:
+    resource_type, description = question.resource_type, facts.description
+    project, name = OPTION_FILES[resource_type].project, format_option(question)
+    if description.is_unknown:
+        message = f"{project} does not list {name}, and may ignore it"
+        if description.failed_entry_points:
+            message += f" (the options of {format_names(description.failed_entry_points)} could not be loaded)"
+        if description.suggestion:
+            message += f"; did you mean {ServiceOption(resource_type, description.suggestion)}?"
+        return message
+    for title in description.titles:
+        if title == question.title or description.is_repeatable:
+            break
+        if future_texts.get((resource_type, title), facts.lines.get(title)):
+            return (
+                f"{project} ignores the deprecated {name}, because its newer name is set too;"
+                f" override {ServiceOption(resource_type, title)} instead"
+            )
+    return None
+
+
+def find_reference_warnings(question: OptionQuestion, facts: OptionFacts, masker: Masker) -> Iterator[OverrideWarning]:
+    """Yield a warning if a ``$`` in the value names no option. It does not quote the name, which may be secret."""
+    file, key = OPTION_FILES[question.resource_type], _build_key(question)
+    if facts.problem is None or file.is_paste:
+        is_suspect = facts.description.has_unknown_reference
+    else:
+        is_suspect = any(_has_odd_reference(text, is_secret=masker.mask(key, text) != text) for text in question.texts)
+    if is_suspect:
+        message = (
+            f"a $ in the value of {format_option(question)} seems to name no option, so {file.project} would fail"
+            " when it uses the value; write $$ for a dollar sign"
+        )
+        yield OverrideWarning(WarningKind.INTERPOLATED, key, message)
+
+
+def _has_odd_reference(text: str, *, is_secret: bool) -> bool:
+    """Guess whether a ``$`` is meant literally. A real reference, such as ``$my_ip``, is a word in lowercase."""
+    text = text.replace("\\$", "$$")
+    for match in _REFERENCE.finditer(text):
+        if name := match["named"] or match["braced"]:
+            is_inside_word = match["named"] and text[: match.start()][-1:].isalnum()
+            if is_inside_word or not name.islower() or (is_secret and "_" not in name):
+                return True
+    return False
+
+
+def collect_warnings(
+    survey: Survey, name_problems: Mapping[str, Mapping[str, str]], masker: Masker
+) -> dict[OverrideWarning, list[str]]:
+    """Return the node IDs for each warning. ``name_problems`` is by node ID and ``format_option``."""
+    checked = {
+        question for node_facts in survey.values() for question, facts in node_facts.items() if not facts.problem
+    }
+    node_ids: dict[OverrideWarning, list[str]] = defaultdict(list)
+    for node_id, node_facts in survey.items():
+        warnings = []
+        for question, facts in node_facts.items():
+            if not question.texts:
+                continue
+            if message := name_problems.get(node_id, {}).get(format_option(question)):
+                warnings.append(OverrideWarning(WarningKind.OPTION_NAME, _build_key(question), message))
+            # A node that is offline, or lacks the service, is no reason for doubt if another one has replied.
+            if facts.problem and question in checked:
+                continue
+            warnings += find_reference_warnings(question, facts, masker)
+            if facts.problem and not OPTION_FILES[question.resource_type].is_paste:
+                message = f"the options of {FILE_NAMES[question.resource_type]} were not checked: {facts.problem}"
+                key = (CONFIGURATION_KEY, question.resource_type)
+                warnings.append(OverrideWarning(WarningKind.OPTION_UNCHECKED, key, message))
+        for warning in dict.fromkeys(warnings):
+            node_ids[warning].append(node_id)
+    return dict(node_ids)
+
+
+def add_old_values(changes: Sequence[ValueChange], survey: Survey, masker: Masker) -> Iterator[ValueChange]:
+    """Yield the changes, with what the nodes have now as the old value of each option that Hiera lacks."""
+    facts_by_name: dict[tuple[str, object], OptionFacts] = {
+        (node_id, question.name): facts
+        for node_id, node_facts in survey.items()
+        for question, facts in node_facts.items()
+    }
+    for change in changes:
+        if change.before is not ABSENT or not get_option_title(change.key):
+            yield change
+            continue
+        variants: dict[tuple[str, str], ValueChange] = {}
+        for node_id in change.node_ids:
+            facts = facts_by_name.get((node_id, parse_option(change.key)), OptionFacts())
+            value = mask_option_value(change.key, facts.value, facts, masker)
+            variant = replace(change, before=value, before_origin=facts.origin, node_ids=[])
+            variants.setdefault((facts.origin, repr(value)), variant).node_ids.append(node_id)
+        yield from variants.values()

@@ -1,0 +1,99 @@
+"""Collect what a change of overrides would do to the nodes, for ``OverrideEditor.preview`` (U25). No I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from datetime import datetime
+
+from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent
+from configdb_sync.basics.common.masking import Masker
+from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.core.inventory.keys import get_value
+from configdb_sync.core.overrides.ledger import Ledger, compute_digest
+from configdb_sync.core.overrides.node_data import Documents
+from configdb_sync.core.overrides.rendering import Rendering
+from configdb_sync.core.overrides.results import ValueChange
+from configdb_sync.core.overrides.rules import (
+    Rule,
+    RuleSet,
+)
+from configdb_sync.core.overrides.service_options import find_changed_keys
+from configdb_sync.core.overrides.warnings import (
+    OverrideWarning,
+    find_blocking_entry_warnings,
+    find_gap_warnings,
+    find_globals_input_warnings,
+    find_notify_warnings,
+    find_state_warnings,
+)
+
+
+class ValueChanges:
+    """Collects the changes of effective values, masks them, and groups the nodes that have the same change.
+
+    If ``workers_max`` becomes 8, and was 2 on nodes 1 and 2 but 4 on node 3, there are two changes: 2 -> 8 on nodes 1
+    and 2, and 4 -> 8 on node 3.
+
+    Attributes:
+        masker: It learns each node's secrets before it masks that node's values, and never forgets one.
+    """
+
+    def __init__(self, masker: Masker) -> None:
+        self.masker = masker
+        self._changes: dict[tuple[str, KeyPath, str, str], ValueChange] = {}
+
+    def __iter__(self) -> Iterator[ValueChange]:
+        return iter(self._changes.values())
+
+    def add_node(self, before: Documents, rendering: Rendering) -> None:
+        """Add the differences between a node's effective data ``before`` the change and its new rendering."""
+        after = rendering.effective
+        self.masker = self.masker.with_secrets_in([*before.values(), *after.values()])
+        for source in {**before, **after}:
+            for key in find_changed_keys(before.get(source, {}), after.get(source, {})):
+                old_value = get_value(before, (source, *key))
+                new_value = get_value(after, (source, *key))
+                if old_value is ABSENT and (source, key) in rendering.implied:
+                    continue  # Version 0.1.0 rendered the same rule without `ensure: present`.
+                change = self._get_or_create(source, key, old_value, new_value)
+                change.node_ids.append(rendering.data.node.id)
+
+    def _get_or_create(
+        self, source: str, key: KeyPath, old_value: JsonOrAbsent, new_value: JsonOrAbsent
+    ) -> ValueChange:
+        # A key that held a copy of a secret is likely to get another secret, which the masker does not know yet.
+        self.masker = self.masker.with_keys_of_copies(old_value, key)
+        masked_old = self.masker.mask(key, old_value)
+        masked_new = self.masker.mask(key, new_value)
+        # Digests stand for the values, because lists and mappings are not hashable, and Python takes 1 for true.
+        identity = (source, key, compute_digest(masked_old), compute_digest(masked_new))
+        if identity not in self._changes:
+            self._changes[identity] = ValueChange(source, self.masker.mask_path(key), masked_old, masked_new, [])
+        return self._changes[identity]
+
+
+def iter_node_warnings(
+    before: Documents, ledger: Ledger, rendering: Rendering, reported_rules: set[Rule]
+) -> Iterator[OverrideWarning]:
+    """Yield the warnings about a node's new rendering, given its effective data and ledger before the change."""
+    # A change can block other rules, as when it removes the node rule that settled a conflict. The reported rules need
+    # no such warning, because their states are shown.
+    other_blocked_rules = [rule for rule in rendering.blocked if rule not in reported_rules]
+    yield from find_state_warnings(rendering, other_blocked_rules)
+    yield from find_blocking_entry_warnings(rendering)
+    yield from find_notify_warnings(rendering, reported_rules)
+    # Several rules can meet the same gap, and its warning must list the node only once.
+    rules_on_node = [rule for rule in rendering.rules if rule in reported_rules]
+    yield from dict.fromkeys(find_gap_warnings(rendering, rules_on_node))
+    yield from find_globals_input_warnings(before, rendering.effective, ledger.copied)
+
+
+def find_covered_rules(rules: Iterable[Rule], rule_set: RuleSet, now: datetime) -> dict[Rule, Rule]:
+    """Return, for the temporary ones of ``rules``, the permanent rule that takes over when they expire."""
+    permanent_rules = {(rule.scope, rule.key): rule for rule in rule_set.rules if rule.expires_at is None}
+    covered_rules = {}
+    for rule in rules:
+        permanent_rule = permanent_rules.get((rule.scope, rule.key))
+        if permanent_rule and rule.expires_at and not rule.is_expired(now):
+            covered_rules[rule] = permanent_rule
+    return covered_rules

@@ -1,0 +1,89 @@
+"""Erase the rules of data sources that are purged with their tenant (T5).
+
+This bypasses ``OverrideEditor.change``, whose history entry would keep the removed values for undo.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Set as AbstractSet
+from dataclasses import replace
+from datetime import datetime
+
+from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, PURGE_COMMENT
+from configdb_sync.basics.hiera.layers import LayerBuilder
+from configdb_sync.basics.settings.parsers import DEFAULT_LEVELS
+from configdb_sync.core.inventory.storage import load_inventory
+from configdb_sync.core.overrides.rendering import find_target_sources
+from configdb_sync.core.overrides.rules import NO_RULES, Change, DamagedRulesError, Rule, RuleSet
+from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.errors import ConcurrentChangeError
+
+_ACTION = "purge"
+
+
+def purge_rules(storage: OverrideStorage, sources: AbstractSet[str], now: datetime) -> int:
+    """Erase the rules that apply only to ``sources``, also from the history, and return their number.
+
+    Call it before the data sources are deleted: their values determine where a rule applies. Raises ``ConfigDBError``,
+    after which it can be repeated.
+    """
+    if BOOKKEEPING_DATA_SOURCE not in storage.definitions:
+        return 0
+    document, etag = storage.read_rules_document()
+    if not document:
+        return 0
+    purges_all_sources = sources >= set(storage.data_sources)
+    try:
+        current = RuleSet.from_document(document)
+    except DamagedRulesError:
+        if not purges_all_sources:
+            raise
+        current = NO_RULES
+    # The sensitive keys stay, because the nodes' files hold their values until the next sync.
+    new_rule_set = (
+        replace(current, rules=(), history=())
+        if purges_all_sources
+        else _without_rules_of_sources(storage, current, sources)
+    )
+    # Write even if no rule is affected: older versions of the document may have rules that the history has dropped.
+    change = Change(revision=current.revision + 1, action=_ACTION, author="configdb-sync", time=now)
+    if not storage.write_rules(new_rule_set.apply(change), document, etag, PURGE_COMMENT):
+        raise ConcurrentChangeError("the override rules changed during the purge", hint="try again")
+    return len(current.rules) - len(new_rule_set.rules)
+
+
+def _without_rules_of_sources(storage: OverrideStorage, rule_set: RuleSet, sources: AbstractSet[str]) -> RuleSet:
+    """Return the rule set without the rules and history entries that concern only ``sources``."""
+    rules = {*rule_set.rules, *(rule for change in rule_set.history for rule in (*change.removed, *change.added))}
+    purged_rules = {
+        rule for rule, targets in _find_sources_by_rule(storage, rules).items() if targets and targets <= sources
+    }
+
+    def drop_purged(candidates: tuple[Rule, ...]) -> tuple[Rule, ...]:
+        return tuple(rule for rule in candidates if rule not in purged_rules)
+
+    history = []
+    for change in rule_set.history:
+        blocks = tuple(block for block in change.blocks if block.data_source not in sources)
+        stripped_change = replace(
+            change, removed=drop_purged(change.removed), added=drop_purged(change.added), blocks=blocks
+        )
+        if stripped_change.removed or stripped_change.added or blocks or stripped_change == change:
+            history.append(stripped_change)
+    return replace(rule_set, rules=drop_purged(rule_set.rules), history=tuple(history))
+
+
+def _find_sources_by_rule(storage: OverrideStorage, rules: set[Rule]) -> dict[Rule, set[str]]:
+    """Return the data sources of each rule. A rule that names none and reaches no node is omitted."""
+    sources_by_rule = defaultdict(set, {rule: {rule.data_source} for rule in rules if rule.data_source})
+    if rules_without_source := rules - sources_by_rule.keys():
+        # Rules exist only after a sync, which has recorded the real settings.
+        inventory = load_inventory(
+            storage.client, storage.environment_id, levels=DEFAULT_LEVELS, data_sources=(), fqdns={}
+        )
+        for data in storage.read_nodes(inventory.nodes, LayerBuilder(inventory.data_sources)):
+            for rule in rules_without_source:
+                if rule.scope.matches(data.node):
+                    sources_by_rule[rule].update(find_target_sources(data, rule))
+    return sources_by_rule

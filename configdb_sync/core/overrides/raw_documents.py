@@ -1,0 +1,351 @@
+"""Change raw documents: preview, write, record the change in the history, and render the rules again (U16, U17)."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+
+from configdb_sync.basics.common.jsonvalues import ABSENT, Json, is_json_equal
+from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, LevelPath
+from configdb_sync.configdb.client import changes
+from configdb_sync.configdb.client.model import (
+    OVERRIDES,
+    VALUES,
+    Definition,
+    DocumentAddress,
+    DocumentEdit,
+    StoredEnvironment,
+)
+from configdb_sync.configdb.client.preview import PreviewClient
+from configdb_sync.core.inventory.nodes import Node, UnknownNodeError
+from configdb_sync.core.overrides import validation
+from configdb_sync.core.overrides.editor import ChangeRequest, OverrideEditor
+from configdb_sync.core.overrides.ledger import Ledger, compute_digest
+from configdb_sync.core.overrides.node_data import RawAddress, RawOverride
+from configdb_sync.core.overrides.results import ChangeResult, OverrideStatus
+from configdb_sync.core.overrides.rules import BlockChange, Rule
+from configdb_sync.core.overrides.states import State
+from configdb_sync.core.overrides.view import OverrideView
+from configdb_sync.errors import ConfigDBSyncError, SettingsError
+
+_LOG = logging.getLogger(__name__)
+
+
+@dataclass(frozen=True)
+class RawEdit:
+    """A requested change of one document. ``kind`` is ``values`` or ``overrides``.
+
+    Attributes:
+        update: Returns the new document, given the current one without its rendered blocks. It is called repeatedly.
+        keys: Top-level keys whose state is reported even if they do not change.
+    """
+
+    address: DocumentAddress
+    kind: str
+    update: Callable[[dict[str, Json]], dict[str, Json]]
+    keys: Collection[str] = ()
+
+
+@dataclass(frozen=True)
+class RawResult(ChangeResult):
+    """The outcome of changing raw documents. ``statuses`` has the raw overrides and the rules that they block.
+
+    ``change`` is also None in an environment that has no ``bookkeeping`` data source to hold the history.
+
+    Attributes:
+        documents: Each document before and after, without its rendered blocks. The values are not masked.
+        notes: Messages for the user about the change.
+    """
+
+    documents: tuple[DocumentEdit, ...] = field(default=(), repr=False)
+    notes: tuple[str, ...] = ()
+
+
+class RawDocuments:
+    """Reads the raw documents of one environment. Every method may raise ``ConfigDBError``."""
+
+    def __init__(self, view: OverrideView) -> None:
+        self.view = view
+
+    @cached_property
+    def _environment(self) -> StoredEnvironment:
+        return changes.require_environment(self.view.storage.client, self.view.storage.environment_id)
+
+    @cached_property
+    def _definitions(self) -> dict[str, Definition]:
+        return self.view.storage.client.get_definitions(self._environment)
+
+    @property
+    def can_list_levels(self) -> bool:
+        """Whether the server can list levels, including those that no sync wrote to. tuning-box 0.1.0 cannot."""
+        return self.view.storage.client.get_capabilities().supports_level_listing
+
+    def resolve_levels(self, levels: LevelPath, *, allow_new: bool = False) -> LevelPath:
+        """Like ``Inventory.resolve_levels``, but also accept the levels that other tools have created."""
+        inventory, client = self.view.inventory, self.view.storage.client
+        try:
+            resolved_levels = inventory.resolve_levels(levels)
+        except UnknownNodeError:
+            node_level = inventory.addresses.node_level
+            vacant_levels = {path[-1] for path in inventory.vacant_levels}
+            has_all_levels = len(levels) == len(self._environment.levels)
+            is_created_by_other_tool = BOOKKEEPING_DATA_SOURCE not in self._definitions
+            node_name = dict(levels)[node_level]
+            if has_all_levels and (
+                (node_level, node_name) in vacant_levels or inventory.addresses.matches_node_template(node_name)
+            ):
+                resolved_levels = levels
+            else:
+                resolved_levels = inventory.resolve_levels(levels, allow_new=True)
+            is_unverifiable = is_created_by_other_tool and not self.can_list_levels
+            if not (allow_new or is_unverifiable or (node_level, dict(resolved_levels)[node_level]) in vacant_levels):
+                raise
+        return changes.order_levels(client, self._environment, resolved_levels)
+
+    def locate(self, levels: LevelPath, data_source: str) -> DocumentAddress:
+        """Return a document's address. Raises ``UnknownNameError`` or ``SettingsError``, listing what exists."""
+        return changes.resolve_address_in(
+            self.view.storage.client, self._environment, self._definitions, levels, data_source
+        )
+
+    def find_nodes(self, level_paths: Iterable[LevelPath]) -> list[Node]:
+        """Return the nodes at and below these levels."""
+        paths = set(level_paths)
+        return [
+            node
+            for node in self.view.inventory.nodes
+            if any(node.levels[:depth] in paths for depth in range(len(node.levels) + 1))
+        ]
+
+    def read(self, address: DocumentAddress, kind: str) -> tuple[dict[str, Json], dict[str, Json]]:
+        """Return the raw blocks and the rendered blocks of a document."""
+        return self._split_raw_and_rendered(
+            address, kind, changes.read_document(self.view.storage.client, address, kind)
+        )
+
+    def _split_raw_and_rendered(
+        self, address: DocumentAddress, kind: str, document: dict[str, Json]
+    ) -> tuple[dict[str, Json], dict[str, Json]]:
+        """Split a document into its raw blocks and its rendered blocks."""
+        ledger = self._read_ledger(address, kind) if document else Ledger()
+        rendered = {
+            key: block for key, block in document.items() if ledger.is_rendered(address.data_source, key, block)
+        }
+        return {key: block for key, block in document.items() if key not in rendered}, rendered
+
+    def _read_ledger(self, address: DocumentAddress, kind: str) -> Ledger:
+        return self.view.storage.read_ledger(address.levels) if kind == OVERRIDES else Ledger()
+
+
+class RawEditor(RawDocuments):
+    """Changes the raw documents of one environment, or previews that if ``editor`` makes a dry run."""
+
+    def __init__(self, editor: OverrideEditor) -> None:
+        super().__init__(editor)
+        self.editor = editor
+
+    def write(self, edits: Sequence[RawEdit], request: ChangeRequest) -> RawResult:
+        """Change documents, at most one edit each, and the rules in ``request``, in one history entry.
+
+        Everything is checked first: after ``SettingsError`` or ``DamagedRulesError`` nothing has changed. If a write
+        fails, the documents already written are recorded, the rules stay as they are, and the error is raised.
+        """
+        editor = self.editor
+        validation.check_reason(request.reason)
+        for edit in edits:
+            if edit.kind == OVERRIDES:
+                check_not_bookkeeping(edit.address.data_source)
+            if edit.address.data_source != BOOKKEEPING_DATA_SOURCE and not editor.is_dry_run:
+                editor.check_writable(edit.address.data_source)
+        result = self._preview(edits, request)
+        if editor.is_dry_run:
+            return result
+        written_edits: list[DocumentEdit] = []
+        try:
+            for edit in edits:
+                written_edits.append(self._write_document(edit, request.reason))  # noqa: PERF401  # needed after a failure
+        except ConfigDBSyncError:
+            if written_edits:
+                self._change_rules_and_log_edits(
+                    written_edits, build_history_only_request(f"{request.action} (incomplete)", request.reason)
+                )
+            raise
+        recorded = self.record_and_render(written_edits, request, _collect_top_level_keys(edits, written_edits))
+        return replace(result, change=recorded.change, documents=tuple(written_edits), errors=recorded.errors)
+
+    def record_and_render(
+        self, written_edits: Sequence[DocumentEdit], request: ChangeRequest, keys: Collection[str]
+    ) -> ChangeResult:
+        """Add stored edits to the history, and render the top-level ``keys`` for the nodes that the edits concern.
+
+        The result has the history entry, and the errors of the nodes that could not be rendered.
+        """
+        result = self._change_rules_and_log_edits(written_edits, request)
+        nodes = self.find_nodes(edit.address.levels for edit in written_edits)
+        errors = self.editor.render_nodes(nodes, keys) if BOOKKEEPING_DATA_SOURCE in self._definitions else ()
+        return replace(result, errors=(*result.errors, *errors))
+
+    def _write_document(self, edit: RawEdit, reason: str | None) -> DocumentEdit:
+        """Store one edit, and remove the blocks that it writes from the node's ledger, so that they count as raw."""
+        storage, address = self.editor.storage, edit.address
+        attempted_edits = []
+
+        def update(document: dict[str, Json]) -> dict[str, Json]:
+            raw_blocks, rendered_blocks = self._split_raw_and_rendered(address, edit.kind, document)
+            attempted_edits.append(_compute_document_edit(edit, raw_blocks))
+            return rendered_blocks | attempted_edits[-1].after
+
+        changes.update_document(storage.client, address, update, kind=edit.kind, reason=reason)
+        _LOG.debug("applied a raw edit to the %s of %s at %s", edit.kind, address.data_source, address.level_text)
+        # A raw block may equal the rendered one that it replaces, and must not be mistaken for it.
+        final_edit = attempted_edits[-1]
+        ledger, keys = self._read_ledger(address, edit.kind), final_edit.after
+        if ledger.without_blocks(address.data_source, keys) != ledger:
+            storage.update_ledger(
+                address.levels, lambda old_ledger: old_ledger.without_blocks(address.data_source, keys)
+            )
+        return final_edit
+
+    def _change_rules_and_log_edits(
+        self, document_edits: Iterable[DocumentEdit], request: ChangeRequest, *, preview_only: bool = False
+    ) -> ChangeResult:
+        """Apply ``request`` with the edited blocks in its history entry, if the environment can hold a history."""
+        if BOOKKEEPING_DATA_SOURCE not in self._definitions:
+            return ChangeResult(None, (), (), {}, self.editor.base_masker)
+        blocks = [
+            block
+            for document_edit in document_edits
+            for block in list_block_changes(document_edit)
+            if block.data_source != BOOKKEEPING_DATA_SOURCE
+        ]
+        return self.editor.change(replace(request, blocks=(*request.blocks, *blocks)), preview_only=preview_only)
+
+    def _simulate_edits(self, edits: Iterable[RawEdit]) -> tuple[list[DocumentEdit], OverrideView]:
+        """Return the results of the edits without storing them, and a view that sees those results."""
+        document_edits = []
+        new_documents: dict[str, dict[DocumentAddress, dict[str, Json]]] = {VALUES: {}, OVERRIDES: {}}
+        ledgers: dict[LevelPath, Ledger] = {}
+        for edit in edits:
+            address = edit.address
+            raw_blocks, rendered_blocks = self.read(address, edit.kind)
+            document_edit = _compute_document_edit(edit, raw_blocks)
+            document_edits.append(document_edit)
+            new_documents[edit.kind][address] = rendered_blocks | document_edit.after
+            if rendered_blocks:
+                ledger = ledgers.get(address.levels) or self._read_ledger(address, edit.kind)
+                ledgers[address.levels] = ledger.without_blocks(address.data_source, document_edit.after)
+        new_documents[OVERRIDES] |= {
+            self.locate(levels, BOOKKEEPING_DATA_SOURCE): ledger.to_document() for levels, ledger in ledgers.items()
+        }
+        client = PreviewClient(self.editor.storage.client, new_documents[OVERRIDES], new_documents[VALUES])
+        return document_edits, replace(self.view, storage=replace(self.view.storage, client=client))
+
+    def _preview(self, edits: Sequence[RawEdit], request: ChangeRequest) -> RawResult:
+        """Return the result that ``write`` would have, without storing anything."""
+        editor = self.editor
+        document_edits, simulated_view = self._simulate_edits(edits)
+        change = self._change_rules_and_log_edits(document_edits, request, preview_only=True).change
+        rule_set = editor.storage.read_rules()
+        keys = _collect_top_level_keys(edits, document_edits)
+        nodes = self.find_nodes(edit.address.levels for edit in edits)
+        added_rules: set[Rule] = set()
+        if change:
+            # The request may change rules too, as an undo does. They can concern other keys and nodes than the edits.
+            rule_set = rule_set.apply(change)
+            added_rules = set(change.added)
+            changed_rules = added_rules.union(change.removed)
+            keys |= {rule.key[0] for rule in changed_rules}
+            nodes = self._add_nodes_in_scope(nodes, changed_rules)
+
+        # A node is missing before or after the edit if the edit restores or removes the facts that identify it.
+        old_data_by_levels = {data.node.levels: data for data in editor.read_nodes(nodes, keys)}
+        old_and_new_data = (
+            (old_data_by_levels.get(data.node.levels, data), data) for data in simulated_view.read_nodes(nodes, keys)
+        )
+        # A raw override can block any rule on its top-level key, so all of those are previewed.
+        related_rules = {rule for rule in rule_set.rules if rule.key[0] in keys}
+        result = editor.preview(rule_set, related_rules, old_and_new_data, _iter_raw_overrides(edits, document_edits))
+        statuses = tuple(status for status in result.statuses if _is_reported(status, added_rules))
+
+        notes = []
+        if any(edit.kind == VALUES and edit.address.innermost for edit in edits):
+            notes.append(
+                "The next sync overwrites a node's values."
+                " For a lasting change, use `configdb-sync override set KEY=VALUE --node NODE`."
+            )
+        return RawResult(
+            change,
+            statuses,
+            result.value_changes,
+            result.warnings,
+            result.masker,
+            covered=result.covered,
+            node_ids=frozenset(node.id for node in nodes),
+            documents=tuple(document_edits),
+            notes=tuple(notes),
+        )
+
+    def _add_nodes_in_scope(self, nodes: Iterable[Node], rules: Iterable[Rule]) -> list[Node]:
+        """Return ``nodes`` and those that the rules apply to, in the inventory's order."""
+        all_nodes = self.view.inventory.nodes
+        selected_nodes = set(nodes)
+        for scope in {rule.scope for rule in rules}:
+            selected_nodes.update(filter(scope.matches, all_nodes))
+        return [node for node in all_nodes if node in selected_nodes]
+
+
+def _iter_raw_overrides(edits: Sequence[RawEdit], document_edits: Sequence[DocumentEdit]) -> Iterator[RawOverride]:
+    """Yield the raw overrides that the edits name or change, except those that they remove."""
+    for edit, document in zip(edits, document_edits, strict=True):
+        if edit.kind != OVERRIDES:
+            continue
+        for key in sorted(_collect_top_level_keys([edit], [document])):
+            if key in document.after:
+                yield RawOverride(RawAddress(edit.address.data_source, edit.address.levels, key), document.after[key])
+
+
+def _is_reported(status: OverrideStatus, added_rules: Collection[Rule]) -> bool:
+    """Return whether a raw change reports an override: those that it writes, and the rules that are blocked."""
+    if isinstance(status.override, RawOverride) or status.override in added_rules:
+        return True
+    return any(node_state.state is State.BLOCKED for node_state in status.nodes.values())
+
+
+def build_history_only_request(action: str, reason: str | None) -> ChangeRequest:
+    """Return the request for a history entry that changes no rule."""
+    return ChangeRequest(action, lambda current: current.rules, reason)
+
+
+def check_not_bookkeeping(data_source: str | None) -> None:
+    """Raise ``SettingsError`` for the data source that holds the rules, ledgers and sync records."""
+    if data_source == BOOKKEEPING_DATA_SOURCE:
+        raise SettingsError(
+            f"the data source {BOOKKEEPING_DATA_SOURCE!r} is reserved for override rules and sync records",
+            hint="see the rules with `configdb-sync override list`, their changes with `configdb-sync history list`",
+        )
+
+
+def list_block_changes(edit: DocumentEdit) -> list[BlockChange]:
+    """Return the history's entries for the top-level keys that an edit changes."""
+    source, levels = edit.address.data_source, edit.address.levels
+    return [
+        BlockChange(source, levels, edit.kind, key, compute_digest(before), compute_digest(after))
+        for key in edit.before | edit.after
+        if not is_json_equal(before := edit.before.get(key, ABSENT), after := edit.after.get(key, ABSENT))
+    ]
+
+
+def _compute_document_edit(edit: RawEdit, document: dict[str, Json]) -> DocumentEdit:
+    try:
+        return DocumentEdit(edit.address, edit.kind, document, edit.update(document))
+    except SettingsError as error:
+        raise changes.add_location_to_error(error, edit.address) from None
+
+
+def _collect_top_level_keys(edits: Iterable[RawEdit], document_edits: Iterable[DocumentEdit]) -> set[str]:
+    """Return the top-level keys that the edits name or change."""
+    return {key for edit in edits for key in edit.keys} | {
+        leaf[0] for document_edit in document_edits for leaf in document_edit.changed_keys
+    }

@@ -1,0 +1,260 @@
+"""The results of listing and changing overrides."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, fields
+from datetime import datetime
+from functools import partial
+from typing import Literal
+
+import msgspec
+
+from configdb_sync.basics.common.jsonvalues import ABSENT, Json, JsonOrAbsent
+from configdb_sync.basics.common.masking import Masker
+from configdb_sync.basics.common.names import format_level_path, format_names
+from configdb_sync.basics.hiera.keys import KeyedOutput, KeyPath
+from configdb_sync.basics.hiera.option_files import OptionOrigin
+from configdb_sync.configdb.client.model import DocumentVersion
+from configdb_sync.core.overrides.node_data import RawAddress, RawOverride
+from configdb_sync.core.overrides.progress import format_progress
+from configdb_sync.core.overrides.rules import Change, Rule, Scope
+from configdb_sync.core.overrides.states import DeploymentState, NodeState, State
+from configdb_sync.core.overrides.warnings import OverrideWarning
+from configdb_sync.errors import ConfigDBSyncError
+
+
+class NodeStateOutput(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """The nodes on which an override has the same state. For deployment, see NodeState."""
+
+    state: State
+    cause: str | None
+    nodes: list[str]
+    deployment: DeploymentState | None = None
+    may_be_shadowed: bool = False
+    equals_fuel: bool = False
+    hides_list_change: bool = False
+
+
+class OverrideOutput(KeyedOutput, frozen=True, forbid_unknown_fields=True):
+    """A rule or raw override with its masked value. Only a rule has a scope, and only a raw override has a level.
+
+    The kind "removed" is a key whose override is gone, but whose old value some nodes still use.
+    """
+
+    kind: Literal["rule", "raw", "removed"]
+    key: KeyPath
+    value: Json
+    remove: bool
+    applies_to: str
+    data_source: str | None
+    state: str
+    progress: str
+    states: list[NodeStateOutput]
+    expired: bool
+    ineffective: bool
+    scope: Scope | None = None
+    level: str | None = None
+    reason: str | None = None
+    author: str | None = None
+    created_at: datetime | None = None
+    expires_at: datetime | None = None
+    manager: str | None = None
+    sensitive: bool = False
+    warnings: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True)
+class RemovedOverride:
+    """A key whose override was removed or has expired. Its states tell the progress of the removal (U34)."""
+
+    key: KeyPath
+
+
+@dataclass(frozen=True)
+class OverrideStatus:
+    """A rule or raw override with its state on each node.
+
+    Attributes:
+        value: The value with secrets masked, or ``ABSENT`` for a rule that removes its key.
+        nodes: The state by node ID. Empty if the rule has expired, or if the override applies to no known node.
+        last_write: For a raw override in ``Overrides.list``, the newest version of its document, if one is recorded.
+        warnings: In ``Overrides.list``, why a service may ignore the option, as of the last check (U38).
+    """
+
+    override: Rule | RawOverride | RemovedOverride
+    value: JsonOrAbsent
+    nodes: Mapping[str, NodeState]
+    is_expired: bool = False
+    last_write: DocumentVersion | None = None
+    warnings: tuple[str, ...] = ()
+
+    @property
+    def key(self) -> KeyPath:
+        """The overridden key."""
+        return self.override.key
+
+    @property
+    def progress(self) -> str:
+        """Its progress, such as ``deployed on 12 of 14, pending on 2`` (U34)."""
+        return "expired" if self.is_expired and not self.nodes else format_progress(self.nodes.values())
+
+    @property
+    def has_effect(self) -> bool:
+        """Whether at least one node has the value, or gets it at the next sync."""
+        return any(state.has_effect for state in self.nodes.values())
+
+    @property
+    def is_ineffective(self) -> bool:
+        """Whether the override is in force but reaches no node, or has a problem on some node (U25)."""
+        return not self.is_expired and (not self.has_effect or any(state.is_problem for state in self.nodes.values()))
+
+    def group_nodes(self) -> dict[NodeState, list[str]]:
+        """Return the node IDs for each state."""
+        node_ids_by_state: dict[NodeState, list[str]] = {}
+        for node_id, state in self.nodes.items():
+            node_ids_by_state.setdefault(state, []).append(node_id)
+        return node_ids_by_state
+
+    def to_output(self) -> OverrideOutput:
+        """Return the status as it appears in JSON output."""
+        groups = self.group_nodes()
+        summary = "; ".join(f"{state} ({format_names(node_ids)})" for state, node_ids in groups.items())
+        build_output = partial(
+            OverrideOutput,
+            key=self.key,
+            value=None if self.value is ABSENT else self.value,
+            remove=self.value is ABSENT,
+            state=summary or ("expired" if self.is_expired else "no node"),
+            progress=self.progress,
+            states=[
+                NodeStateOutput(
+                    state.state,
+                    state.cause,
+                    node_ids,
+                    state.deployment,
+                    state.may_be_shadowed,
+                    state.equals_fuel,
+                    state.hides_list_change,
+                )
+                for state, node_ids in groups.items()
+            ],
+            expired=self.is_expired,
+            ineffective=self.is_ineffective,
+            warnings=self.warnings,
+        )
+        if isinstance(self.override, RemovedOverride):
+            applies_to = f"{'node' if len(self.nodes) == 1 else 'nodes'} {format_names(self.nodes)}"
+            return build_output(kind="removed", remove=False, applies_to=applies_to, data_source=None)
+        if isinstance(self.override, RawOverride):
+            address = self.override.address
+            level = format_level_path(address.levels)
+            return build_output(kind="raw", applies_to=level, data_source=address.data_source, level=level)
+        rule = self.override
+        # The rule's own value is not masked.
+        names = {member.name for member in fields(rule)}.intersection(OverrideOutput.__struct_fields__) - {"value"}
+        return build_output(kind="rule", applies_to=str(rule.scope), **{name: getattr(rule, name) for name in names})
+
+
+@dataclass(frozen=True)
+class ValueChange:
+    """A change of effective data that is the same on several nodes. Values are masked, and ``ABSENT`` if missing.
+
+    For a service option that was not overridden, ``before`` is what the nodes have, and ``before_origin`` is set (U38).
+    """
+
+    data_source: str
+    key: KeyPath
+    before: JsonOrAbsent
+    after: JsonOrAbsent
+    node_ids: list[str]
+    before_origin: OptionOrigin | None = None
+
+
+@dataclass(frozen=True)
+class ChangeResult:
+    """The outcome of changing rules, or of a dry run.
+
+    Attributes:
+        change: The history entry, or None if the rules already were as requested.
+        statuses: The states of the requested and added rules.
+        value_changes: How the nodes' effective data changes.
+        warnings: The node IDs for each warning.
+        masker: Masks the values of the rules in ``change``.
+        errors: Failures to render after the rules were stored. The next sync repairs them.
+        replaced_damaged: Whether the change replaces a rules document that was unreadable or missing.
+        covered: The permanent rule that each temporary rule in ``statuses`` covers, if any.
+        readers: For each rule that is set or removed, the tasks that may read its key, by ID of the nodes that it
+            affects (U33). Empty without manifests.
+        can_deploy: Whether the change affects any node, and there is a Nailgun that can deploy it.
+        node_ids: The known nodes that the change applies to.
+    """
+
+    change: Change | None
+    statuses: tuple[OverrideStatus, ...]
+    value_changes: tuple[ValueChange, ...]
+    warnings: Mapping[OverrideWarning, list[str]]
+    masker: Masker = field(repr=False)
+    errors: tuple[ConfigDBSyncError, ...] = ()
+    replaced_damaged: bool = False
+    covered: Mapping[Rule, Rule] = field(default_factory=dict)
+    readers: Mapping[Rule, Mapping[str, tuple[str, ...]]] = field(default_factory=dict)
+    can_deploy: bool = False
+    node_ids: frozenset[str] = frozenset()
+
+    @property
+    def concerned_ids(self) -> frozenset[str] | None:
+        """The IDs of the nodes to sync for this change, including new ones that it names. None means all nodes."""
+        rules = [status.override for status in self.statuses if isinstance(status.override, Rule)]
+        rules += self.change.removed if self.change else ()
+        if any(rule.scope.kind == "all" for rule in rules):
+            return None
+        return self.node_ids.union(rule.scope.name for rule in rules if rule.scope.kind == "node")
+
+    @property
+    def added_rules(self) -> Sequence[Rule]:
+        """The rules that the change adds, including the new versions of changed rules."""
+        return self.change.added if self.change else ()
+
+    @property
+    def removed_rules(self) -> Sequence[Rule]:
+        """The rules that the change removes, including the old versions of changed rules."""
+        return self.change.removed if self.change else ()
+
+
+@dataclass(frozen=True, kw_only=True)
+class ApplyResult(ChangeResult):
+    """The outcome of applying an overrides file.
+
+    Attributes:
+        taken_over: The rules, as they were, that had been set by another file or on the command line.
+        undeclared: The rules that the file manages but no longer declares, and that were not pruned.
+        expired_keys: The keys of the entries that were skipped because they have expired.
+        unmanaged: The rules in force that the file neither manages nor declares. They are never removed.
+        raw: If the file is complete, the raw overrides, which it cannot express.
+        left_out: The entries of an openstack-config file that are no service options, and so got no rule.
+        has_differences: The rules differed from the entries or, if the file is complete, there are others in force.
+    """
+
+    taken_over: tuple[Rule, ...]
+    undeclared: tuple[Rule, ...]
+    expired_keys: tuple[KeyPath, ...]
+    unmanaged: tuple[Rule, ...]
+    raw: tuple[RawAddress, ...]
+    left_out: tuple[KeyPath, ...]
+    has_differences: bool
+
+
+@dataclass(frozen=True)
+class ExportResult:
+    """An exported overrides file.
+
+    Attributes:
+        variables: The environment variables that applying the file needs, each with the rule whose value it must hold.
+        omitted: The raw overrides, which a file cannot express.
+    """
+
+    text: str = field(repr=False)
+    rules: tuple[Rule, ...]
+    variables: Mapping[str, Rule]
+    omitted: tuple[RawAddress, ...]

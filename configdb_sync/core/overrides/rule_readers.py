@@ -1,0 +1,58 @@
+"""The tasks that may read the keys of rules, and warnings about rules that no task may see (U33). No I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping
+from fnmatch import fnmatchcase
+
+from configdb_sync.basics.common.names import format_names
+from configdb_sync.basics.hiera.keys import KeyPath, format_key
+from configdb_sync.core.overrides.derived_values import DERIVED_KEYS, GLOBALS_TASK, find_affected_tasks
+from configdb_sync.core.overrides.rules import Rule
+from configdb_sync.core.overrides.service_options import FUEL_9_0_NAMES, iter_option_leaves
+from configdb_sync.core.overrides.warnings import OverrideWarning, WarningKind
+from configdb_sync.core.readers.model import ReaderMap
+
+_TASK_AFTER_9_0 = "create_resources"
+
+
+def list_reading_tasks(reader_map: ReaderMap, key: KeyPath, roles: Collection[str] | None) -> tuple[str, ...]:
+    """Return the tasks of a node that may read a key, or a key that ``globals`` derives from it.
+
+    ``globals`` configures nothing. It comes first, and only if another task follows.
+    """
+    tasks = find_affected_tasks(reader_map, key, roles)
+    return () if tasks <= {GLOBALS_TASK} else tuple(sorted(tasks, key=lambda task: (task != GLOBALS_TASK, task)))
+
+
+def find_reader_warnings(
+    rule: Rule, tasks_by_node_id: Mapping[str, tuple[str, ...]], reader_map: ReaderMap | None
+) -> Iterator[OverrideWarning]:
+    """Yield warnings if no node's tasks may read a rule's key, or if the release may expect another name for it."""
+    if reader_map is not None and not any(tasks_by_node_id.values()):
+        message = _describe_missing_reader(rule.key, reader_map)
+        yield OverrideWarning(WarningKind.NO_READER, rule.key, message, rule.scope, rule.data_source)
+    names = {name for path, _ in iter_option_leaves(rule.key, rule.target) for name in path[1:2]}
+    for resource_type, old_name in FUEL_9_0_NAMES.items():
+        doubtful_names = names & {resource_type, old_name}
+        if doubtful_names and reader_map is not None:
+            doubtful_names.discard(resource_type if _TASK_AFTER_9_0 in reader_map.list_tasks(None) else old_name)
+        if doubtful_names:
+            old_key, new_key = (format_key((rule.key[0], name, *rule.key[2:])) for name in (old_name, resource_type))
+            message = f"write {old_key} for Fuel 9.0, and {new_key} from 9.2 on"
+            yield OverrideWarning(WarningKind.OPTION_NAME, rule.key, message, rule.scope, rule.data_source)
+
+
+def _describe_missing_reader(key: KeyPath, reader_map: ReaderMap) -> str:
+    """Return the warning for a key without readers on some nodes, with what the user may have meant instead."""
+    parts = [f"no reader found for {format_key(key)}, so the override may have no effect"]
+    inputs = [name for name, patterns in DERIVED_KEYS.items() if any(fnmatchcase(key[0], item) for item in patterns)]
+    if other_tasks := [task for task in list_reading_tasks(reader_map, key, None) if task != GLOBALS_TASK]:
+        parts.append(f"tasks of other roles may read it: {format_names(other_tasks)}")
+    elif reader_map.find_readers(key, None):
+        parts.append("globals may read it, but no task is known to use the result")
+    elif inputs:
+        parts.append(f"globals computes it from {' and '.join(inputs)}")
+    if reader_map.unscanned:
+        parts.append("`lookup --explain` names the parts of the manifests that could not be scanned")
+    return "; ".join(parts)

@@ -1,0 +1,190 @@
+"""Fuel's key ``configuration``, which sets any option of a service (U25). No I/O.
+
+Its levels are a Puppet resource type, a title and a parameter: ``configuration.nova_config.DEFAULT/debug.value``.
+Every task merges the key from all files.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Iterator
+from decimal import Decimal
+from difflib import get_close_matches
+from typing import NamedTuple
+
+from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, find_changed_paths
+from configdb_sync.basics.common.names import CONFIGURATION_KEY
+from configdb_sync.basics.hiera.keys import OPTION_PARAMETERS, KeyPath, format_option_key, get_option_title
+from configdb_sync.basics.hiera.option_files import OPTION_FILES
+from configdb_sync.core.inventory.keys import get_value, iter_leaves, replace_value
+from configdb_sync.core.overrides.node_data import Documents
+
+SYNTAX_HINT = (
+    "write an option like nova.conf:DEFAULT/debug, or as configuration.TYPE.TITLE.value,"
+    ' and there quote a title that contains a dot ("SECTION/a.b")'
+)
+
+FUEL_9_0_NAMES = {
+    "ceilometer_config": "ceilometer",
+    "cinder_config": "cinder",
+    "glance_api_config": "glance_api",
+    "glance_cache_config": "glance_cache",
+    "glance_glare_config": "glare_config",
+    "glance_registry_config": "glance_registry",
+    "heat_config": "heat",
+}
+"""The resource types that have another name under ``configuration`` in Fuel 9.0."""
+
+_TYPES_BY_9_0_NAME = {old_name: resource_type for resource_type, old_name in FUEL_9_0_NAMES.items()}
+
+_KNOWN_TYPES = frozenset({*OPTION_FILES, *FUEL_9_0_NAMES, *FUEL_9_0_NAMES.values()})
+"""Common types, to recognize misspellings of them. Their titles are ``SECTION/OPTION``."""
+
+PRESENT = "present"
+"""The ``ensure`` that comes with the value of a rule."""
+
+_PARAMETER_DEPTH = 4
+_MIN_EXPONENT_FORM = 1e15
+_MIN_TYPO_SIMILARITY = 0.9
+
+
+class ServiceOption(NamedTuple):
+    """A Puppet resource that ``configuration`` sets, such as ``nova_config`` with the title ``DEFAULT/debug``."""
+
+    resource_type: str
+    title: str
+
+    def __str__(self) -> str:
+        return format_option_key((CONFIGURATION_KEY, *self, "value")) or f"{self.resource_type}[{self.title}]"
+
+
+_NO_OPTIONS: frozenset[ServiceOption] = frozenset()
+"""Shared, because a run keeps the options of every overridden key on every node, and most keys have none."""
+
+
+def is_file_option(option: ServiceOption) -> bool:
+    """Return whether a resource is a line in a configuration file, unlike a package, a service or a whole file."""
+    is_option_type = option.resource_type in OPTION_FILES or re.fullmatch(
+        r"[a-z]\w*_(config|ini)", option.resource_type
+    )
+    return bool(is_option_type and re.fullmatch(r"[^/]+/.+", option.title) and option.title.isprintable())
+
+
+def parse_option(path: KeyPath) -> ServiceOption | None:
+    """Return the resource that a path under ``configuration`` sets a parameter of, with Puppet's name for its type."""
+    if len(path) < _PARAMETER_DEPTH:
+        return None
+    return ServiceOption(_TYPES_BY_9_0_NAME.get(path[1], path[1]), path[2])
+
+
+def list_options(documents: Documents, key: KeyPath) -> frozenset[ServiceOption]:
+    """Return the options at, above or below a key in a node's documents, with Puppet's names for their types."""
+    prefix = key[: _PARAMETER_DEPTH - 1]
+    options = frozenset(
+        option
+        for document in documents.values()
+        for path, _ in iter_option_leaves(prefix, get_value(document, prefix))
+        if (option := parse_option(path))
+    )
+    return options or _NO_OPTIONS
+
+
+def iter_option_leaves(key: KeyPath, value: JsonOrAbsent) -> Iterator[tuple[KeyPath, Json]]:
+    """Yield the paths and values that setting ``key`` puts under ``configuration``, if any."""
+    if key[0] == CONFIGURATION_KEY and value is not ABSENT:
+        yield from iter_leaves(value, key)
+
+
+def find_changed_keys(before: Document, after: Document) -> Iterator[KeyPath]:
+    """Like ``find_changed_paths``, but yield each option of a mapping that is added or removed as a whole."""
+    for key in find_changed_paths(before, after):
+        leaves = (leaf for document in (before, after) for leaf in iter_option_leaves(key, get_value(document, key)))
+        for path in dict(leaves) or [key]:
+            if not is_implied_difference(path, [get_value(document, path[:-1]) for document in (before, after)]):
+                yield path
+
+
+def is_implied_difference(path: KeyPath, parents: Collection[JsonOrAbsent]) -> bool:
+    """Return whether a key is an ``ensure: present`` that comes and goes with a value, so that a diff can omit it.
+
+    ``parents`` are the compared versions of the mapping that holds the key.
+    """
+    return is_ensure_key(path) and all(
+        get_value(parent, ("ensure",)) == (ABSENT if get_value(parent, ("value",)) is ABSENT else PRESENT)
+        for parent in parents
+    )
+
+
+def is_ensure_key(path: KeyPath) -> bool:
+    """Return whether a path leads to the parameter ``ensure`` of a resource."""
+    return path[_PARAMETER_DEPTH - 1 :] == ("ensure",) and path[0] == CONFIGURATION_KEY
+
+
+def strip_ensure_present(key: KeyPath, value: JsonOrAbsent) -> JsonOrAbsent:
+    """Return the value of a key without any ``ensure: present`` inside it, for comparing it with a rule's."""
+    for path, leaf in iter_option_leaves(key, value):
+        if path != key and is_ensure_key(path) and leaf == PRESENT:
+            value = replace_value(value, path[len(key) :], ABSENT)
+    return value
+
+
+def iter_option_parameters(key: KeyPath, value: JsonOrAbsent) -> Iterator[tuple[KeyPath, Json]]:
+    """Like ``iter_option_leaves``, but only for the parameters of resources that are lines in a file."""
+    for path, leaf in iter_option_leaves(key, value):
+        if len(path) == _PARAMETER_DEPTH and (option := parse_option(path)) and is_file_option(option):
+            yield path, leaf
+
+
+def find_missing_mapping(key: KeyPath, value: JsonOrAbsent) -> KeyPath | None:
+    """Return a path that would not hold a mapping although Puppet needs one there. That makes its tasks fail."""
+    leaves = iter_option_leaves(key, value)
+    return next((path for path, leaf in leaves if len(path) < _PARAMETER_DEPTH and leaf != {}), None)
+
+
+def find_likely_mistake(key: KeyPath, value: JsonOrAbsent) -> str | None:
+    """Return a hint if a new key under ``configuration`` does not look like the option of a service."""
+    for path, leaf in iter_option_leaves(key, value):
+        if len(path) != _PARAMETER_DEPTH or path[-1] not in OPTION_PARAMETERS:
+            return SYNTAX_HINT
+        _, resource_type, title, parameter = path
+        if resource_type in _KNOWN_TYPES:
+            if "/" not in title.strip("/") or title.startswith(("[", "default/", "Default/")):
+                return SYNTAX_HINT
+            if parameter == "ensure" and leaf not in ("present", "absent"):
+                return "ensure must be present or absent"
+            continue
+        for spelling in (resource_type, f"{resource_type}_config"):
+            if similar_types := get_close_matches(spelling, _KNOWN_TYPES, 1, _MIN_TYPO_SIMILARITY):
+                return f"check the resource type, which resembles {similar_types[0]}"
+    return None
+
+
+def format_scalar(value: Json) -> str:
+    """Return a number or string as Ruby prints it. Unlike Python, Ruby gives every float a fraction: ``1.0e-05``."""
+    text = str(value)
+    if not isinstance(value, float):
+        return text
+    if value.is_integer() and abs(value) >= _MIN_EXPONENT_FORM:
+        text = f"{Decimal(text).normalize():e}"
+    return text if "." in text else text.replace("e", ".0e")
+
+
+def restore_spelling(key: KeyPath, value: Json, spelling: Json) -> Json:
+    """Return a parsed value in which each option gives the text that the user wrote (U38).
+
+    ``spelling`` is the value with its scalars as written. YAML reads ``0770`` as 504, ``1.10`` as 1.1 and ``on`` as
+    true, so these become strings again. A number or boolean that Puppet prints as it was written keeps its type.
+    """
+    if key[0] != CONFIGURATION_KEY:
+        return value
+    if isinstance(value, dict):
+        return {
+            name: restore_spelling((*key, name), child, get_value(spelling, (name,))) for name, child in value.items()
+        }
+    if isinstance(value, list) and isinstance(spelling, list):
+        return [restore_spelling(key, item, text) for item, text in zip(value, spelling, strict=True)]
+    if value is None or not get_option_title(key) or not isinstance(spelling, str):
+        return value
+    if isinstance(value, bool):
+        return value if spelling.lower() in {"true", "false"} else spelling
+    return value if isinstance(value, int | float) and format_scalar(value) == spelling else spelling

@@ -1,0 +1,341 @@
+"""Read and write rules, ledgers and rendered blocks in ConfigDB.
+
+Rules and ledgers are the *overrides* documents of the reserved data source ``bookkeeping``: the rules at the
+environment's level, a ledger at each node's. That needs no new definition, which tuning-box 0.1.0 could not add to an
+existing environment.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from functools import cache, partial
+
+import msgspec
+
+from configdb_sync.basics.common import failpoints, formats
+from configdb_sync.basics.common.jsonvalues import Document, is_json_equal
+from configdb_sync.basics.common.masking import Masker
+from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, HIERARCHY_KEY, LevelPath, parse_level_path
+from configdb_sync.basics.hiera import hierarchy
+from configdb_sync.basics.hiera.layers import LayerBuilder
+from configdb_sync.configdb.client import changes
+from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.configdb.client.document_cache import DocumentCache
+from configdb_sync.configdb.client.model import OVERRIDES, VALUES, DocumentAddress
+from configdb_sync.core.inventory.keys import get_value
+from configdb_sync.core.inventory.nodes import Inventory, Node
+from configdb_sync.core.overrides.ledger import BlockDigest, Ledger, compute_digest
+from configdb_sync.core.overrides.node_data import NodeData, RawAddress, RawOverride
+from configdb_sync.core.overrides.rendering import Rendering
+from configdb_sync.core.overrides.rules import NO_RULES, DamagedRulesError, RuleSet
+from configdb_sync.core.overrides.secrets import build_masker
+from configdb_sync.errors import (
+    ConcurrentChangeError,
+    NodeError,
+    PreconditionError,
+    SettingsError,
+    StaleResponseError,
+    UnknownNameError,
+)
+
+_LOG = logging.getLogger(__name__)
+
+RENDER_COMMENT = "rendered from override rules"
+"""The history comment of a rendered document."""
+
+
+def check_rules_exist(rule_set: RuleSet, ledger: Ledger) -> None:
+    """Raise ``DamagedRulesError`` if a node has rendered blocks but there is no rules document."""
+    if rule_set.revision == 0 and ledger.needs_rules:
+        raise DamagedRulesError("the rules document is missing from ConfigDB, but overrides were rendered from it")
+
+
+@dataclass(frozen=True)
+class OverrideStorage:
+    """The overrides of one environment. Every method may raise ``ConfigDBError``.
+
+    ``definitions`` maps the environment's data sources, including ``bookkeeping``, to their IDs.
+    """
+
+    client: ConfigDBClient
+    environment_id: int
+    definitions: Mapping[str, int]
+
+    @classmethod
+    def open(cls, client: ConfigDBClient, environment_id: int) -> OverrideStorage:
+        """Look up an environment's data sources. Raises ``UnknownNameError`` if the environment does not exist."""
+        definitions = client.get_definitions(changes.require_environment(client, environment_id))
+        return cls(client, environment_id, {name: definition.id for name, definition in definitions.items()})
+
+    @property
+    def data_sources(self) -> list[str]:
+        """The names of the data sources that correspond to files."""
+        return [name for name in self.definitions if name != BOOKKEEPING_DATA_SOURCE]
+
+    @property
+    def can_render(self) -> bool:
+        """Whether the environment can hold ledgers, or a sync can add the data source for them."""
+        return BOOKKEEPING_DATA_SOURCE in self.definitions or self.client.get_capabilities().supports_updates
+
+    def read_rules(self) -> RuleSet:
+        """Return the rules. Raises ``DamagedRulesError`` if the document is unreadable."""
+        if BOOKKEEPING_DATA_SOURCE not in self.definitions:
+            return NO_RULES
+        document, _ = self.read_rules_document()
+        return RuleSet.from_document(document)
+
+    def read_rules_for_levels(self, level_paths: Iterable[LevelPath]) -> RuleSet:
+        """Return the rules. Raises ``DamagedRulesError`` also if they are lost but were rendered at these levels."""
+        rule_set = self.read_rules()
+        if rule_set.revision == 0:
+            for levels in level_paths:
+                check_rules_exist(rule_set, self.read_ledger(levels))
+        return rule_set
+
+    def load_masker(
+        self,
+        base: Masker,
+        rule_set: RuleSet,
+        level_paths: Iterable[LevelPath] = (),
+    ) -> Masker:
+        """Return the environment's masker, which also masks copies of the secrets that are stored at these levels."""
+        if base.show_secrets:
+            return base
+        bookkeeping_id = self.definitions.get(BOOKKEEPING_DATA_SOURCE)
+        bookkeeping = {} if bookkeeping_id is None else self.client.get_values(self.environment_id, (), bookkeeping_id)
+        return build_masker(base, bookkeeping, rule_set, self._iter_documents(level_paths))
+
+    def _iter_documents(self, level_paths: Iterable[LevelPath]) -> Iterator[Document]:
+        """Yield the values and overrides at these levels and above them."""
+        documents = DocumentCache(self.client, self.environment_id)
+        for levels in dict.fromkeys(path[:depth] for path in level_paths for depth in range(len(path) + 1)):
+            etags = self.client.get_etags(self.environment_id, levels)
+            for name in self.data_sources:
+                yield documents.read(levels, self.definitions[name], "values", etags)
+                yield documents.read(levels, self.definitions[name], "overrides", etags)
+
+    def read_rules_document(self) -> tuple[Document, str | None]:
+        """Return the rules document and its ETag. Raises ``SettingsError`` if the environment cannot hold one."""
+        if BOOKKEEPING_DATA_SOURCE not in self.definitions:
+            raise SettingsError(
+                f"environment {self.environment_id} cannot hold override rules yet",
+                hint="run `configdb-sync sync` first; on tuning-box 0.1.0, an environment that another tool"
+                " created supports only raw overrides",
+            )
+        return self.client.get_with_etag(self.environment_id, (), self.definitions[BOOKKEEPING_DATA_SOURCE], OVERRIDES)
+
+    def write_rules(self, rule_set: RuleSet, previous: Document, etag: str | None, comment: str | None = None) -> bool:
+        """Store the rules unless the document is no longer ``previous``. Return whether they were stored.
+
+        Without an ETag the write cannot be conditional, so the document is compared before and read back after it.
+        """
+        if etag is None:
+            current_document, _ = self.read_rules_document()
+            if not is_json_equal(current_document, previous):
+                return False
+        change, document = rule_set.history[-1], rule_set.to_document()
+        # Dataclasses do not check their fields, and an unreadable document would stop every sync.
+        msgspec.convert(document, RuleSet)
+        # After a lost response, the retry fails its condition although the write succeeded. So read it back.
+        with suppress(PreconditionError):
+            definition = self.definitions[BOOKKEEPING_DATA_SOURCE]
+            self.client.put_overrides(self.environment_id, (), definition, document, if_match=etag, comment=comment)
+        return change in self.read_rules().history
+
+    def check_formats(self, level_paths: Iterable[LevelPath]) -> None:
+        """Raise ``NewerFormatError`` if a newer version wrote a bookkeeping document at one of these levels."""
+        for levels in level_paths if BOOKKEEPING_DATA_SOURCE in self.definitions else ():
+            for kind in (VALUES, OVERRIDES):
+                changes.read_document(self.client, self._build_address(levels, BOOKKEEPING_DATA_SOURCE), kind)
+
+    def read_ledger(self, levels: LevelPath) -> Ledger:
+        """Return the ledger of the node at ``levels``."""
+        if BOOKKEEPING_DATA_SOURCE not in self.definitions or not levels:
+            return Ledger()
+        return Ledger.from_document(
+            self.client.get_overrides(self.environment_id, levels, self.definitions[BOOKKEEPING_DATA_SOURCE])
+        )
+
+    def update_ledger(self, levels: LevelPath, update: Callable[[Ledger], Ledger], *, reread: bool = False) -> None:
+        """Change a node's ledger. ``update`` is called again if another writer intervenes.
+
+        See ``changes.update_document`` for ``reread``.
+        """
+        self._update_overrides_document(
+            levels,
+            BOOKKEEPING_DATA_SOURCE,
+            lambda document: update(Ledger.from_document(document)).to_document(),
+            reread=reread,
+        )
+
+    def write_rendering(self, rendering: Rendering, revision: int, sources: Collection[str]) -> bool:
+        """Store a node's rendered blocks in the given data sources, and return whether anything was written.
+
+        The ledger lists a block before it is written and until it is removed, so a crash never turns one into a raw
+        override. Raises ``ConflictError`` if someone else changed one of the blocks after it was read.
+        """
+        data = rendering.data
+        levels, ledger = data.node.levels, data.ledger
+        new_blocks = frozenset(
+            BlockDigest(source, key, compute_digest(block))
+            for source in sources
+            for key, block in rendering.overrides.get(source, {}).items()
+        )
+        added_blocks = new_blocks - ledger.rendered
+        obsolete_blocks = {block for block in ledger.rendered - new_blocks if block.data_source in sources}
+        finished_blocks = added_blocks | {block for block in ledger.pending if block.data_source in sources}
+        if revision < ledger.revision and (added_blocks or obsolete_blocks):
+            self._confirm_revision(revision)
+        if added_blocks:
+            self.update_ledger(
+                levels, lambda stored: replace(stored, revision=revision, pending=stored.pending | added_blocks)
+            )
+            failpoints.hit("render-announced")
+        changed_sources = [source for source in sources if rendering.is_changed(source)]
+        for source in changed_sources:
+            self._update_overrides_document(levels, source, partial(rendering.update_document, source))
+            _LOG.debug("node %s: stored the overrides of %s, whose rendered blocks changed", data.node.id, source)
+            failpoints.hit("render-written")
+        for source in rendering.overrides:
+            if source in sources and source not in changed_sources:
+                _LOG.debug("node %s: left the overrides of %s, whose rendered blocks are current", data.node.id, source)
+
+        def record_written_blocks(ledger: Ledger) -> Ledger:
+            # Apply only the difference, and keep what is still stored: another master may have rendered it meanwhile.
+            stored_blocks = self._select_stored_blocks(levels, (obsolete_blocks | finished_blocks) - new_blocks)
+            rendered = (ledger.rendered - obsolete_blocks) | added_blocks | stored_blocks
+            return replace(ledger, revision=revision, rendered=rendered, pending=ledger.pending - finished_blocks)
+
+        if obsolete_blocks or finished_blocks:
+            self.update_ledger(levels, record_written_blocks, reread=True)
+        return bool(changed_sources or obsolete_blocks or finished_blocks)
+
+    def _confirm_revision(self, revision: int) -> None:
+        """Raise ``ConcurrentChangeError`` unless a second, independent read shows this revision of the rules (R8).
+
+        Rules that are older than a node's ledger are either stale, or were restored or replaced on purpose.
+        """
+        effective = self.client.get_effective(self.environment_id, (), self.definitions[BOOKKEEPING_DATA_SOURCE])
+        if effective.get("revision", 0) != revision:
+            raise ConcurrentChangeError(
+                f"ConfigDB returned revision {revision} of the override rules, which is not the current one",
+                hint=StaleResponseError.hint,
+            )
+
+    def check_unchanged(self, data: NodeData) -> None:
+        """Raise ``ConflictError`` if someone else has rendered a node since its data was read."""
+        levels = data.node.levels
+        blocks = {entry for entry in self.read_ledger(levels).blocks if data.keys is None or entry.key in data.keys}
+        # A block that was replaced between reading it and reading the ledger looks like a raw override.
+        raw_blocks = {
+            BlockDigest(raw.address.data_source, raw.address.key, compute_digest(raw.value))
+            for raw in data.raw
+            if raw.address.levels == levels
+        }
+        if blocks != data.ledger.blocks or self._select_stored_blocks(levels, raw_blocks) != raw_blocks:
+            raise ConcurrentChangeError(
+                "someone else rendered the node's overrides at the same time", hint="run `configdb-sync sync`"
+            )
+
+    def read_nodes(
+        self, nodes: Iterable[Node], layer_builder: LayerBuilder, keys: Collection[str] | None = None
+    ) -> Iterator[NodeData]:
+        """Yield the stored data of nodes, one at a time, restricted to the top-level ``keys`` if given.
+
+        Nodes without stored base values are skipped.
+        """
+        documents = DocumentCache(self.client, self.environment_id)
+
+        def read_level(levels: LevelPath) -> dict[str, tuple[Document, Document]]:
+            etags = self.client.get_etags(self.environment_id, levels)
+            return {
+                name: (
+                    documents.read(levels, definition_id, "values", etags),
+                    documents.read(levels, definition_id, "overrides", etags),
+                )
+                for name, definition_id in self.definitions.items()
+                if name != BOOKKEEPING_DATA_SOURCE or levels
+            }
+
+        read_outer_level = cache(read_level)
+        for node in nodes:
+            node_documents = read_level(node.levels)
+            bookkeeping, ledger_document = node_documents.pop(BOOKKEEPING_DATA_SOURCE, ({}, {}))
+            formats.NODE_BOOKKEEPING.check(bookkeeping)
+            values = {name: level_values for name, (level_values, _) in node_documents.items()}
+            try:
+                source_order = layer_builder.order_sources(values, hierarchy.from_json(bookkeeping.get(HIERARCHY_KEY)))
+            except NodeError:
+                continue
+            documents_by_depth = [
+                *(read_outer_level(node.levels[:depth]) for depth in range(len(node.levels))),
+                node_documents,
+            ]
+            yield NodeData.from_documents(
+                node,
+                source_order.hierarchy,
+                {name: [level[name] for level in documents_by_depth] for name in source_order.data_sources},
+                Ledger.from_document(ledger_document),
+                keys,
+                gaps=source_order.gaps,
+                can_render=self.can_render,
+            )
+
+    def has_overrides(self, levels: LevelPath) -> bool:
+        """Return whether a level has a ledger or a raw override."""
+        return self.read_ledger(levels) != Ledger() or bool(self.read_raw_overrides(levels))
+
+    def read_raw_overrides(self, levels: LevelPath) -> list[RawOverride]:
+        """Return the raw overrides that are stored at exactly this level."""
+        documents = DocumentCache(self.client, self.environment_id)
+        etags = self.client.get_etags(self.environment_id, levels)
+        blocks = [
+            (source, key, block)
+            for source in self.data_sources
+            for key, block in documents.read(levels, self.definitions[source], "overrides", etags).items()
+        ]
+        ledger = self.read_ledger(levels) if blocks else Ledger()
+        return [
+            RawOverride(RawAddress(source, levels, key), block)
+            for source, key, block in blocks
+            if not ledger.is_rendered(source, key, block)
+        ]
+
+    def _update_overrides_document(
+        self, levels: LevelPath, source: str, update: changes.Transform, *, reread: bool = False
+    ) -> None:
+        address = self._build_address(levels, source)
+        changes.update_document(self.client, address, update, kind=OVERRIDES, reason=RENDER_COMMENT, reread=reread)
+
+    def list_raw_addresses(self, inventory: Inventory) -> list[RawAddress]:
+        """Return the addresses of all raw overrides, without reading any node's values."""
+        paths = [(), *inventory.vacant_levels, *(node.levels for node in inventory.nodes)]
+        # ConfigDB identifies a document by its innermost level, so keep one path for each innermost level.
+        paths_by_level = {path[:depth][-1:]: path[:depth] for path in paths for depth in range(len(path) + 1)}
+        if self.client.keeps_versions:
+            used_levels = {
+                parse_level_path(document.level_path)[-1:]
+                for document in self.client.list_overrides(self.environment_id)
+            }
+            paths_by_level = {level: path for level, path in paths_by_level.items() if level in used_levels}
+        return [override.address for path in paths_by_level.values() for override in self.read_raw_overrides(path)]
+
+    def _select_stored_blocks(self, levels: LevelPath, blocks: Collection[BlockDigest]) -> set[BlockDigest]:
+        """Return those of ``blocks`` that are in the node's override documents now."""
+        documents = {
+            source: self.client.get_overrides(self.environment_id, levels, self.definitions[source])
+            for source in {block.data_source for block in blocks} & self.definitions.keys()
+        }
+        return {
+            block
+            for block in blocks
+            if compute_digest(get_value(documents, (block.data_source, block.key))) == block.digest
+        }
+
+    def _build_address(self, levels: LevelPath, source: str) -> DocumentAddress:
+        if source not in self.definitions:
+            raise UnknownNameError(f"environment {self.environment_id} has no data source {source!r}")
+        return DocumentAddress(self.environment_id, levels, source, self.definitions[source], innermost=True)

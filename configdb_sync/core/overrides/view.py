@@ -1,0 +1,192 @@
+"""Read the overrides of an environment, and their state on each node (U29, U32). Nothing here writes."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from datetime import datetime
+from functools import cached_property
+
+from configdb_sync.basics.common.jsonvalues import ABSENT
+from configdb_sync.basics.common.masking import Masker
+from configdb_sync.basics.common.names import LevelPath
+from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.basics.hiera.layers import LayerBuilder
+from configdb_sync.core.inventory.keys import is_overlapping
+from configdb_sync.core.inventory.nodes import Inventory, Node
+from configdb_sync.core.overrides.node_data import NodeData, RawAddress, RawOverride
+from configdb_sync.core.overrides.progress import KeyCheck, KeyState, iter_key_states
+from configdb_sync.core.overrides.rendering import Rendering, render
+from configdb_sync.core.overrides.results import OverrideStatus, RemovedOverride
+from configdb_sync.core.overrides.rules import (
+    Rule,
+    RuleSet,
+    select_active_rules,
+)
+from configdb_sync.core.overrides.states import (
+    KeyDeployment,
+    NodeState,
+    State,
+    compute_key_states,
+    compute_state,
+)
+from configdb_sync.core.overrides.storage import OverrideStorage, check_rules_exist
+
+
+@dataclass(frozen=True)
+class OverrideView:
+    """Reads the overrides of one environment, which needs no lock. ``OverrideEditor`` changes them.
+
+    The three loaders read the state database. They are functions because many commands never need their results.
+
+    Attributes:
+        base_masker: The masker that ``load_masker`` extends.
+        now: The time that decides which rules have expired.
+        load_deployments: Returns the tracked keys by node ID. It is called once, and only if states are needed.
+        load_checks: Returns what the last sync or watch found, by node ID. It is called once.
+        load_edited_keys: Returns the keys of a node whose own values come from an edit.
+    """
+
+    storage: OverrideStorage
+    inventory: Inventory
+    base_masker: Masker
+    now: datetime
+    load_deployments: Callable[[], Mapping[str, Sequence[KeyDeployment]]]
+    load_checks: Callable[[], Mapping[str, KeyCheck]]
+    load_edited_keys: Callable[[str], Collection[KeyPath]]
+
+    @cached_property
+    def _checks(self) -> Mapping[str, KeyCheck]:
+        return self.load_checks()
+
+    @cached_property
+    def _removed_ids(self) -> set[str]:
+        return {node_id for node_id, check in self._checks.items() if check.is_removed}
+
+    @cached_property
+    def _missing_ids(self) -> set[str]:
+        return self._removed_ids.union(self.inventory.missing_ids)
+
+    @cached_property
+    def _deployments(self) -> Mapping[str, Sequence[KeyDeployment]]:
+        return self.load_deployments()
+
+    def read_rules(self) -> RuleSet:
+        """Return the rules. Raises ``DamagedRulesError`` if they are unreadable or have been lost."""
+        return self._check_rules_not_lost(self.storage.read_rules())
+
+    def load_masker(self, rule_set: RuleSet, levels: LevelPath = ()) -> Masker:
+        """Return the environment's masker. It knows the secrets at ``levels``, and those of one node.
+
+        Fuel gives all nodes the same passwords, so reading one node is enough.
+        """
+        is_node = any(node.levels == levels for node in self.inventory.nodes)
+        sample_paths = [] if is_node else [node.levels for node in self.inventory.nodes[:1]]
+        return self.storage.load_masker(self.base_masker, rule_set, [levels, *sample_paths])
+
+    def read_nodes(self, nodes: Iterable[Node], keys: Collection[str] | None = None) -> Iterator[NodeData]:
+        """Yield the stored data of nodes, restricted to the top-level ``keys`` if given."""
+        for data in self.storage.read_nodes(nodes, LayerBuilder(self.inventory.data_sources), keys):
+            seen = self._checks.get(data.node.id, KeyCheck()).seen
+            yield data if seen is None else replace(data, ledger=replace(data.ledger, synced=seen))
+
+    def list_overrides(
+        self,
+        nodes: Sequence[Node] | None = None,
+        *,
+        include_removed: bool = False,
+    ) -> list[OverrideStatus]:
+        """Return all rules and then all raw overrides, or only those that apply to ``nodes``.
+
+        ``include_removed`` appends the removed overrides whose old values are still in use.
+        """
+        rule_set = self.storage.read_rules()
+        masker = self.storage.load_masker(self.base_masker, rule_set)
+        node_states: dict[Rule | RawAddress, dict[str, NodeState]] = defaultdict(dict)
+        raw_overrides: dict[RawAddress, RawOverride] = {}
+        removed_states: dict[KeyPath, dict[str, NodeState]] = defaultdict(dict)
+        for data in self.read_nodes(self.inventory.nodes if nodes is None else nodes):
+            check_rules_exist(rule_set, data.ledger)
+            rendering = render(data, rule_set.rules, self.now)
+            if rule_set.rules or data.raw:
+                masker = masker.with_secrets_in([*data.values.values(), *rendering.effective.values()])
+            for rule in rendering.rules:
+                node_states[rule] |= self._compute_node_state(rendering, rule)
+            for override in data.raw:
+                raw_overrides[override.address] = replace(override, hidden_by=None)
+                node_states[override.address] |= self._compute_node_state(rendering, override)
+            if include_removed and data.node.id not in self._missing_ids:
+                for key, state in compute_key_states(rendering, self._deployments.get(data.node.id, ())).items():
+                    if key not in rendering.targets:
+                        removed_states[key][data.node.id] = state
+        if nodes is None:
+            for levels in ((), *self.inventory.vacant_levels):
+                raw_overrides |= {override.address: override for override in self.storage.read_raw_overrides(levels)}
+        rules = [rule for rule in rule_set.rules if nodes is None or any(map(rule.scope.matches, nodes))]
+        return (
+            [self._build_status(rule, node_states[rule], masker) for rule in rules]
+            + [
+                OverrideStatus(override, masker.mask((address.key,), override.value), node_states[address])
+                for address, override in raw_overrides.items()
+            ]
+            + [OverrideStatus(RemovedOverride(key), ABSENT, states) for key, states in sorted(removed_states.items())]
+        )
+
+    def list_key_states(self, skipped_ids: Collection[str] = ()) -> list[KeyState]:
+        """Return the state of each key that is or was overridden, on all nodes except ``skipped_ids`` (U29)."""
+        rule_set = self.storage.read_rules()
+        nodes = [
+            node for node in self.inventory.nodes if node.id not in skipped_ids and node.id not in self._removed_ids
+        ]
+        nodes = self._select_overridden_nodes(nodes, rule_set)
+        states: list[KeyState] = []
+        for data in self.read_nodes(node for node in nodes if node.id not in self._missing_ids):
+            rendering = render(data, rule_set.rules, self.now)
+            states += iter_key_states(rendering, rule_set, self._deployments.get(data.node.id, ()))
+        # The stored data of a node that the last sync did not find says nothing about its files.
+        for node in nodes:
+            if node.id in self._missing_ids:
+                rules = select_active_rules(rule_set.rules, node, self.now)
+                states += [KeyState(node.id, rule.key, (), State.MISSING) for rule in rules]
+        return states
+
+    def _select_overridden_nodes(self, nodes: list[Node], rule_set: RuleSet) -> list[Node]:
+        """Return the nodes that may have, or have had, an override. This avoids the slow read of the others' values."""
+        outer_levels = {node.levels[:depth] for node in nodes for depth in range(len(node.levels))}
+        if any(map(self.storage.read_raw_overrides, outer_levels)):
+            return nodes
+
+        def is_overridden(node: Node) -> bool:
+            if node.id in self._deployments or any(rule.scope.matches(node) for rule in rule_set.rules):
+                return True
+            # This comes last because it costs requests to ConfigDB.
+            return self.storage.has_overrides(node.levels)
+
+        return list(filter(is_overridden, nodes))
+
+    def _check_rules_not_lost(self, rule_set: RuleSet) -> RuleSet:
+        """Return ``rule_set``. Raises ``DamagedRulesError`` if it is missing although a node has rendered blocks."""
+        if rule_set.revision == 0:
+            for node in self.inventory.nodes:
+                ledger = self.storage.read_ledger(node.levels)
+                if ledger.needs_rules:
+                    # Read again: another master may have just set the first rule.
+                    check_rules_exist(self.storage.read_rules(), ledger)
+                    break
+        return rule_set
+
+    def _compute_node_state(self, rendering: Rendering, override: Rule | RawOverride) -> dict[str, NodeState]:
+        """Return the override's state by the node's ID, or nothing if the node has left the override's scope."""
+        node = rendering.data.node
+        is_own = override.scope.kind == "node" if isinstance(override, Rule) else override.address.levels == node.levels
+        if node.id in self._removed_ids and not is_own:
+            return {}
+        state = compute_state(rendering, override, self._missing_ids, self._deployments.get(node.id, ()))
+        # A rule that repeats an edit is still needed, because Fuel's next deployment undoes the edit.
+        if state.equals_fuel and any(is_overlapping(key, override.key) for key in self.load_edited_keys(node.id)):
+            state = replace(state, equals_fuel=False)
+        return {node.id: state}
+
+    def _build_status(self, rule: Rule, states_by_node_id: dict[str, NodeState], masker: Masker) -> OverrideStatus:
+        return OverrideStatus(rule, masker.mask(rule.key, rule.target), states_by_node_id, rule.is_expired(self.now))

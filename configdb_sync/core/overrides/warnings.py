@@ -1,0 +1,258 @@
+"""Warnings about a node's overrides, for plans, syncs, the watch and the override commands."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
+from datetime import datetime
+from enum import StrEnum
+from itertools import product
+
+from configdb_sync.basics.common.jsonvalues import ABSENT, Document, dumps_canonical, find_changed_paths, is_json_equal
+from configdb_sync.basics.common.masking import Masker
+from configdb_sync.basics.common.names import CONFIGURATION_KEY, LevelPath, format_names
+from configdb_sync.basics.hiera.keys import KeyPath, format_key, get_option_title
+from configdb_sync.basics.hiera.layers import BASE_SOURCES
+from configdb_sync.core.inventory.keys import get_value
+from configdb_sync.core.overrides.derived_values import (
+    DERIVED_KEYS,
+    GLOBALS,
+    find_stale_copies,
+    is_read_by_globals_task,
+)
+from configdb_sync.core.overrides.expiry import format_time
+from configdb_sync.core.overrides.ledger import ChangedList, CopiedValue, HeldBackValue, compute_digest
+from configdb_sync.core.overrides.node_data import Documents, NodeData, RawOverride
+from configdb_sync.core.overrides.option_values import find_blocking_entries, list_wanted_options
+from configdb_sync.core.overrides.rendering import Rendering, get_block_value
+from configdb_sync.core.overrides.rules import Rule, RuleSet, Scope
+from configdb_sync.core.overrides.service_options import iter_option_parameters
+from configdb_sync.core.overrides.states import State, compute_state, find_hidden_list_sources
+
+CHANGED_LIST_HINT = (
+    "compare them with `configdb-sync lookup KEY --node NODE --explain`, then give the rule a new value or reason"
+)
+_GLOBALS_HINT = "on a master, the deploy command runs it"
+
+
+class WarningKind(StrEnum):
+    """The subject of a warning."""
+
+    BLOCKED = "blocked"
+    SHADOWED = "shadowed"
+    MAYBE_SHADOWED = "maybe-shadowed"
+    EXPIRED = "expired"
+    EDITED = "edited"
+    HELD_BACK = "held-back"
+    GLOBALS_INPUT = "globals-input"
+    GLOBALS_STALE = "globals-stale"
+    NO_READER = "no-reader"
+    OPTION_NAME = "option-name"
+    OPTION_UNCHECKED = "option-unchecked"
+    OPTION_VALUE = "option-value"
+    ORPHANED = "orphaned"
+    ROLE_MISMATCH = "role-mismatch"
+    INTERPOLATED = "interpolated"
+    LOGGED_SECRET = "logged-secret"  # noqa: S105  # a name, not a secret
+
+
+@dataclass(frozen=True)
+class OverrideWarning:
+    """A potential problem with an override. The message names keys, never values.
+
+    Attributes:
+        scope: The rule's scope or the raw override's levels, if the warning is about the state of an override.
+        data_source: The only data source that the warning concerns, if any.
+    """
+
+    kind: WarningKind
+    key: KeyPath
+    message: str
+    scope: Scope | LevelPath = ()
+    data_source: str | None = None
+
+
+def find_state_warnings(
+    rendering: Rendering, overrides: Iterable[Rule | RawOverride] | None = None
+) -> Iterator[OverrideWarning]:
+    """Yield a warning for each of ``overrides``, by default all of the node's, that has no effect.
+
+    A more specific rule winning is normal, and is omitted.
+    """
+    if overrides is None:
+        overrides = [*rendering.rules, *rendering.data.raw]
+        yield from find_blocking_entry_warnings(rendering)
+    for override in overrides:
+        node_state = compute_state(rendering, override)
+        if not node_state.is_problem:
+            continue
+        kind = WarningKind.BLOCKED if node_state.state is State.BLOCKED else WarningKind.SHADOWED
+        if isinstance(override, Rule):
+            message = f"{override} is {node_state}"
+            yield OverrideWarning(kind, override.key, message, override.scope, override.data_source)
+        else:
+            source, levels, key = override.address
+            subject = f"the raw override of {format_key([key])} {override.address.location}"
+            yield OverrideWarning(kind, (key,), f"{subject} is {node_state}", levels, source)
+
+
+def find_blocking_entry_warnings(rendering: Rendering) -> Iterator[OverrideWarning]:
+    """Yield a warning for each entry of ``configuration`` that keeps Fuel from writing overridden options (U38)."""
+    entries = find_blocking_entries(rendering.effective)
+    for key in entries if entries and list_wanted_options(rendering) else ():
+        sources = [source for source, document in rendering.effective.items() if get_value(document, key) is not ABSENT]
+        message = (
+            f"from 9.2 on, Fuel's own tasks write no new service option while {format_key(key)} is set"
+            f" (in {format_names(sources)}), which holds no Puppet resources; only the deploy command writes them"
+        )
+        yield OverrideWarning(WarningKind.MAYBE_SHADOWED, key, message)
+
+
+def find_gap_warnings(rendering: Rendering, overrides: Iterable[Rule | RawOverride]) -> Iterator[OverrideWarning]:
+    """Yield a warning for each override that seems to work, but that something unread may hide from Hiera (U33)."""
+    for override in overrides:
+        key = override.key
+        gaps = rendering.data.find_unread_gaps(rendering.effective, key[0])
+        if gaps and compute_state(rendering, override).has_effect:
+            message = f"the override of {format_key(key)} may be shadowed: {gaps[0].description}"
+            yield OverrideWarning(WarningKind.MAYBE_SHADOWED, key, message)
+
+
+def find_interpolation_warnings(overrides: Iterable[Rule | RawOverride]) -> Iterator[OverrideWarning]:
+    """Yield a warning for each override with ``%{`` in its value. A generated password may contain that by chance."""
+    for override in overrides:
+        if "%{" in dumps_canonical(override.value):
+            message = (
+                f"the value of {format_key(override.key)} contains %{{, and Hiera replaces %{{...}} with a variable or"
+                " with nothing; unless you intend that, choose another value"
+            )
+            yield OverrideWarning(WarningKind.INTERPOLATED, override.key, message)
+
+
+def find_notify_warnings(rendering: Rendering, rules: Iterable[Rule]) -> Iterator[OverrideWarning]:
+    """Yield a warning if ``rules`` set options on a node where a ``notify`` may keep Fuel from writing them (U38)."""
+    if not any(rule.option_parameters and rule.scope.matches(rendering.data.node) for rule in rules):
+        return
+    for source, document in rendering.effective.items():
+        parameters = iter_option_parameters((CONFIGURATION_KEY,), document.get(CONFIGURATION_KEY, ABSENT))
+        if key := next((path for path, _ in parameters if path[-1] == "notify"), None):
+            message = (
+                f"from 9.2 on, Fuel's own tasks may write no new service option while {format_key(key)} is set"
+                f" (in {source}); the deploy command writes them, and needs no notify"
+            )
+            yield OverrideWarning(WarningKind.OPTION_VALUE, key, message)
+
+
+def find_logging_warnings(rules: Iterable[Rule], rule_set: RuleSet, masker: Masker) -> Iterator[OverrideWarning]:
+    """Yield a warning for each secret option that Puppet may log. Some types lack ``secret``, so it is not added."""
+    for rule in rules:
+        flag_key = (*rule.key[:-1], "secret")
+        is_secret_option = get_option_title(rule.key) and masker.is_secret(rule.key)
+        if is_secret_option and all(other.key != flag_key for other in rule_set.rules):
+            message = f"Puppet may log the value on the nodes, unless you also set {format_key(flag_key)}=true"
+            yield OverrideWarning(WarningKind.LOGGED_SECRET, rule.key, message)
+
+
+def find_expiry_warnings(
+    rendering: Rendering, rules: Iterable[Rule], files: Documents, now: datetime
+) -> Iterator[OverrideWarning]:
+    """Yield a warning for each expired rule whose key is about to change in the node's files (U27)."""
+    synced_keys = {entry.key for entry in rendering.data.ledger.synced}
+    for rule in rules:
+        if not (rule.is_expired(now) and rule.key in synced_keys and rule.scope.matches(rendering.data.node)):
+            continue
+        for source, document in files.items():
+            value = get_value(document, rule.key)
+            # Deeper rules may have changed parts of a mapping.
+            is_from_rule = isinstance(rule.value, dict) or is_json_equal(value, rule.target)
+            if is_from_rule and not is_json_equal(value, get_value(rendering.effective, (source, *rule.key))):
+                message = f"{rule} expired at {format_time(rule.expires_at or now)}"
+                yield OverrideWarning(WarningKind.EXPIRED, rule.key, message, rule.scope, rule.data_source)
+                break
+
+
+def find_globals_input_warnings(
+    before: Documents, after: Documents, copies: Iterable[CopiedValue] = ()
+) -> Iterator[OverrideWarning]:
+    """Yield a warning for each input of Fuel's ``globals`` task that differs between two versions of a node's data.
+
+    The inputs are those of ``DERIVED_KEYS``, and the keys that the task is known to have made ``copies`` of.
+    """
+    derived_keys_by_input = {copy.input_key[0]: (f"{copy.key[0]} in {GLOBALS}",) for copy in sorted(copies)} | dict(
+        DERIVED_KEYS
+    )
+    sources = list(filter(is_read_by_globals_task, {**before, **after}))
+    for key, derived_keys in derived_keys_by_input.items():
+        changed_sources = {
+            source
+            for source in sources
+            if not is_json_equal(get_value(before, (source, key)), get_value(after, (source, key)))
+        }
+        if changed_sources:
+            message = f"Fuel's globals task must run: it computes {', '.join(derived_keys)} from {key}"
+            if changed_sources.isdisjoint(BASE_SOURCES):
+                message += (
+                    f"; from Fuel 9.2 on, the task ignores {min(changed_sources)},"
+                    " so override the key in a base file instead"
+                )
+                yield OverrideWarning(WarningKind.GLOBALS_INPUT, (key,), message, data_source=min(changed_sources))
+            else:
+                yield OverrideWarning(WarningKind.GLOBALS_INPUT, (key,), f"{message}; {_GLOBALS_HINT}")
+
+
+def find_stale_value_warnings(rendering: Rendering) -> Iterator[OverrideWarning]:
+    """Yield a warning for each outdated value that an override, or the ``globals`` task, keeps on the node."""
+    ledger = rendering.data.ledger
+    for source, key, _ in sorted(ledger.held_back):
+        message = (
+            f"a raw override in {source} still has the old value of {format_key(key)}, which Fuel has changed;"
+            " remove it with `configdb-sync config rm-override --node NODE --key KEY` (without --node if it is the"
+            " environment's), and set rules instead"
+        )
+        yield OverrideWarning(WarningKind.HELD_BACK, key, message, data_source=source)
+    for rule in rendering.rules:
+        for source in sorted(find_hidden_list_sources(rendering, rule)):
+            message = f"Fuel has changed a list that the rule on {format_key(rule.key)} replaces; {CHANGED_LIST_HINT}"
+            yield OverrideWarning(WarningKind.HELD_BACK, rule.key, message, data_source=source)
+    for copy in find_stale_copies(ledger.copied, rendering.effective):
+        message = (
+            f"Fuel's globals task must run: {format_key(copy.key)} in {GLOBALS} still comes from an earlier override"
+            f" of {format_key(copy.input_key)}; {_GLOBALS_HINT}"
+        )
+        yield OverrideWarning(WarningKind.GLOBALS_STALE, copy.key, message)
+
+
+def find_held_back_values(data: NodeData, override: RawOverride, previous_values: Document) -> Iterator[HeldBackValue]:
+    """Yield the leaves of a raw override that repeated Fuel's value until Fuel changed it.
+
+    ``previous_values`` are the node's values of the data source as last uploaded.
+    """
+    source, _, top_key = override.address
+    values = data.values[source]
+    keys = {
+        entry.key
+        for entry in data.ledger.held_back
+        if (entry.data_source, entry.key[0]) == (source, top_key)
+        and entry.digest == compute_digest(get_block_value(override.value, entry.key))
+    }
+    for key in find_changed_paths(previous_values.get(top_key, ABSENT), values.get(top_key, ABSENT), (top_key,)):
+        if is_json_equal(get_block_value(override.value, key), get_value(previous_values, key)):
+            keys.add(key)
+    for key in keys:
+        held_value = get_block_value(override.value, key)
+        if not is_json_equal(held_value, get_value(values, key)):
+            yield HeldBackValue(source, key, compute_digest(held_value))
+
+
+def find_changed_lists(data: NodeData, rule: Rule, previous_values: Documents) -> Iterator[ChangedList]:
+    """Yield the lists of a rule for which Fuel's own list is no longer the one that the rule first replaced.
+
+    ``previous_values`` are the last uploaded values of the data sources that have changed since.
+    """
+    for key, source in product(rule.lists, data.values):
+        list_id = source, key, rule.review_digest
+        entry = next((entry for entry in data.ledger.changed_lists if entry[:-1] == list_id), None)
+        if entry is None and isinstance(previous_list := get_value(previous_values, (source, *key)), list):
+            entry = ChangedList(*list_id, compute_digest(previous_list))
+        if entry is not None and entry.digest != compute_digest(get_value(data.values[source], key)):
+            yield entry

@@ -1,0 +1,59 @@
+"""Read the effective data of nodes from ConfigDB, in the order of their Hiera hierarchies (U24)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from concurrent.futures import ThreadPoolExecutor
+from itertools import islice
+
+from configdb_sync.basics.common import formats
+from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, HIERARCHY_KEY, LevelPath
+from configdb_sync.basics.hiera.hierarchy import from_json
+from configdb_sync.basics.hiera.layers import LayerBuilder, NodeSettings
+from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.configdb.client.document_cache import DocumentCache
+from configdb_sync.configdb.client.model import StoredEnvironment
+from configdb_sync.errors import NodeError
+
+
+def read_node_settings(
+    client: ConfigDBClient,
+    environment: StoredEnvironment,
+    node_levels: Mapping[str, LevelPath],
+    layer_builder: LayerBuilder,
+    *,
+    parallel: int = 4,
+) -> Iterator[tuple[str, NodeSettings | NodeError]]:
+    """Yield each node's ID with its settings, or with the error that prevents reading them.
+
+    ``node_levels`` has the level path by node ID. Only a few nodes are in memory at a time. Raises ``ConfigDBError``.
+    """
+    definitions = client.get_definitions(environment)
+    bookkeeping_definition = definitions.get(BOOKKEEPING_DATA_SOURCE)
+    definitions = {name: definition for name, definition in definitions.items() if name != BOOKKEEPING_DATA_SOURCE}
+
+    cache = DocumentCache(client, environment.id)
+
+    def read_node(node_id: str) -> NodeSettings | NodeError:
+        etags = client.get_etags(environment.id, node_levels[node_id])
+        documents = {
+            name: cache.read(node_levels[node_id], definition.id, "effective", etags)
+            for name, definition in definitions.items()
+        }
+        node_bookkeeping = (
+            {}
+            if bookkeeping_definition is None
+            else cache.read(node_levels[node_id], bookkeeping_definition.id, "values", etags)
+        )
+        formats.NODE_BOOKKEEPING.check(node_bookkeeping)
+        try:
+            return layer_builder.build(
+                node_id, node_levels[node_id], documents, from_json(node_bookkeeping.get(HIERARCHY_KEY))
+            )
+        except NodeError as error:
+            return error
+
+    with ThreadPoolExecutor(max_workers=max(1, parallel)) as pool:
+        remaining_ids = iter(node_levels)
+        while batch := list(islice(remaining_ids, max(1, parallel))):
+            yield from zip(batch, pool.map(read_node, batch), strict=True)

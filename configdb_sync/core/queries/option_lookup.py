@@ -1,0 +1,79 @@
+"""Complete the lookup of a service option with what the nodes have (U38). No I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+
+import msgspec
+
+from configdb_sync.basics.common.jsonvalues import ABSENT
+from configdb_sync.basics.common.masking import Masker
+from configdb_sync.basics.common.names import format_names, sanitize_line
+from configdb_sync.basics.hiera.keys import KeyPath, format_key
+from configdb_sync.core.overrides.option_check import mask_option_value
+from configdb_sync.core.overrides.option_values import format_option_texts
+from configdb_sync.core.queries.explanation import ExplainedOption
+from configdb_sync.core.queries.results import LookupResult, MissingKeyError
+from configdb_sync.errors import SettingsError
+from configdb_sync.fuel.nodes.option_survey import OptionFacts
+
+
+def add_option_facts(
+    lookup: LookupResult, key: KeyPath, facts_by_node: Mapping[str, OptionFacts], masker: Masker
+) -> LookupResult:
+    """Return a lookup that explains the option, and has the nodes' value. Hiera's stands if no node has told another.
+
+    Raises ``SettingsError`` if that value differs between the nodes.
+    """
+    known_facts = {node_id: facts for node_id, facts in facts_by_node.items() if facts.origin != "unknown"}
+    node_id, facts = next(iter((known_facts or facts_by_node).items()))
+    masked_value = mask_option_value(key, facts.value, facts, masker)
+    details = lookup.explanation
+    if details is not None:
+        option = ExplainedOption(
+            node=node_id,
+            origin=facts.origin,
+            title=next(iter(facts.lines), None),
+            type=facts.description.type,
+            help=facts.description.help,
+            problem=facts.problem,
+            value=msgspec.UNSET if masked_value is ABSENT else masked_value,
+        )
+        details = msgspec.structs.replace(details, service=option)
+    lookup = replace(lookup, explanation=details)
+    notes = list(lookup.notes)
+    if lookup.exists:
+        texts = format_option_texts(lookup.value)
+        if all(other.value is ABSENT or format_option_texts(other.value) == texts for other in known_facts.values()):
+            return lookup
+        notes.append("This is what the node has. Hiera has another value, which `--merge deep` shows.")
+    if other_ids := [other_id for other_id, other in known_facts.items() if other.value != facts.value]:
+        raise SettingsError(
+            f"nodes {node_id} and {other_ids[0]} have different values for {format_key(key)}", hint="name one node"
+        )
+    if facts.value is ABSENT:
+        return replace(lookup, error=_build_error(key, node_id, facts))
+    if silent_ids := [other_id for other_id in facts_by_node if other_id not in known_facts]:
+        notes.append(f"node {format_names(silent_ids)} is skipped: {facts_by_node[silent_ids[0]].problem}")
+    return replace(
+        lookup,
+        _value=facts.value,
+        display_value=masked_value,
+        node_ids=tuple(known_facts),
+        error=None,
+        notes=tuple(notes),
+        explanation=details and msgspec.structs.replace(details, node=node_id, exists=True, value=masked_value),
+    )
+
+
+def _build_error(key: KeyPath, node_id: str, facts: OptionFacts) -> MissingKeyError:
+    if facts.problem:
+        return MissingKeyError(
+            f"{format_key(key)} is not overridden, and node {node_id} cannot tell its value: {facts.problem}",
+            hint="run this on the Fuel master, for a node that is online and has the service",
+        )
+    hint = "check the section and the name"
+    if title := facts.description.suggestion:
+        hint = sanitize_line(f"did you mean {format_key((*key[:2], title, 'value'))}?")
+    return MissingKeyError(f"node {node_id} has neither a line nor a known default for {format_key(key)}", hint=hint)

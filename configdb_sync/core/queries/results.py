@@ -1,0 +1,117 @@
+"""What ``lookup``, ``find`` and ``compare`` return (U24, U26)."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from typing import Generic, NamedTuple, TypeVar
+
+from configdb_sync.basics.common.jsonvalues import Json
+from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.core.queries.comparison import Difference
+from configdb_sync.core.queries.explanation import Explanation
+from configdb_sync.core.queries.search import KeyMatch
+from configdb_sync.core.queries.stored_keys import StoredKey
+from configdb_sync.errors import SettingsError
+
+MatchT = TypeVar("MatchT", KeyMatch, StoredKey)
+
+
+class MissingKeyError(SettingsError):
+    """None of the selected nodes has the key."""
+
+
+@dataclass(frozen=True)
+class LookupResult:
+    """What Puppet reads for a key.
+
+    Attributes:
+        node_ids: The selected nodes, which all have the same value.
+        explanation: If requested, the documents of the first node that have the key.
+        unevaluated: What was not evaluated, and may give Hiera on one of the nodes another result.
+        notes: Other remarks, such as the nodes that are missing or were skipped.
+        error: Set if the key does not exist.
+        display_value: The value to print. Its secrets are masked, unless the lookup was made with ``show_secrets``.
+    """
+
+    _value: Json = field(repr=False)
+    node_ids: tuple[str, ...]
+    explanation: Explanation | None = None
+    unevaluated: tuple[str, ...] = ()
+    notes: tuple[str, ...] = ()
+    error: MissingKeyError | None = None
+    display_value: Json = field(default=None, repr=False)
+
+    @property
+    def exists(self) -> bool:
+        """Whether the key exists."""
+        return self.error is None
+
+    @property
+    def value(self) -> Json:
+        """The value, unmasked even if it is a secret. Raises ``MissingKeyError`` if the key does not exist."""
+        if self.error is not None:
+            raise self.error
+        return self._value
+
+
+@dataclass(frozen=True)
+class SearchResult(Generic[MatchT]):
+    """The matching keys, with secrets masked. ``notes`` name the nodes that are missing or were skipped."""
+
+    matches: tuple[MatchT, ...]
+    notes: tuple[str, ...] = ()
+
+
+class KeyCounts(NamedTuple):
+    """How many keys have different values, and how many exist in only one of two environments."""
+
+    different: int
+    only_in_first: int
+    only_in_second: int
+
+    @classmethod
+    def from_keys(cls, keys: Sequence[tuple[Difference, ...]]) -> KeyCounts:
+        """Count the entries of ``Comparison.keys``.
+
+        Each entry has one ``Difference`` per environment, which has no groups if the environment lacks the key.
+        """
+        only_in_first = sum(not differences[-1].groups for differences in keys)
+        only_in_second = sum(not differences[0].groups for differences in keys)
+        return cls(len(keys) - only_in_first - only_in_second, only_in_first, only_in_second)
+
+
+@dataclass(frozen=True)
+class Comparison:
+    """How nodes or environments differ, with secrets masked.
+
+    Attributes:
+        keys: For each reported key, its values in each of ``environment_ids``.
+        node_count: The number of nodes that were compared.
+        notes: The nodes that are missing or were skipped, and how different layouts were compared.
+        key: The key that the comparison was restricted to, if any.
+    """
+
+    environment_ids: tuple[int, ...]
+    keys: tuple[tuple[Difference, ...], ...]
+    node_count: int
+    notes: tuple[str, ...] = ()
+    key: KeyPath | None = None
+
+    @property
+    def has_differences(self) -> bool:
+        """Whether any key differs. ``keys`` may also hold a key that was requested by name and is equal everywhere."""
+        return any(len(differences) > 1 or len(differences[0].groups) > 1 for differences in self.keys)
+
+    def count_by_block(self) -> dict[tuple[str, KeyPath], KeyCounts]:
+        """Count the differences in each block, starting with the block that has the most.
+
+        A block is a data source with a top-level key or, if ``key`` is set, with a direct subkey of it.
+        """
+        depth = len(self.key or ()) + 1
+        keys_by_block = defaultdict(list)
+        for differences in self.keys:
+            keys_by_block[differences[0].data_source, differences[0].path[:depth]].append(differences)
+        counts_by_block = {block: KeyCounts.from_keys(keys) for block, keys in keys_by_block.items()}
+        return dict(sorted(counts_by_block.items(), key=lambda entry: sum(entry[1]), reverse=True))

@@ -1,0 +1,75 @@
+"""Search the stored documents of an environment, to show at which levels a key is a value or an override (U16)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass, field, replace
+from itertools import chain
+
+from configdb_sync.basics.common.jsonvalues import EMPTY_DIGEST, Json, dumps_canonical
+from configdb_sync.basics.common.names import LevelPath
+from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.configdb.client.model import OVERRIDES, VALUES
+from configdb_sync.core.queries.search import Search
+
+
+@dataclass(frozen=True)
+class StoredKey:
+    """A key that has the same value at several ``levels``. ``kind`` is ``values`` or ``overrides``."""
+
+    data_source: str
+    path: KeyPath
+    kind: str
+    value: Json = field(repr=False)
+    levels: tuple[LevelPath, ...]
+
+
+def find_stored_keys(
+    client: ConfigDBClient,
+    environment_id: int,
+    definition_ids: Mapping[str, int],
+    level_paths: Iterable[LevelPath],
+    search: Search,
+    *,
+    parallel: int,
+) -> list[StoredKey]:
+    """Return the matching keys in these data sources and levels, outermost first. Raises ``ConfigDBError``."""
+    matches_by_digest: dict[tuple[str, str], list[tuple[KeyPath, Json]]] = {}
+
+    def search_document(levels: LevelPath, source: str, kind: str, digest: str | None) -> list[tuple[KeyPath, Json]]:
+        if digest == EMPTY_DIGEST:
+            return []
+        # Many nodes have the same document, which is fetched only once.
+        if digest is not None and (source, digest) in matches_by_digest:
+            return matches_by_digest[source, digest]
+        document, _ = client.get_with_etag(environment_id, levels, definition_ids[source], kind)
+        matches = list(search.find_matches(source, document))
+        if digest is not None:
+            matches_by_digest[source, digest] = matches
+        return matches
+
+    def search_level(levels: LevelPath) -> list[StoredKey]:
+        etags = client.get_etags(environment_id, levels) or {}
+        return [
+            StoredKey(source, path, kind, value, (levels,))
+            for source, definition_id in definition_ids.items()
+            for kind in (VALUES, OVERRIDES)
+            for path, value in search_document(levels, source, kind, getattr(etags.get(definition_id), kind, None))
+        ]
+
+    with ThreadPoolExecutor(max_workers=max(1, parallel)) as pool:
+        return _group_equal_values_by_depth(chain.from_iterable(pool.map(search_level, level_paths)))
+
+
+def _group_equal_values_by_depth(stored_keys: Iterable[StoredKey]) -> list[StoredKey]:
+    """Combine entries that have the same key, kind and value at different levels of the same depth."""
+    groups: dict[tuple[str, KeyPath, int, bool, str], list[StoredKey]] = {}
+    for stored_key in stored_keys:
+        depth, is_override = len(stored_key.levels[0]), stored_key.kind == OVERRIDES
+        group_key = (stored_key.data_source, stored_key.path, depth, is_override, dumps_canonical(stored_key.value))
+        groups.setdefault(group_key, []).append(stored_key)
+    sorted_keys = sorted(groups, key=lambda group_key: group_key[:-1])  # Sort by everything except the value.
+    sorted_groups = (groups[group_key] for group_key in sorted_keys)
+    return [replace(group[0], levels=tuple(member.levels[0] for member in group)) for group in sorted_groups]

@@ -1,0 +1,56 @@
+"""Keeps the result of a scan until a manifest or a task changes. The file can be deleted at any time."""
+
+from __future__ import annotations
+
+import logging
+from pathlib import Path
+
+import msgspec
+
+from configdb_sync.basics.common.package import __version__
+from configdb_sync.basics.common.private_files import write_file_atomically
+from configdb_sync.core.readers.files import FileStamp, ManifestLocations, read_stamp
+from configdb_sync.core.readers.model import ReaderMap
+from configdb_sync.core.readers.tasks import TaskList
+
+_LOG = logging.getLogger(__name__)
+_VERSION = (3, __version__)
+"""Raise the number whenever the scan or the format changes. Unlike stored data, any other version is just replaced."""
+
+
+class CachedScan(msgspec.Struct, frozen=True):
+    """A scan and its inputs.
+
+    Attributes:
+        nailgun_tasks: The tasks if they came from Nailgun, None if they came from task files.
+        stamps: Every file and directory that the scan used or looked for.
+    """
+
+    reader_map: ReaderMap
+    locations: ManifestLocations
+    nailgun_tasks: TaskList | None
+    stamps: dict[str, FileStamp]
+    version: tuple[int, str] = _VERSION
+
+    def is_current(self, locations: ManifestLocations, nailgun_tasks: TaskList | None) -> bool:
+        """Return whether a new scan would give the same result."""
+        return (self.locations, self.nailgun_tasks) == (locations, nailgun_tasks) and all(
+            read_stamp(path) == stamp for path, stamp in self.stamps.items()
+        )
+
+
+def read_cache(path: Path) -> CachedScan | None:
+    """Return the cached scan, or None if it is missing, damaged or from another release."""
+    try:
+        scan = msgspec.json.decode(path.read_bytes(), type=CachedScan)
+    except (OSError, ValueError, RecursionError):
+        return None
+    return scan if scan.version == _VERSION else None
+
+
+def write_cache(path: Path, scan: CachedScan) -> None:
+    """Replace the cached scan atomically, if possible."""
+    try:
+        write_file_atomically(path, msgspec.json.encode(scan).decode())
+    except (OSError, UnicodeError) as error:
+        _LOG.info("cannot cache the readers in %s: %s", path, error)

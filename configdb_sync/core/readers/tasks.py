@@ -1,0 +1,177 @@
+"""Reduces Fuel's task definitions, from Nailgun or from the task files of a modules directory, to what a scan needs."""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from collections.abc import Iterable, Iterator
+
+import msgspec
+
+from configdb_sync.basics.common.yaml_input import load_yaml
+from configdb_sync.core.readers.conditions import find_condition_keys
+from configdb_sync.core.readers.files import NODE_MODULES, ManifestFiles, ManifestLocations, UnreadableFileError
+from configdb_sync.core.readers.model import ALL_ROLES, is_role_match
+from configdb_sync.fuel.nailgun.model import MASTER_UID
+from configdb_sync.fuel.nailgun.transactions import TaskDefinition, parse_deployment_tasks
+from configdb_sync.fuel.nodes.node_files import escape_name
+
+HIERA_MENTION = re.compile(r"(?<![a-z])hiera(?![a-z/])", re.IGNORECASE)
+"""Finds Hiera as a command or a library, but not as a directory."""
+
+_TASK_FILE_SUFFIX = "tasks.yaml"
+_MAX_DIRECTORY_DEPTH = 5
+_SCRIPT_PATH = re.compile(r"[\w./-]+")
+_CONFIGURATION_CONDITION = re.compile(
+    r"""\$\.(?:configuration\b|get\(\s*['"]configuration['"])(?:\.get\(\s*['"](?P<sub_key>\w+)['"])?"""
+)
+
+
+class TaskSource(msgspec.Struct, frozen=True):
+    """What a scan needs of a task's definition. It omits the command, which may contain a password.
+
+    Attributes:
+        roles: The roles and tags that it runs on, including those of the groups that list it.
+        manifest: A Puppet task's manifest. Like the other paths, it is an absolute path on the node.
+        module_path: A Puppet task's modules directories.
+        scripts: The words of a shell task's command, as paths.
+        triggers: The keys of ``configuration`` that its condition names. None stands for all.
+        condition_keys: The keys whose change makes Fuel run it. None means that it runs in every deployment.
+        followers: The tasks that complete its work: each is tied to it by both ``required_for`` and ``requires``.
+        problem: Why it cannot be scanned.
+    """
+
+    id: str
+    roles: tuple[str, ...]
+    manifest: str | None = None
+    module_path: tuple[str, ...] = ()
+    scripts: tuple[str, ...] = ()
+    triggers: tuple[str, ...] | None = None
+    condition_keys: frozenset[str] | None = None
+    followers: tuple[str, ...] = ()
+    problem: str | None = None
+
+
+class TaskList(msgspec.Struct, frozen=True):
+    """The tasks of the nodes, ordered by ID, and the reasons why some may be missing. See also ``ReaderMap``."""
+
+    tasks: tuple[TaskSource, ...]
+    problems: tuple[str, ...] = ()
+    master_tasks: tuple[str, ...] = ()
+
+
+class _TaskParameters(msgspec.Struct):
+    puppet_manifest: str = "/etc/puppet/manifests/site.pp"
+    puppet_modules: str = NODE_MODULES
+    cwd: str = "/"
+    cmd: str = ""
+
+
+def build_task_list(definitions: Iterable[TaskDefinition], problems: Iterable[str] = ()) -> TaskList:
+    """Return the tasks that can run on a node. Of two definitions with the same ID, the later one counts."""
+    definitions_by_id = {definition.id: definition for definition in definitions}
+    groups = [definition for definition in definitions_by_id.values() if definition.type == "group"]
+    requirements = {task_id: definition.requires for task_id, definition in definitions_by_id.items()}
+    tasks = [
+        msgspec.structs.replace(
+            _build_task(definition, [group for group in groups if task_id in group.tasks]),
+            followers=tuple(name for name in definition.required_for if task_id in requirements.get(name, ())),
+        )
+        for task_id, definition in sorted(definitions_by_id.items())
+        if definition.type not in {"group", "stage", "skipped"}
+    ]
+    node_tasks = tuple(task for task in tasks if set(task.roles) - {MASTER_UID})
+    master_tasks = tuple(task.id for task in tasks if task.roles == (MASTER_UID,) and task.condition_keys is None)
+    return TaskList(node_tasks, tuple(problems), master_tasks)
+
+
+def read_task_files(files: ManifestFiles, directory: str) -> TaskList:
+    """Parse the files below a modules directory that Fuel loads a release's tasks from."""
+    definitions: list[TaskDefinition] = []
+    problems = []
+    for module in files.list_directory(directory):
+        for path in _find_task_files(files, directory, module, _MAX_DIRECTORY_DEPTH):
+            try:
+                definitions += parse_deployment_tasks(load_yaml(files.read_text(path), unique_keys=False) or [])
+            except UnreadableFileError as error:
+                problems.append(str(error))
+            except ValueError as error:
+                problems.append(f"cannot parse {escape_name(path)}: {error}")
+    return build_task_list(definitions, problems)
+
+
+def describe_old_style_tasks(files: ManifestFiles, locations: ManifestLocations) -> Iterator[str]:
+    """Yield a problem for each installed plugin with tasks in ``tasks.yaml``. Nailgun does not list these."""
+    for directory in sorted(locations.plugins.values()):
+        path = f"{posixpath.dirname(directory)}/{_TASK_FILE_SUFFIX}"
+        try:
+            has_tasks = files.has_entry(path) and bool(load_yaml(files.read_text(path), unique_keys=False))
+        except (UnreadableFileError, ValueError):
+            has_tasks = True
+        if has_tasks:
+            yield f"{escape_name(path)} has old-style tasks, which may run if that plugin is enabled"
+
+
+def _find_task_files(files: ManifestFiles, directory: str, name: str, depth: int) -> Iterator[str]:
+    """Yield the task files at or below an entry of a directory. Links to directories further down are not followed."""
+    path = f"{directory}/{name}"
+    if name.endswith(_TASK_FILE_SUFFIX):
+        yield path
+    elif depth and name != "spec" and not name.startswith("."):
+        for child, is_directory in files.list_directory(path).items():
+            if is_directory or child.endswith(_TASK_FILE_SUFFIX):
+                yield from _find_task_files(files, path, child, depth - 1)
+
+
+def _build_task(definition: TaskDefinition, groups: list[TaskDefinition]) -> TaskSource:
+    # Nailgun selects nodes by one of the three fields; it does not combine them.
+    roles = [role for owner in (definition, *groups) for role in owner.tags or owner.roles or owner.groups or ()]
+    if not all(map(_is_valid_pattern, roles)):
+        return TaskSource(definition.id, (ALL_ROLES,), problem="one of its roles is not a valid regular expression")
+    task = TaskSource(
+        definition.id, tuple(dict.fromkeys(roles)), condition_keys=find_condition_keys(definition.condition)
+    )
+    if definition.type not in {"puppet", "shell"}:
+        return task
+    try:
+        parameters = msgspec.convert(definition.parameters, _TaskParameters)
+    except (msgspec.ValidationError, UnicodeError):
+        return msgspec.structs.replace(task, problem="its parameters are computed, or are not valid")
+
+    def resolve(path: str) -> str:
+        return posixpath.join("/", parameters.cwd, path)
+
+    if definition.type == "shell":
+        if HIERA_MENTION.search(parameters.cmd):
+            return msgspec.structs.replace(task, problem="its command may call Hiera")
+        words = _SCRIPT_PATH.findall(parameters.cmd)
+        return msgspec.structs.replace(task, scripts=tuple(resolve(word) for word in words if _is_path_like(word)))
+    return msgspec.structs.replace(
+        task,
+        manifest=resolve(parameters.puppet_manifest),
+        module_path=tuple(resolve(path) for path in parameters.puppet_modules.split(":") if path),
+        triggers=_find_triggers(definition.condition),
+    )
+
+
+def _find_triggers(condition: str | None) -> tuple[str, ...] | None:
+    """Return the keys of ``configuration`` that a YAQL condition names. None stands for all.
+
+    ``changed($)`` names none: it belongs to tasks such as ``globals``, which have nothing to do with services.
+    """
+    if not condition:
+        return None
+    sub_keys = {match["sub_key"] for match in _CONFIGURATION_CONDITION.finditer(condition)}
+    return None if None in sub_keys else tuple(sorted(sub_keys))
+
+
+def _is_path_like(word: str) -> bool:
+    return word.startswith(("/", "./")) or word.endswith((".sh", ".rb", ".py"))
+
+
+def _is_valid_pattern(pattern: str) -> bool:
+    try:
+        is_role_match(pattern, "")
+    except (re.error, OverflowError, RecursionError):
+        return False
+    return True

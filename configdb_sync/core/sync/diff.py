@@ -1,0 +1,131 @@
+"""Compare two documents leaf by leaf, with secrets masked (U20)."""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, replace
+from itertools import islice
+
+from configdb_sync.basics.common.blocks import BlockMemo
+from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, is_json_equal
+from configdb_sync.basics.common.masking import Masker, Path
+from configdb_sync.basics.common.value_format import MAX_VALUE_LENGTH, format_difference, format_masked_value
+from configdb_sync.core.inventory.keys import is_prefix
+from configdb_sync.core.overrides.rendering import Rendering
+from configdb_sync.core.overrides.rules import Provenance
+from configdb_sync.core.overrides.service_options import is_implied_difference
+
+_MAX_DISPLAYED_ITEMS = MAX_VALUE_LENGTH // len("1, ") + 1
+"""No more items of a list fit into its text. Searching the others would be slow for a list of all nodes."""
+
+
+@dataclass(frozen=True)
+class LeafChange:
+    """A change to one leaf, or the addition of one top-level key of a new document.
+
+    ``before`` and ``after`` are display texts (see ``format_difference``), or None if the key is absent. ``provenance``
+    describes the rule that causes the change, if any.
+    """
+
+    path: Path
+    before: str | None
+    after: str | None
+    provenance: Provenance | None = None
+
+    @property
+    def sign(self) -> str:
+        """``+`` for an addition, ``-`` for a removal and ``~`` for a modification."""
+        if self.before is None:
+            return "+"
+        return "-" if self.after is None else "~"
+
+
+DiffMemo = BlockMemo[tuple[LeafChange, ...]]
+
+
+def diff_documents(
+    before: Document, after: Document, masker: Masker, memo: DiffMemo | None = None
+) -> tuple[LeafChange, ...]:
+    """Return the changed leaves in the order of ``after``, followed by the removed ones.
+
+    An added or removed mapping is reported leaf by leaf. Lists are leaves. Pass the same ``memo`` for all nodes, so
+    that a change that they have in common is computed, and kept in memory, once.
+    """
+    masker, memo = masker.with_secrets_in([before, after]), memo or DiffMemo()
+    changes: list[LeafChange] = []
+    for key in dict.fromkeys([*after, *before]):
+        old_block, new_block = before.get(key, ABSENT), after.get(key, ABSENT)
+        if old_block is not new_block:
+            changes += memo.compute(key, functools.partial(_diff_blocks, key), old_block, new_block, masker)
+    return tuple(changes)
+
+
+def _diff_blocks(key: str, before: JsonOrAbsent, after: JsonOrAbsent, masker: Masker) -> tuple[LeafChange, ...]:
+    changes = _diff_values((key,), before, after, masker)
+    return tuple(replace(change, path=masker.mask_path(change.path)) for change in changes)
+
+
+def add_provenance(
+    file_changes: Iterable[LeafChange], data_source: str, rendering: Rendering
+) -> tuple[LeafChange, ...]:
+    """Return the changes of a data source's file, each annotated with the override rule that causes it, if any."""
+    changes = []
+    for change in file_changes:
+        rules = reversed(rendering.applied.get(change.path[0], ()))
+        matching_rules = (
+            rule for rule in rules if rule.data_source in {None, data_source} and is_prefix(rule.key, change.path)
+        )
+        cause = rendering.implied.get((data_source, change.path)) or next(matching_rules, None)
+        changes.append(_copy_with_provenance(change, cause.provenance if cause else None))
+    return tuple(changes)
+
+
+@functools.lru_cache(maxsize=4096)
+def _copy_with_provenance(change: LeafChange, provenance: Provenance | None) -> LeafChange:
+    # Cached to save memory: a report keeps the changes of all nodes, and most are identical.
+    return replace(change, provenance=provenance)
+
+
+def diff_new_document(document: Document, masker: Masker) -> tuple[LeafChange, ...]:
+    """Return one addition for each top-level key of a new document."""
+    masker = masker.with_secrets_in([document])
+    return tuple(
+        _build_addition(masker.mask_path((key,)), format_masked_value((key,), value, masker))
+        for key, value in document.items()
+    )
+
+
+@functools.lru_cache(maxsize=4096)
+def _build_addition(path: Path, value_text: str | None) -> LeafChange:
+    # Cached to save memory, like _copy_with_provenance.
+    return LeafChange(path, None, value_text)
+
+
+def _diff_values(path: Path, before: JsonOrAbsent, after: JsonOrAbsent, masker: Masker) -> Iterator[LeafChange]:
+    if is_json_equal(before, after):
+        return
+    old_mapping, new_mapping = _mapping_or_empty(before), _mapping_or_empty(after)
+    if not old_mapping and not new_mapping:
+        yield LeafChange(path, *format_difference(path, before, after, _add_copies(masker, path, before, after)))
+        return
+    if before is not ABSENT and not isinstance(before, dict):
+        yield LeafChange(path, format_masked_value(path, before, masker), None)
+    for key in dict.fromkeys([*new_mapping, *old_mapping]):
+        if not is_implied_difference((*path, key), (before, after)):
+            yield from _diff_values((*path, key), old_mapping.get(key, ABSENT), new_mapping.get(key, ABSENT), masker)
+    if after is not ABSENT and not isinstance(after, dict):
+        yield LeafChange(path, None, format_masked_value(path, after, masker))
+
+
+def _add_copies(masker: Masker, path: Path, before: JsonOrAbsent, after: JsonOrAbsent) -> Masker:
+    """Return a masker for a leaf. Where it holds a copy of a password, it held the previous one, which is unknown."""
+    if isinstance(before, list) and isinstance(after, list) and len(before) == len(after):
+        changed_indexes = (index for index, item in enumerate(after) if item != before[index])
+        for index in islice(changed_indexes, _MAX_DISPLAYED_ITEMS):
+            masker = masker.with_keys_of_copies(after[index], (*path, str(index)))
+    return masker.with_keys_of_copies(after, path) if isinstance(after, str) else masker
+
+
+def _mapping_or_empty(value: JsonOrAbsent) -> dict[str, Json]:
+    return value if isinstance(value, dict) else {}

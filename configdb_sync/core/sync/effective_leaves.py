@@ -1,0 +1,111 @@
+"""Compare a data source's values, overrides and effective data leaf by leaf (U10, U16).
+
+This only compares documents. Whether an override has an effect is decided in ``overrides.states``.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass, field, replace
+
+from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, is_json_equal
+from configdb_sync.basics.common.masking import Path
+from configdb_sync.basics.common.names import LevelPath, format_level_path
+from configdb_sync.configdb.client import level_merge
+from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.core.inventory.keys import is_overlapping
+
+
+@dataclass(frozen=True)
+class StoredLevel:
+    """The two documents at one level. ``path`` is the level's path, such as ``/`` or ``/nodes/46/``."""
+
+    path: str
+    values: Document = field(repr=False)
+    overrides: Document = field(repr=False)
+
+
+@dataclass(frozen=True)
+class Leaf:
+    """One leaf in the values, the overrides and the effective data, each ``ABSENT`` if the leaf is missing there.
+
+    Lists and empty mappings are leaves. ``level`` is the level that provides the effective value, and
+    ``override_level`` that of the override, if any.
+    """
+
+    path: Path
+    values: JsonOrAbsent = field(repr=False)
+    override: JsonOrAbsent = field(repr=False)
+    effective: JsonOrAbsent = field(repr=False)
+    level: str | None
+    override_level: str | None
+
+    @property
+    def is_overridden(self) -> bool:
+        """Whether an override makes the effective value differ from the node's own."""
+        return self.override_level is not None and not is_json_equal(self.values, self.effective)
+
+
+def read_levels(
+    client: ConfigDBClient, environment_id: int, levels: LevelPath, definition_id: int
+) -> tuple[list[StoredLevel], dict[str, Json]]:
+    """Return the documents from the root down to ``levels``, and the server's effective data there.
+
+    Raises ``ConfigDBError``.
+    """
+    stored_levels = []
+    for depth in range(len(levels) + 1):
+        level_path = levels[:depth]
+        values = client.get_values(environment_id, level_path, definition_id)
+        stored_levels.append(
+            StoredLevel(
+                format_level_path(level_path), values, client.get_overrides(environment_id, level_path, definition_id)
+            )
+        )
+    return stored_levels, client.get_effective(environment_id, levels, definition_id)
+
+
+def list_leaves(levels: Sequence[StoredLevel], effective: Document) -> list[Leaf]:
+    """Return all leaves in document order, the overridden ones first."""
+    values = level_merge.merge_levels((level.values, {}) for level in levels)
+    origins = level_merge.merge_with_origins((level.path, level.values, level.overrides) for level in levels)
+    overrides = level_merge.merge_with_origins((level.path, {}, level.overrides) for level in levels)
+    leaves = []
+    for key in dict.fromkeys([*effective, *values, *overrides]):
+        block, override_level = overrides.get(key, (ABSENT, None))
+        _, effective_level = origins.get(key, (ABSENT, None))
+        leaf_values = _zip_leaves((key,), values.get(key, ABSENT), block, effective.get(key, ABSENT))
+        leaves += [Leaf(*path_and_values, effective_level, override_level) for path_and_values in leaf_values]
+    return _sort_leaves(leaves)
+
+
+def restrict_overrides(leaves: Sequence[Leaf], keys: Collection[Path]) -> list[Leaf]:
+    """Return the leaves with an override only for these keys. A rendered block also has copies of their siblings."""
+    return _sort_leaves(
+        [
+            leaf
+            if any(is_overlapping(key, leaf.path) for key in keys)
+            else replace(leaf, override=ABSENT, override_level=None)
+            for leaf in leaves
+        ]
+    )
+
+
+def _sort_leaves(leaves: Sequence[Leaf]) -> list[Leaf]:
+    return sorted(leaves, key=lambda leaf: (not leaf.is_overridden, leaf.override_level is None))
+
+
+def _zip_leaves(
+    path: Path, value: JsonOrAbsent, override: JsonOrAbsent, effective: JsonOrAbsent
+) -> Iterator[tuple[Path, JsonOrAbsent, JsonOrAbsent, JsonOrAbsent]]:
+    """Descend into three values together while all that exist are mappings. Yield each leaf's path and three values."""
+    existing_values = [item for item in (value, override, effective) if item is not ABSENT]
+    if existing_values and all(isinstance(item, dict) and item for item in existing_values):
+        values, overrides, effective_data = (
+            item if isinstance(item, dict) else {} for item in (value, override, effective)
+        )
+        for key in dict.fromkeys([*effective_data, *values, *overrides]):
+            children = (mapping.get(key, ABSENT) for mapping in (values, overrides, effective_data))
+            yield from _zip_leaves((*path, key), *children)
+    else:
+        yield path, value, override, effective

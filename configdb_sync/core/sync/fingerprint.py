@@ -1,0 +1,94 @@
+"""Recognize unchanged nodes by digests alone, without parsing files or fetching documents.
+
+A node's state is one digest of all inputs to its decisions: its files, the ETags at its level and above, the settings
+and the package version. While the state equals the one in which a run left the node in sync, there is nothing to do.
+See ``docs/design/sync.md``.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Mapping, Sequence
+from dataclasses import asdict, dataclass
+from typing import Any
+
+import msgspec
+
+from configdb_sync.basics.common.jsonvalues import (
+    EMPTY_DIGEST,
+    DamagedValueError,
+    compress_json,
+    decompress_json,
+    dumps_canonical,
+)
+from configdb_sync.basics.common.package import __version__
+from configdb_sync.configdb.client.model import Etags
+from configdb_sync.core.inventory.nodes import Node
+from configdb_sync.core.overrides.warnings import OverrideWarning
+from configdb_sync.fuel.nodes.node_files import NodeSnapshot
+
+
+@dataclass(frozen=True)
+class NodeFingerprint:
+    """The state of a node that is in sync, and the data needed to plan it without examining it again.
+
+    ``keys_digest`` identifies the node's overridden keys; see ``hash_key_digests``.
+    """
+
+    state: str
+    node: Node
+    rules_digest: str
+    unchanged_sources: tuple[str, ...]
+    undeclared_files: tuple[str, ...]
+    notes: tuple[str, ...]
+    required_sources: tuple[str, ...]
+    warnings: tuple[OverrideWarning, ...]
+    keys_digest: str
+
+
+def encode_fingerprint(fingerprint: NodeFingerprint) -> bytes:
+    """Serialize a fingerprint for the database."""
+    return compress_json(asdict(fingerprint))
+
+
+def decode_fingerprint(body: bytes) -> NodeFingerprint | None:
+    """Deserialize a fingerprint. Return None if it is damaged, or another version stored it in a different format."""
+    try:
+        return msgspec.convert(decompress_json(body), NodeFingerprint)
+    except (msgspec.ValidationError, DamagedValueError):
+        return None
+
+
+def compute_files_digest(
+    snapshot: NodeSnapshot,
+    levels: Sequence[tuple[str, str]],
+    data_sources: Sequence[str | Mapping[str, Any]],
+    nailgun_entry: str,
+) -> str | None:
+    """Return a digest of the node's files, the settings and its entry in Nailgun. None if a file is unreadable."""
+    if snapshot.errors:
+        return None
+    settings = [
+        __version__,
+        nailgun_entry,
+        [list(level) for level in levels],
+        [data_source if isinstance(data_source, str) else dict(data_source) for data_source in data_sources],
+    ]
+    digest_and_target_by_path = {path: [file.sha256, file.target] for path, file in snapshot.files.items()}
+    inputs: list[Any] = [settings, digest_and_target_by_path]
+    if snapshot.hiera_yaml is not None:
+        inputs.append(hashlib.sha256(snapshot.hiera_yaml).hexdigest())
+    return hashlib.sha256(dumps_canonical(inputs).encode("ascii")).hexdigest()
+
+
+def compute_state_digest(files_digest: str, etags_by_depth: Sequence[Mapping[int, Etags]]) -> str:
+    """Return a node's state digest. ``etags_by_depth`` are those of each level from the root down to the node's."""
+    level_digests = [
+        {
+            str(definition_id): [digests.values, digests.overrides, digests.effective]
+            for definition_id, digests in level_etags.items()
+            if {digests.values, digests.overrides, digests.effective} != {EMPTY_DIGEST}
+        }
+        for level_etags in etags_by_depth
+    ]
+    return hashlib.sha256(dumps_canonical([files_digest, level_digests]).encode("ascii")).hexdigest()

@@ -1,0 +1,412 @@
+"""Find and delete the data that ConfigDB and the local database still hold about removed nodes.
+
+A node may come back with its old files, or move to another environment. The overrides in those files must not be
+mistaken for its own values (U18), so their records are always kept, along with the node's own values of the overridden
+keys. Outer levels and other environments are never touched.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+
+from configdb_sync.basics.common import formats
+from configdb_sync.basics.common.jsonvalues import Document, Json, hash_document
+from configdb_sync.basics.common.names import (
+    BOOKKEEPING_DATA_SOURCE,
+    HIERARCHY_KEY,
+    LevelPath,
+    format_level_path,
+    format_names,
+    natural_sort_key,
+)
+from configdb_sync.configdb.client import changes
+from configdb_sync.configdb.client.document_cache import DocumentCache
+from configdb_sync.configdb.client.model import OVERRIDES, VALUES, DocumentAddress, OverrideSummary
+from configdb_sync.core.inventory.nodes import Node, get_innermost_name, get_innermost_value
+from configdb_sync.core.inventory.storage import remove_from_index
+from configdb_sync.core.overrides.editor import ChangeRequest, OverrideEditor
+from configdb_sync.core.overrides.ledger import Ledger
+from configdb_sync.core.overrides.rules import Rule, Scope
+from configdb_sync.core.sync.digest_records import DigestRecord, parse_digest_record
+from configdb_sync.errors import ConcurrentChangeError, ConfigDBSyncError, SettingsError
+from configdb_sync.fuel.nodes.node_files import NAILGUN_LOCATION
+from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.records import (
+    LOST_RECORD,
+    Record,
+    delete_node_records,
+    load_environment_records,
+    load_fqdns,
+)
+from configdb_sync.infrastructure.store.tracked_nodes import TrackedNodeStore
+
+_REASON = "the node is gone"
+
+
+@dataclass(frozen=True)
+class ExistingNodes:
+    """The nodes that exist now.
+
+    Attributes:
+        source: The location of the directory that was listed, or None if the list came from Nailgun.
+        is_partial: The directory is that of the last sync rather than the user's choice, so it may omit nodes. A node
+            that it lacks counts as removed only if the node was never synced from another directory.
+    """
+
+    nodes: Sequence[Node]
+    source: str | None = None
+    is_partial: bool = False
+    is_environment_gone: bool = False
+
+
+@dataclass(frozen=True)
+class StaleDocument:
+    """One data source of a removed node.
+
+    Attributes:
+        value_count: The number of top-level keys to remove from the values.
+        raw_keys: The keys that have raw overrides.
+        last_change: Who wrote the raw overrides, if the server knows.
+        retained_keys: The keys that may be overridden in the node's file. Their values and the file's record are kept.
+        has_record: There is a record of the file to remove.
+        digests: The digests of the stored documents that have something to remove, by kind.
+    """
+
+    data_source: str
+    value_count: int
+    raw_keys: tuple[str, ...]
+    last_change: OverrideSummary | None
+    retained_keys: tuple[str, ...]
+    has_record: bool
+    digests: Mapping[str, str] = field(repr=False)
+
+
+@dataclass(frozen=True)
+class RemovedNode:
+    """A node that no longer exists. ``node.levels`` is empty if it has no documents of its own in ConfigDB.
+
+    The records from ``sources`` are removed with it. Those from ``other_sources``, which were not checked, are kept.
+    """
+
+    node: Node
+    documents: tuple[StaleDocument, ...]
+    rules: tuple[Rule, ...]
+    sources: tuple[str, ...]
+    other_sources: tuple[str, ...]
+
+    @property
+    def has_overrides(self) -> bool:
+        """Whether it has rules or raw overrides of its own. Blocks rendered from wider rules do not count."""
+        return bool(self.rules) or any(document.raw_keys for document in self.documents)
+
+
+@dataclass(frozen=True)
+class ForgetResult:
+    """The removed nodes. ``forgotten_ids`` lists those whose data was deleted, and is None for a preview."""
+
+    nodes: tuple[RemovedNode, ...]
+    is_environment_gone: bool
+    notes: tuple[str, ...]
+    forgotten_ids: tuple[str, ...] | None = None
+    errors: tuple[ConfigDBSyncError, ...] = ()
+
+
+class RemovedNodeCleaner:
+    """Forgets the nodes that no longer exist. Hold the environment's lock from the moment the nodes are listed."""
+
+    def __init__(self, editor: OverrideEditor, database: Database, existing_nodes: ExistingNodes) -> None:
+        self._editor = editor
+        self._database = database
+        self._existing = existing_nodes
+        self._storage = editor.storage
+        self._client = editor.storage.client
+        self._environment_id = editor.storage.environment_id
+        self._records = load_environment_records(database, self._environment_id)
+        self._fqdns = load_fqdns(database, self._environment_id)
+
+    def find(self, node_names: Sequence[str] = ()) -> ForgetResult:
+        """Return the named nodes, or all removed ones. Raises ``SettingsError`` for a node that may still exist."""
+        rules = self._editor.read_rules().rules
+        candidates = self._select_missing_nodes(node_names) if node_names else self._list_missing_nodes()
+        indexed_ids = {node.id for node in self._editor.inventory.nodes}
+        nodes, unconfirmed_ids = [], []
+        for candidate in candidates:
+            removed_node = self._collect_node_data(candidate, rules)
+            if not self._has_data_to_forget(removed_node) and candidate.id not in indexed_ids:
+                continue
+            if self._may_exist_elsewhere(removed_node):
+                unconfirmed_ids.append(candidate.id)
+            else:
+                nodes.append(removed_node)
+        notes = []
+        if unconfirmed_ids:
+            node_list = format_names(unconfirmed_ids)
+            message = f"cannot confirm from the last sync's directory that these nodes are gone: {node_list}"
+            error = SettingsError(message, hint="pass `source` or `nailgun` to provide the list of existing nodes")
+            if node_names:
+                raise error
+            notes.append(str(error))
+        unknown_ids = {node.id for node in candidates} - {removed_node.node.id for removed_node in nodes}
+        if node_names and unknown_ids:
+            raise SettingsError(
+                f"no data is stored for node {format_names(sorted(unknown_ids))}, so there is nothing to forget",
+                hint="see `configdb-sync node list`",
+            )
+        if not self._client.get_capabilities().supports_level_listing:
+            notes.append("this server cannot list nodes, so only nodes with local records were checked")
+        return ForgetResult(tuple(nodes), self._existing.is_environment_gone, tuple(notes))
+
+    def forget(self, node_names: Sequence[str] = (), *, remove_overrides: bool) -> ForgetResult:
+        """Delete the data of removed nodes. Those with overrides are kept unless ``remove_overrides`` is set."""
+        result = self.find(node_names)
+        skipped_ids = [
+            removed_node.node.id for removed_node in result.nodes if removed_node.has_overrides and not remove_overrides
+        ]
+        if node_names and skipped_ids:
+            raise SettingsError(
+                f"node {format_names(skipped_ids)} still has overrides",
+                hint="move the overrides with `configdb-sync node replace OLD NEW`, or pass `remove_overrides`",
+            )
+        nodes = [removed_node for removed_node in result.nodes if removed_node.node.id not in skipped_ids]
+        # Remove the rules first. Without the node's data, they would look like rules for a future node.
+        if rules := {rule for removed_node in nodes for rule in removed_node.rules}:
+            self._editor.change(ChangeRequest("forget", lambda current: set(current.rules) - rules, _REASON))
+            nodes = [
+                self._collect_node_data(removed_node.node, ()) if removed_node.rules else removed_node
+                for removed_node in nodes
+            ]
+        errors = [error for removed_node in nodes for error in self._remove_node(removed_node)]
+        failed_ids = {error.node for error in errors}
+        forgotten_ids = tuple(removed_node.node.id for removed_node in nodes if removed_node.node.id not in failed_ids)
+        return replace(result, forgotten_ids=forgotten_ids, errors=tuple(errors))
+
+    def _has_data_to_forget(self, removed_node: RemovedNode) -> bool:
+        """Return whether anything of a node is stored beyond what is always kept."""
+        has_documents = any(document.digests or document.has_record for document in removed_node.documents)
+        has_fqdn_only = any(not self._records[removed_node.node.id][source] for source in removed_node.sources)
+        return has_documents or has_fqdn_only or bool(removed_node.rules)
+
+    def _may_exist_elsewhere(self, removed_node: RemovedNode) -> bool:
+        """Return whether a node's absence proves nothing, because the listed directory was not its only source."""
+        has_other_source = bool(set(removed_node.other_sources) - {NAILGUN_LOCATION})
+        return self._existing.is_partial and (has_other_source or not removed_node.sources)
+
+    def _select_missing_nodes(self, node_names: Sequence[str]) -> list[Node]:
+        """Return the absent nodes with these names. Raises ``SettingsError`` if one of them still exists."""
+        missing_nodes = self._list_missing_nodes()
+        nodes_by_id = {node.id: node for node in (*self._existing.nodes, *missing_nodes, *self._editor.inventory.nodes)}
+        inventory = replace(self._editor.inventory, nodes=tuple(nodes_by_id.values()))
+        selected_nodes = []
+        for node_id in dict.fromkeys(map(inventory.resolve_id, node_names)):
+            if any(node.id == node_id for node in self._existing.nodes):
+                raise SettingsError(f"node {node_id} still exists", hint="remove the node from the environment first")
+            selected_nodes += [node for node in missing_nodes if node.id == node_id] or [Node(node_id)]
+        return selected_nodes
+
+    def _list_missing_nodes(self) -> list[Node]:
+        """Return the nodes that have stored data but no longer exist.
+
+        A level that belongs to no known node is returned as a node too, with the level's value as its ID.
+        """
+        inventory, addresses = self._editor.inventory, self._editor.inventory.addresses
+        present_ids = {node.id for node in self._existing.nodes}
+        vacant_levels = {
+            get_innermost_value(path): path
+            for path in inventory.vacant_levels
+            if get_innermost_name(path) == addresses.node_level
+        }
+        nodes_by_id = {node.id: node for node in inventory.nodes if node.id not in present_ids}
+        for node_id in sorted(self._records.keys() - present_ids - nodes_by_id.keys()):
+            fqdn = next(reversed(self._fqdns.get(node_id, ())), None)
+            levels = vacant_levels.pop(addresses.get_level_value(node_id, fqdn) or "", ())
+            nodes_by_id[node_id] = Node(node_id, levels, fqdn)
+        missing_nodes = [
+            replace(node, levels=()) if self._is_level_in_use(node.levels) else node for node in nodes_by_id.values()
+        ]
+        # After a change of the level templates, an old level may be named like a node that exists.
+        missing_nodes += [
+            Node(format_level_path(path) if value in present_ids else value, path)
+            for value, path in vacant_levels.items()
+            if not self._is_level_in_use(path)
+        ]
+        return sorted(missing_nodes, key=lambda node: natural_sort_key(node.id))
+
+    def _is_level_in_use(self, levels: LevelPath) -> bool:
+        """Return whether a level path belongs to a node that still exists."""
+        return bool(levels) and get_innermost_value(levels) in self._level_values_in_use
+
+    @cached_property
+    def _level_values_in_use(self) -> set[str]:
+        """The level values of the nodes that exist. A replacement may have inherited one with the old node's FQDN."""
+        inventory = self._editor.inventory
+        indexed_values = {node.id: get_innermost_value(node.levels) for node in inventory.nodes}
+        occupied_values = set()
+        for node in self._existing.nodes:
+            derived_values = [
+                inventory.addresses.get_level_value(node.id, fqdn)
+                for fqdn in (node.fqdn, *self._fqdns.get(node.id, ()))
+            ]
+            values = {value for value in (indexed_values.get(node.id), *derived_values) if value}
+            if not values:
+                raise SettingsError(
+                    f"node {node.id} exists but has not been synced, so any stored data may belong to it",
+                    hint="run `configdb-sync sync` first",
+                )
+            occupied_values |= values
+        return occupied_values
+
+    @cached_property
+    def _last_override_changes(self) -> dict[tuple[str, str], OverrideSummary]:
+        """The last change to each override document, by data source and level path. Empty without a history."""
+        if not self._client.get_capabilities().supports_history:
+            return {}
+        return {
+            (summary.data_source, summary.level_path): summary
+            for summary in self._client.list_overrides(self._environment_id)
+        }
+
+    def _collect_node_data(self, node: Node, rules: Collection[Rule]) -> RemovedNode:
+        """Collect the documents, rules and records that are stored for a removed node."""
+        all_sources = sorted(self._records.get(node.id, ()))
+        sources = tuple(source for source in all_sources if self._existing.source in {None, source})
+        return RemovedNode(
+            node,
+            tuple(self._find_stale_documents(node, sources)),
+            tuple(rule for rule in rules if rule.scope == Scope("node", node.id)),
+            sources,
+            tuple(source for source in all_sources if source not in sources),
+        )
+
+    def _find_stale_documents(self, node: Node, sources: Collection[str]) -> Iterator[StaleDocument]:
+        """Yield each data source in which a removed node still has values, overrides or a record."""
+        cache = DocumentCache(self._client, self._environment_id)
+        etags = self._client.get_etags(self._environment_id, node.levels) if node.levels else None
+
+        def read_documents(data_source: str) -> tuple[Document, Document]:
+            definition_id = self._storage.definitions.get(data_source)
+            if definition_id is None or not node.levels:
+                return {}, {}
+            values = cache.read(node.levels, definition_id, "values", etags)
+            return values, cache.read(node.levels, definition_id, "overrides", etags)
+
+        local_records = self._records.get(node.id, {})
+        stored_records, ledger_document = read_documents(BOOKKEEPING_DATA_SOURCE)
+        stored_records = formats.NODE_BOOKKEEPING.read(stored_records)
+        ledger = Ledger.from_document(ledger_document)
+        data_sources = {*self._storage.data_sources, *stored_records}.union(*local_records.values()) - {HIERARCHY_KEY}
+        for data_source in sorted(data_sources):
+            values, overrides = read_documents(data_source)
+            records = self._list_records(node, data_source, stored_records)
+            retained_keys = _find_overridable_keys(records, values, overrides)
+            # Always remove the uid, so that the retained keys are no longer recognized as a node.
+            retained_keys.discard("uid")
+            removable_keys = values.keys() - retained_keys
+
+            # The digests let the removal notice a write that happens after this read.
+            digests = {}
+            if overrides:
+                digests[OVERRIDES] = hash_document(overrides)
+            if removable_keys:
+                digests[VALUES] = hash_document(values)
+            has_local_record = any(data_source in local_records[source] for source in sources)
+            is_recorded = data_source in stored_records or has_local_record
+            if not digests and not is_recorded:
+                continue
+
+            # A rendered block can be made again from its rule. A raw override is someone's work, so we say whose.
+            raw_keys = tuple(key for key, block in overrides.items() if not ledger.is_rendered(data_source, key, block))
+            last_change = None
+            if raw_keys:
+                last_change = self._last_override_changes.get((data_source, format_level_path(node.levels[-1:])))
+            yield StaleDocument(
+                data_source=data_source,
+                value_count=len(removable_keys),
+                raw_keys=raw_keys,
+                last_change=last_change,
+                retained_keys=tuple(sorted(retained_keys)),
+                has_record=is_recorded and not retained_keys,
+                digests=digests,
+            )
+
+    def _list_records(
+        self, node: Node, data_source: str, stored_records: Document
+    ) -> list[Record | DigestRecord | None]:
+        """Return a file's local records from every source, and its record in ConfigDB, which is None if damaged."""
+        records: list[Record | DigestRecord | None] = [
+            source_records[data_source]
+            for source_records in self._records.get(node.id, {}).values()
+            if data_source in source_records
+        ]
+        if data_source in stored_records:
+            records.append(parse_digest_record(stored_records[data_source]))
+        return records
+
+    def _remove_node(self, removed_node: RemovedNode) -> list[ConfigDBSyncError]:
+        """Remove a node's documents and, if none of them fails, its records. Return the failures."""
+        errors = []
+        for document in removed_node.documents:
+            try:
+                for kind in document.digests:
+                    self._clear_document(removed_node.node.levels, document, kind)
+            except ConfigDBSyncError as error:
+                errors.append(error.with_context(node=removed_node.node.id, data_source=document.data_source))
+        if not errors:
+            self._remove_records(removed_node)
+        return errors
+
+    def _clear_document(self, levels: LevelPath, document: StaleDocument, kind: str) -> None:
+        """Empty the values or overrides, except for retained keys. Raises ``ConcurrentChangeError`` if they changed."""
+
+        def clear(stored: Document) -> dict[str, Json]:
+            if hash_document(stored) != document.digests[kind]:
+                raise ConcurrentChangeError(
+                    f"the {kind} were changed concurrently and were not removed", hint="run the command again"
+                )
+            return _select_keys(stored, document.retained_keys if kind == VALUES else ())
+
+        self._editor.check_writable(document.data_source)
+        changes.update_document(
+            self._client, self._build_address(levels, document.data_source), clear, kind=kind, reason=_REASON
+        )
+
+    def _remove_records(self, removed_node: RemovedNode) -> None:
+        """Remove a node's ledger, its records in ConfigDB, its index entry and its local records, in that order.
+
+        Call this after clearing the overrides: without the ledger, rendered blocks would look like raw overrides. The
+        index entry and the local records go last, so that an interrupted attempt can find the node again.
+        """
+        node = removed_node.node
+        if BOOKKEEPING_DATA_SOURCE in self._storage.definitions:
+            if node.levels:
+                self._storage.update_ledger(
+                    node.levels, lambda ledger: Ledger(copied=ledger.copied, plugin_copies=ledger.plugin_copies)
+                )
+                retained_sources = [
+                    document.data_source for document in removed_node.documents if document.retained_keys
+                ]
+                address = self._build_address(node.levels, BOOKKEEPING_DATA_SOURCE)
+                changes.update_document(self._client, address, lambda records: _select_keys(records, retained_sources))
+            remove_from_index(self._client, self._build_address((), BOOKKEEPING_DATA_SOURCE), [node.id])
+        recorded_sources = [document.data_source for document in removed_node.documents if document.has_record]
+        TrackedNodeStore(self._database, self._environment_id).delete(node.id)
+        delete_node_records(self._database, self._environment_id, node.id, removed_node.sources, recorded_sources)
+
+    def _build_address(self, levels: LevelPath, data_source: str) -> DocumentAddress:
+        definition_id = self._storage.definitions[data_source]
+        return DocumentAddress(self._environment_id, levels, data_source, definition_id, innermost=bool(levels))
+
+
+def _find_overridable_keys(
+    records: Collection[Record | DigestRecord | None], values: Document, overrides: Document
+) -> set[str]:
+    """Return the keys that may be overridden in a file. If all of its records are unreadable, any key may be (R8)."""
+    readable_records = [record for record in records if record is not None and record != LOST_RECORD]
+    if records and not readable_records:
+        return {*values, *overrides}
+    return {key for record in readable_records for key in (*record.overridden, *record.ambiguous_keys)}
+
+
+def _select_keys(document: Document, keys: Collection[str]) -> dict[str, Json]:
+    return {key: value for key, value in document.items() if key in keys}

@@ -1,0 +1,126 @@
+"""Stop a run when time runs short (U2, F5), its lock is lost, or the server is unavailable."""
+
+from __future__ import annotations
+
+import math
+import re
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+
+from configdb_sync.basics.common.clock import Clock
+from configdb_sync.errors import AccessError, ConfigDBSyncError, OutOfTimeError, StateError, UnavailableError
+
+_RELEASES_WITH_TASK_TIMEOUT = re.compile(r"(9\.2|1\d\.\d+)(\.\d+)?")
+_RESERVE_SECONDS = 5.0
+_SAFETY_FACTOR = 1.5
+
+
+def get_stage_limit(fuel_release: str | None) -> float:
+    """Return a stage's default time limit in seconds on a master of this release, such as ``9.2`` (F5).
+
+    From Fuel 9.2 on, Astute allows the 1800 seconds of ``deployment_tasks.yaml``, which include starting Puppet. Before
+    that, and so for an unknown release, it ignores them and kills the command after 300 seconds.
+    """
+    return 1740.0 if _RELEASES_WITH_TASK_TIMEOUT.fullmatch(fuel_release or "") else 280.0
+
+
+class Deadline:
+    """Tracks a run's remaining time and the duration of its steps. Thread-safe.
+
+    A step starts only if there is time for ``_SAFETY_FACTOR`` times the longest earlier step of its kind, plus a
+    reserve for the report. ``guards`` are called before each step and may raise, for example if the lock is lost.
+    """
+
+    def __init__(
+        self, clock: Clock, limit_seconds: float | None = None, guards: tuple[Callable[[], None], ...] = ()
+    ) -> None:
+        self._clock = clock
+        self._expires_at = math.inf if limit_seconds is None else clock.monotonic() + limit_seconds
+        self._limit = limit_seconds
+        self._guards = guards
+        self._longest_step_seconds: dict[str, float] = {}
+        self._lock = threading.Lock()
+
+    def with_guard(self, guard: Callable[[], None]) -> Deadline:
+        """Return a deadline with the same expiry time and an additional guard."""
+        deadline = Deadline(self._clock, None, (*self._guards, guard))
+        deadline._expires_at, deadline._limit = self._expires_at, self._limit
+        return deadline
+
+    @property
+    def remaining_seconds(self) -> float:
+        """Seconds until the limit, or infinity if there is none."""
+        return self._expires_at - self._clock.monotonic()
+
+    @property
+    def reserve_seconds(self) -> float:
+        """Seconds reserved for the report."""
+        return 0.0 if self._limit is None else min(_RESERVE_SECONDS, self._limit / 10)
+
+    @property
+    def hard_timeout(self) -> float | None:
+        """Seconds until the report must be printed even if a step hangs, or None if there is no limit."""
+        return None if self._limit is None else max(0.0, self.remaining_seconds - self.reserve_seconds / 2)
+
+    def clamp_wait(self, seconds: float) -> float:
+        """Shorten a wait so that it ends before the deadline."""
+        return max(0.0, min(seconds, self.remaining_seconds - self.reserve_seconds))
+
+    def check(self, step_kind: str) -> None:
+        """Call the guards, then raise ``OutOfTimeError`` if there is no time for a step of this kind."""
+        for guard in self._guards:
+            guard()
+        longest_seconds = self._longest_step_seconds.get(step_kind, 0.0)
+        if self.remaining_seconds < self.reserve_seconds + _SAFETY_FACTOR * longest_seconds:
+            raise self.build_error()
+
+    @contextmanager
+    def time_step(self, step_kind: str) -> Iterator[None]:
+        """Call ``check``, then measure the duration of the enclosed step."""
+        self.check(step_kind)
+        start_time = self._clock.monotonic()
+        try:
+            yield
+        finally:
+            duration = self._clock.monotonic() - start_time
+            with self._lock:
+                self._longest_step_seconds[step_kind] = max(duration, self._longest_step_seconds.get(step_kind, 0.0))
+
+    def build_error(self) -> OutOfTimeError:
+        """Return the error for a run that is out of time."""
+        limit_text = "" if self._limit is None else f" of {self._limit:g} s"
+        return OutOfTimeError(
+            f"too little of the time limit{limit_text} is left for the next step",
+            hint="run again to continue with the remaining nodes, or increase `time_limit`",
+        )
+
+
+class CircuitBreaker:
+    """Decides which failures stop the whole run. Thread-safe.
+
+    A single failed request affects only its document, but several in a row mean that the server is unavailable.
+    Rejected credentials stop the run at once, and so does a database error, since no file may be written without a
+    record.
+    """
+
+    def __init__(self, limit: int = 3) -> None:
+        self._limit = limit
+        self._consecutive_failures = 0
+        self._lock = threading.Lock()
+
+    def record_success(self) -> None:
+        """Reset the count of consecutive failures."""
+        with self._lock:
+            self._consecutive_failures = 0
+
+    def record_failure(self, error: ConfigDBSyncError) -> None:
+        """Count a failure, and raise ``error`` if it must stop the run."""
+        if isinstance(error, AccessError | StateError):
+            raise error
+        if isinstance(error, UnavailableError):
+            with self._lock:
+                self._consecutive_failures += 1
+                should_stop = self._consecutive_failures >= self._limit
+            if should_stop:
+                raise error

@@ -1,0 +1,114 @@
+"""What a sync found and left in a node's files for each key that is or was overridden (U34). Digests, never values."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping
+from typing import NamedTuple, Protocol
+
+from configdb_sync.basics.common.interning import intern_value
+from configdb_sync.basics.common.jsonvalues import hash_value, is_json_equal
+from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.core.inventory.keys import get_value
+from configdb_sync.core.overrides.node_data import Documents
+from configdb_sync.core.overrides.progress import KeyCheck
+from configdb_sync.core.overrides.rendering import Rendering
+from configdb_sync.core.overrides.service_options import ServiceOption, list_options, strip_ensure_present
+from configdb_sync.core.overrides.states import NO_OVERRIDE, NOT_WRITTEN
+
+
+class KeyObservation(NamedTuple):
+    """One key on one node.
+
+    Attributes:
+        digest: As in ``KeyDeployment``.
+        changed_sources: The data sources in whose files the sync had to change the key.
+        options: The service options under the key, as the files should have them.
+        former_options: The service options under the key before the sync.
+    """
+
+    key: KeyPath
+    digest: str
+    is_removed: bool = False
+    changed_sources: frozenset[str] = frozenset()
+    options: frozenset[ServiceOption] = frozenset()
+    former_options: frozenset[ServiceOption] = frozenset()
+
+
+class NodeObservation(NamedTuple):
+    """The keys of one node. ``is_new`` means that it has just been installed, so no task has read anything."""
+
+    node_id: str
+    keys: tuple[KeyObservation, ...]
+    is_new: bool = False
+
+
+class KeyTracker(Protocol):
+    """Receives the observations of syncs. Neither method raises ``ConfigDBSyncError``."""
+
+    def load_digests(self) -> Mapping[str, Mapping[KeyPath, str]]:
+        """Return the tracked keys by node ID, each with its ``KeyDeployment.digest``."""
+
+    def record(
+        self, observations: Collection[NodeObservation], checks: Mapping[str, KeyCheck], is_complete: bool, /
+    ) -> None:
+        """Take note of the nodes whose files a sync has examined. ``checks`` is keyed by node ID.
+
+        ``is_complete`` means that the arguments reflect everything that the sync has written to ConfigDB.
+        """
+
+
+def hash_key_digests(digests: Mapping[KeyPath, str]) -> str:
+    """Return one digest for a node's keys. A sync may skip the node only if the tracker has the same."""
+    return hash_value([[*key, digest] for key, digest in sorted(digests.items())])
+
+
+def observe_keys(
+    rendering: Rendering,
+    before: Documents,
+    after: Documents,
+    tracked_keys: Iterable[KeyPath],
+    unknown_keys: Collection[str] = (),
+) -> tuple[KeyObservation, ...]:
+    """Compare the files that a sync has examined, before and after it, with each other and with the effective data.
+
+    ``unknown_keys`` are the top-level keys that are or were overridden in files that it could not examine.
+    """
+    keys = {*rendering.digests, *tracked_keys}
+    # A file may have held an override that nothing here remembers, as after a restore or a move between environments.
+    known_keys = {*keys, *(entry.key for entry in rendering.data.ledger.synced)}
+    keys.update(key for key in known_keys if _find_differing_sources(before, after, key))
+    top_keys = {key[0] for key in known_keys}
+    for source, document in after.items():
+        if document is not before[source]:
+            other_keys = {(top_key,) for top_key in {*document, *before[source]} - top_keys}
+            keys.update(key for key in other_keys if _find_differing_sources(before, after, key))
+    observations = []
+    for key in sorted(keys):
+        is_written = key[0] not in unknown_keys and not _find_differing_sources(after, rendering.effective, key)
+        observations.append(
+            KeyObservation(
+                key,
+                rendering.digests.get(key, NO_OVERRIDE) if is_written else NOT_WRITTEN,
+                is_removed=key not in rendering.digests,
+                changed_sources=_find_differing_sources(before, after, key),
+                options=list_options(rendering.effective, key),
+                former_options=list_options(before, key),
+            )
+        )
+    return tuple(map(intern_value, observations))
+
+
+def _find_differing_sources(documents: Documents, other_documents: Documents, key: KeyPath) -> frozenset[str]:
+    """Return the data sources of ``documents`` in which a key has another value than in ``other_documents``.
+
+    Version 0.1.0 wrote options without ``ensure: present``. Adding it is no reason to deploy them again.
+    """
+    return frozenset(
+        source
+        for source, document in documents.items()
+        if document is not other_documents.get(source)
+        and not is_json_equal(
+            strip_ensure_present(key, get_value(document, key)),
+            strip_ensure_present(key, get_value(other_documents, (source, *key))),
+        )
+    )

@@ -1,0 +1,246 @@
+"""The plan of a run: what it would upload and write, by node and data source (U20).
+
+A plan holds only digests and masked changes, so it is safe to store and display. A run can be pinned to a plan, which
+is then checked before the run starts and again for each node (``ExpectedPlan``, S07).
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from dataclasses import dataclass, field
+
+from configdb_sync.basics.common.jsonvalues import dumps_canonical
+from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.core.inventory.nodes import Node
+from configdb_sync.core.overrides.ledger import KeyDigest
+from configdb_sync.core.overrides.warnings import OverrideWarning
+from configdb_sync.core.sync.decision import FileAction
+from configdb_sync.core.sync.diff import LeafChange
+from configdb_sync.errors import ConfigDBSyncError, PlanChangedError
+from configdb_sync.infrastructure.store.approvals import UnsafeChange, hash_unsafe_changes
+
+
+@dataclass(frozen=True)
+class Digests:
+    """The digests of a document before and after a change.
+
+    Attributes:
+        file: The SHA-256 of the file, or None if it does not exist.
+        stored: The values in ConfigDB before the upload.
+        values: The values to upload.
+        target: The effective data after the change.
+    """
+
+    file: str | None
+    stored: str
+    effective_before: str
+    values: str
+    target: str
+
+
+@dataclass(frozen=True)
+class DocumentChange:
+    """The planned change to one document of one node.
+
+    Attributes:
+        value_changes: How the values in ConfigDB change.
+        file_changes: How the data in the file changes.
+        updates_overrides: The overrides that are rendered from rules change.
+        node_changes: What was changed on the node since the last sync: ``value_changes`` if the file is their cause,
+            and edits of overridden keys, which are never uploaded (U36).
+    """
+
+    data_source: str
+    path: str
+    is_first_upload: bool
+    value_changes: tuple[LeafChange, ...]
+    file_action: FileAction
+    file_changes: tuple[LeafChange, ...]
+    digests: Digests
+    updates_overrides: bool = False
+    node_changes: tuple[LeafChange, ...] = ()
+
+    @property
+    def uploads_values(self) -> bool:
+        """Whether the values are uploaded."""
+        return self.digests.stored != self.digests.values
+
+    @property
+    def signature(self) -> tuple[str | None, ...]:
+        """The fields that the plan's digest covers. Equal signatures make the same change to the same data."""
+        return (self.data_source, self.path, self.file_action.value, *vars(self.digests).values())
+
+
+@dataclass(frozen=True)
+class NodePlan:
+    """The plan for one node.
+
+    Attributes:
+        node: The node's ID.
+        undeclared_files: Files that belong to no data source and are ignored.
+        problems: The errors that prevent the node or some of its documents from being synced.
+        is_skipped: The node was not examined. ``notes`` has the reason.
+        is_silent: The node was skipped because it does not respond.
+        inventory_node: The node's names and roles, if they are known.
+        failed_override_files: The paths of the files that could not be planned, and that have or may need an override.
+        doubtful_secret_files: The paths of the files for which ConfigDB may have a retired secret.
+        uses_hiera_backend: Puppet on the node reads ConfigDB instead of the files.
+    """
+
+    node: str
+    fqdn: str | None = None
+    changes: tuple[DocumentChange, ...] = ()
+    unchanged_sources: tuple[str, ...] = ()
+    undeclared_files: tuple[str, ...] = ()
+    notes: tuple[str, ...] = ()
+    problems: tuple[ConfigDBSyncError, ...] = ()
+    unsafe_changes: tuple[UnsafeChange, ...] = ()
+    warnings: tuple[OverrideWarning, ...] = ()
+    is_skipped: bool = False
+    is_silent: bool = False
+    inventory_node: Node | None = None
+    failed_override_files: tuple[str, ...] = ()
+    doubtful_secret_files: tuple[str, ...] = ()
+    uses_hiera_backend: bool = False
+
+    @property
+    def has_changes(self) -> bool:
+        """Whether anything is uploaded or written for this node."""
+        return bool(self.changes)
+
+    @property
+    def examined_sources(self) -> tuple[str, ...]:
+        """The data sources that were compared with ConfigDB. Empty if the node was skipped or failed as a whole."""
+        return (*self.unchanged_sources, *(change.data_source for change in self.changes))
+
+
+@dataclass(frozen=True)
+class EnvironmentChange:
+    """What must be created in ConfigDB before values can be uploaded. False if nothing is missing."""
+
+    creates_environment: bool
+    component: str
+    data_sources: tuple[str, ...]
+
+    def __bool__(self) -> bool:
+        return self.creates_environment or bool(self.data_sources)
+
+
+@dataclass(frozen=True)
+class Plan:
+    """What a run would do.
+
+    Attributes:
+        warnings: Warnings about overrides that belong to none of the nodes.
+        missing_ids: The nodes that were synced before but were not found now. Empty if only some nodes were selected.
+        default_source: The source that was read because the caller named none.
+        seen_digests: For each node with overrides whose files were parsed, what they hold; see ``KeyCheck.seen``.
+    """
+
+    environment: int
+    environment_change: EnvironmentChange
+    nodes: tuple[NodePlan, ...]
+    warnings: tuple[OverrideWarning, ...] = ()
+    missing_ids: tuple[str, ...] = ()
+    default_source: str | None = None
+    seen_digests: Mapping[str, frozenset[KeyDigest] | None] = field(default_factory=dict, repr=False)
+
+    def iter_changes(self) -> Iterator[tuple[NodePlan, DocumentChange]]:
+        """Yield every document that changes, with its node."""
+        for node in self.nodes:
+            for change in node.changes:
+                yield node, change
+
+    @property
+    def uploads(self) -> int:
+        """The number of documents to upload."""
+        return sum(change.uploads_values for _, change in self.iter_changes())
+
+    @property
+    def writes(self) -> int:
+        """The number of files to write, create or remove."""
+        return sum(change.file_action is not FileAction.NONE for _, change in self.iter_changes())
+
+    @property
+    def has_changes(self) -> bool:
+        """Whether the run would change anything."""
+        return bool(self.environment_change) or any(node.has_changes for node in self.nodes)
+
+    @property
+    def problems(self) -> tuple[ConfigDBSyncError, ...]:
+        """The problems of all nodes."""
+        return tuple(problem for node in self.nodes for problem in node.problems)
+
+    @property
+    def unsafe_changes(self) -> tuple[UnsafeChange, ...]:
+        """The changes that are withheld as unsafe."""
+        return tuple(change for node in self.nodes for change in node.unsafe_changes)
+
+    @property
+    def unsafe_digest(self) -> str | None:
+        """The digest that approves exactly the withheld changes, or None if there are none."""
+        return hash_unsafe_changes(self.unsafe_changes) if self.unsafe_changes else None
+
+    @property
+    def digest(self) -> str:
+        """16 hex digits that identify the changes and the data they start from. They do not depend on the time."""
+        change_rows: list[list[str | None]] = [[node.node, *change.signature] for node, change in self.iter_changes()]
+        unsafe_rows = sorted(
+            [change.node, change.data_source, change.before, change.after] for change in self.unsafe_changes
+        )
+        content = [
+            self.environment,
+            self.environment_change.creates_environment,
+            sorted(self.environment_change.data_sources),
+            sorted(change_rows, key=dumps_canonical),
+            unsafe_rows,
+        ]
+        return hashlib.sha256(dumps_canonical(content).encode("ascii")).hexdigest()[:16]
+
+
+def sort_node_plans(plans: Iterable[NodePlan]) -> tuple[NodePlan, ...]:
+    """Sort node plans by node ID in natural order."""
+    return tuple(sorted(plans, key=lambda plan: natural_sort_key(plan.node)))
+
+
+ChangeSignature = tuple[str | None, ...]
+
+
+@dataclass(frozen=True)
+class ExpectedPlan:
+    """The changes that a pinned run may make, by node ID.
+
+    ``approved_documents`` are the (node ID, data source) pairs whose changes the plan withheld but which are approved.
+    """
+
+    signatures: Mapping[str, frozenset[ChangeSignature]]
+    approved_documents: frozenset[tuple[str, str]]
+
+    def check(self, plan: NodePlan) -> None:
+        """Raise ``PlanChangedError`` if the node's current plan differs from the expected one."""
+        if _collect_signatures(plan, self.approved_documents) != self.signatures.get(plan.node, frozenset()):
+            raise PlanChangedError(
+                f"the files or documents of node {plan.node} changed after the plan was created;"
+                " this node and the remaining ones were not synced",
+                hint="review the new plan with `configdb-sync plan`",
+            )
+
+
+def pin_plan(plan: Plan, digest: str, approved_changes: Collection[UnsafeChange]) -> ExpectedPlan:
+    """Return the changes that a run is allowed to make. Raises ``PlanChangedError`` if the plan has another digest."""
+    if plan.digest != digest:
+        raise PlanChangedError(
+            f"the plan no longer has the digest {digest[:40]}; nothing was changed",
+            hint=f"review the new plan with `configdb-sync plan`; its digest is {plan.digest}",
+        )
+    approved_documents = frozenset((change.node, change.data_source) for change in approved_changes)
+    signatures = {node.node: _collect_signatures(node, approved_documents) for node in plan.nodes}
+    return ExpectedPlan(signatures, approved_documents)
+
+
+def _collect_signatures(plan: NodePlan, approved_documents: Collection[tuple[str, str]]) -> frozenset[ChangeSignature]:
+    """Return the identifying fields of each change in a node's plan, except for the approved documents."""
+    return frozenset(
+        change.signature for change in plan.changes if (plan.node, change.data_source) not in approved_documents
+    )

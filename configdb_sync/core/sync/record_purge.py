@@ -1,0 +1,123 @@
+"""Erase the secrets in the sync records of data sources that are purged with their tenant (T5).
+
+The records cannot simply be deleted: the next sync needs them to take the tenant's overrides out of the nodes' files.
+So they keep the overridden leaves, except for secrets. Where an override has replaced one of Fuel's secrets, the file
+keeps its value until Fuel writes it again.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from dataclasses import replace
+from functools import partial
+
+from configdb_sync.basics.common.jsonvalues import ABSENT, Json, JsonOrAbsent, is_json_equal
+from configdb_sync.basics.common.masking import Masker
+from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, PURGE_COMMENT
+from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.basics.settings.parsers import DEFAULT_LEVELS
+from configdb_sync.configdb.client import changes
+from configdb_sync.configdb.client.model import DocumentAddress
+from configdb_sync.core.inventory.keys import get_value, is_overlapping
+from configdb_sync.core.inventory.storage import load_inventory
+from configdb_sync.core.overrides.rules import DamagedRulesError
+from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.sync.digest_records import serialize_record
+from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.records import OverriddenKey, Record, load_environment_records, update_records
+
+_ERASED = "<erased>"
+"""Replaces a secret that a sync wrote. The file then seems to have an edited override, which a sync reverts."""
+
+
+def purge_records(storage: OverrideStorage, database: Database, data_sources: Collection[str]) -> None:
+    """Reduce the records of ``data_sources``, and their digests in ConfigDB, to what ``erase_secrets`` leaves.
+
+    Call it before the rules and the data sources are deleted, because they show what is secret. Raises
+    ``ConfigDBError`` or ``StateError``, after which it can be repeated.
+    """
+    environment_id = storage.environment_id
+    nodes = load_inventory(storage.client, environment_id, levels=DEFAULT_LEVELS, data_sources=(), fqdns={}).nodes
+    masker = Masker(key=b"")  # Its placeholders are never stored.
+    try:
+        masker = storage.load_masker(masker, storage.read_rules(), [node.levels for node in nodes])
+    except DamagedRulesError:
+        if set(storage.data_sources).difference(data_sources):
+            raise  # So would `purge_rules`.
+        masker = masker.with_secrets(keys=[()])  # Any value may have been sensitive.
+
+    def replace_digests(local: Collection[Mapping[str, Record]], published: dict[str, Json]) -> dict[str, Json]:
+        return published | {
+            name: serialize_record(erase_secrets(record, masker))
+            for records in local
+            for name, record in records.items()
+            if name in data_sources and is_json_equal(published.get(name), serialize_record(record))
+        }
+
+    # A sync trusts a record only if it matches its digests. They go first, because a retry finds them by that match.
+    records_by_node = load_environment_records(database, environment_id)
+    if (definition_id := storage.definitions.get(BOOKKEEPING_DATA_SOURCE)) is not None:
+        for node in nodes:
+            address = DocumentAddress(
+                environment_id, node.levels, BOOKKEEPING_DATA_SOURCE, definition_id, innermost=True
+            )
+            update = partial(replace_digests, records_by_node.get(node.id, {}).values())
+            changes.update_document(storage.client, address, update, reason=PURGE_COMMENT)
+    update_records(database, environment_id, data_sources, partial(erase_secrets, masker=masker))
+
+
+def erase_secrets(record: Record, masker: Masker) -> Record:
+    """Return a record without secrets, and without any value that is not needed to undo an override."""
+    masker = masker.with_secrets_in(
+        {key: value} for key, state in record.overridden.items() for value in (state.node_value, *state.written_values)
+    )
+    overridden = {
+        key: reduced for key, state in record.overridden.items() if (reduced := _reduce((key,), state, masker))
+    }
+    original_texts = {
+        key: original
+        for key, original in record.original_texts.items()
+        if key in overridden
+        and is_json_equal(overridden[key].node_value, record.overridden[key].node_value)
+        and not _has_secret((key,), original.text, masker)
+    }
+    return replace(record, overridden=overridden, original_texts=original_texts, values_before_edits={})
+
+
+def _reduce(path: KeyPath, state: OverriddenKey, masker: Masker) -> OverriddenKey | None:
+    """Return what may be kept of the values at ``path``, or None if the file's value is to count as the node's own."""
+    values: list[Json] = [state.node_value, *state.written_values]
+    if all(is_json_equal(value, state.node_value) for value in values) or masker.mask_path(path) != path:
+        return None
+    if all(isinstance(value, dict) for value in values):
+        return _reduce_mappings(path, state, masker)
+    unknown_leaves = tuple(leaf for leaf in state.unknown_leaves if is_overlapping(leaf, path))
+    # A written value of unknown origin may be the node's own.
+    own_values = values if unknown_leaves else [state.node_value]
+    if any(_has_secret(path, value, masker) for value in own_values):
+        return None
+    written_values = tuple(_ERASED if _has_secret(path, value, masker) else value for value in state.written_values)
+    return OverriddenKey(state.node_value, written_values, unknown_leaves)
+
+
+def _reduce_mappings(path: KeyPath, state: OverriddenKey, masker: Masker) -> OverriddenKey | None:
+    """Apply ``_reduce`` to each key of values that are all mappings."""
+    mappings: list[Json] = [state.node_value, *state.written_values]
+    reduced_mappings: list[dict[str, Json]] = [{} for _ in mappings]
+    unknown_leaves: list[KeyPath] = []
+    for key in dict.fromkeys(key for mapping in mappings for key in mapping):
+        node_value, *written_values = (get_value(mapping, (key,)) for mapping in mappings)
+        child = _reduce((*path, key), OverriddenKey(node_value, tuple(written_values), state.unknown_leaves), masker)
+        if child is None:
+            continue
+        unknown_leaves += child.unknown_leaves
+        for mapping, value in zip(reduced_mappings, (child.node_value, *child.written_values), strict=True):
+            if value is not ABSENT:
+                mapping[key] = value
+    if not any(reduced_mappings):
+        return None
+    return OverriddenKey(reduced_mappings[0], tuple(reduced_mappings[1:]), tuple(dict.fromkeys(unknown_leaves)))
+
+
+def _has_secret(path: KeyPath, value: JsonOrAbsent, masker: Masker) -> bool:
+    return not is_json_equal(masker.mask(path, value), value)

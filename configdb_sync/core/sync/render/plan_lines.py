@@ -1,0 +1,55 @@
+"""The lines for a plan's changes, notes and warnings, which its renderers share."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable
+
+from configdb_sync.basics.common.names import sanitize_line
+from configdb_sync.basics.common.wording import format_count, group_by_line
+from configdb_sync.basics.hiera.keys import format_printable_key
+from configdb_sync.core.overrides.warnings import OverrideWarning
+from configdb_sync.core.sync.diff import LeafChange
+from configdb_sync.core.sync.plan import DocumentChange, NodePlan
+
+_MAX_PROVENANCE_LENGTH = 200
+
+
+def format_leaf_change(change: LeafChange) -> str:
+    """Return a line such as ``~ debug: false -> true``, followed by the rule that causes the change, if any."""
+    values_text = " -> ".join(text for text in (change.before, change.after) if text is not None)
+    line = f"{change.sign} {format_printable_key(change.path)}: {values_text}"
+    if change.provenance is not None:
+        line += f" (override {sanitize_line(str(change.provenance), _MAX_PROVENANCE_LENGTH)})"
+    return line
+
+
+def format_upload_size(change: DocumentChange) -> str:
+    """Return ``3 changes``, ``3 changes from the node``, or ``120 keys (first upload)``."""
+    count = len(change.value_changes)
+    if change.is_first_upload:
+        return f"{format_count(count, 'key')} (first upload)"
+    return f"{format_count(count, 'change')}{' from the node' if change.node_changes else ''}"
+
+
+def collect_notes(plan: NodePlan) -> list[str]:
+    """Return a node's notes, including one about its undeclared files."""
+    notes = list(plan.notes)
+    if plan.undeclared_files:
+        notes.append(f"not a data source, ignored: {', '.join(plan.undeclared_files)}")
+    return notes
+
+
+def find_shared_notes(plans: Iterable[NodePlan], min_nodes: int = 2) -> dict[str, list[str]]:
+    """Return the notes that at least ``min_nodes`` nodes have, with the IDs of those nodes."""
+    node_ids_by_note: dict[str, list[str]] = defaultdict(list)
+    for plan in plans:
+        for note in dict.fromkeys(collect_notes(plan)):
+            node_ids_by_note[note].append(plan.node)
+    return {note: node_ids for note, node_ids in node_ids_by_note.items() if len(node_ids) >= min_nodes}
+
+
+def format_warnings(plans: Iterable[NodePlan], environment_warnings: Iterable[OverrideWarning] = ()) -> list[str]:
+    """Return a line for each of the nodes' override warnings, with the node IDs, and then the remaining warnings."""
+    node_warnings = group_by_line((plan.node, warning.message) for plan in plans for warning in plan.warnings)
+    return [*node_warnings, *(warning.message for warning in environment_warnings)]

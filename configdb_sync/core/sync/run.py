@@ -1,0 +1,479 @@
+"""The flow of a run: lock, read, plan, apply, report and record. See ``docs/design/sync.md``.
+
+Nodes are read in sequence and processed in parallel, so only a few are in memory at a time (U13).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
+from contextlib import contextmanager
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import TypeVar
+
+from configdb_sync.basics.common import failpoints
+from configdb_sync.basics.common.clock import Clock
+from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
+from configdb_sync.basics.common.jsonvalues import Document
+from configdb_sync.basics.common.masking import Masker
+from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.core.inventory.nodes import Inventory, Node, get_innermost_value, select_nodes
+from configdb_sync.core.inventory.storage import find_missing_ids, load_inventory
+from configdb_sync.core.overrides.ledger import KeyDigest
+from configdb_sync.core.overrides.progress import KeyCheck
+from configdb_sync.core.overrides.states import digest_files
+from configdb_sync.core.overrides.warnings import OverrideWarning
+from configdb_sync.core.sync.apply import apply_node
+from configdb_sync.core.sync.file_source import FileSource
+from configdb_sync.core.sync.fingerprint import encode_fingerprint
+from configdb_sync.core.sync.limits import Deadline
+from configdb_sync.core.sync.node_overrides import RunRules, find_orphan_warnings
+from configdb_sync.core.sync.node_work import DocumentSource, RunContext
+from configdb_sync.core.sync.observations import KeyTracker
+from configdb_sync.core.sync.owners import NoOwners, Owners
+from configdb_sync.core.sync.plan import NodePlan, Plan, pin_plan, sort_node_plans
+from configdb_sync.core.sync.planner import NodePlanner
+from configdb_sync.core.sync.remote_environment import RemoteEnvironment
+from configdb_sync.core.sync.render.formats import render_for_storage
+from configdb_sync.core.sync.report import NodeReport, NullListener, ProgressListener, Report, RunProgress
+from configdb_sync.core.sync.run_options import RunOptions
+from configdb_sync.errors import BusyError, ConfigDBError, ConfigDBSyncError, NodeError, OutOfTimeError
+from configdb_sync.fuel.nailgun.roster import Roster
+from configdb_sync.fuel.nodes.node_files import Nodes, NodeSnapshot
+from configdb_sync.infrastructure.store.approvals import Approvals, UnsafeChange
+from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.lease import lock_environment
+from configdb_sync.infrastructure.store.records import RecordStore, load_fqdns
+from configdb_sync.infrastructure.store.runs import INTERRUPTED, Problem, RunInfo, RunJournal, RunStore
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True)
+class Run:
+    """One run over the nodes of an environment. ``plan`` and ``sync`` are identical until the first change.
+
+    Attributes:
+        masker: Its ``secret_fields`` are those that Nailgun reported for this run. A sync stores them.
+        journal: Records each finished node and determines the order of the nodes.
+        deadline: None for no time limit.
+        roster: Nailgun's list of nodes, or None if Nailgun is not configured.
+        can_forget_nodes: Whether it can be proved that a node is gone, so that hints may suggest forgetting it.
+        tracker: Is told what a sync leaves in the files for overridden keys (U34).
+        load_nailgun_data: As in ``RunContext``.
+    """
+
+    run_id: str
+    client: ConfigDBClient
+    nodes: Nodes
+    database: Database
+    masker: Masker
+    options: RunOptions
+    listener: ProgressListener
+    clock: Clock
+    journal: RunJournal | None = None
+    deadline: Deadline | None = None
+    owners: Owners = field(default_factory=NoOwners)
+    roster: Roster | None = None
+    source: DocumentSource = field(default_factory=FileSource)
+    can_forget_nodes: bool = True
+    tracker: KeyTracker | None = None
+    load_nailgun_data: Callable[[str], Sequence[Document] | None] = lambda _: ()
+
+    @property
+    def statuses(self) -> Mapping[str, str] | None:
+        """Nailgun's status of each node before the run, by node ID (U14). None if Nailgun is not configured."""
+        return None if self.roster is None else self.roster.statuses
+
+    def plan(self) -> Plan:
+        """Return what a sync would do now, without changing anything (U20).
+
+        Raises ``SettingsError`` if the nodes cannot be listed, ``EnvironmentMismatchError`` if the environment's levels
+        differ from the settings, ``ConfigDBError`` and ``OutOfTimeError``.
+        """
+        all_node_ids = list(self.nodes.list_ids())
+        context, node_ids = self._create_context_and_select_nodes(all_node_ids)
+        planner = NodePlanner(context)
+        plans: list[NodePlan] = []
+        seen_digests: dict[str, frozenset[KeyDigest] | None] = {}
+
+        def plan_node(snapshot: NodeSnapshot | NodeError) -> NodePlan:
+            work = planner.plan_node(snapshot)
+            if work.rendering is not None and self.source.supports_writes:
+                digests = digest_files(work.rendering, work.files, work.unread_sources)
+                seen_digests[work.plan.node] = None if digests == work.rendering.data.ledger.synced else digests
+            return work.plan
+
+        for node_id, outcome in process_nodes(self.nodes, node_ids, plan_node, context.deadline, self.options.parallel):
+            if isinstance(outcome, ConfigDBSyncError):
+                raise outcome
+            self.listener.on_node_done(node_id, len(outcome.problems), has_changes=outcome.has_changes)
+            plans.append(outcome)
+        warnings = self._find_orphan_warnings(context, plans, all_node_ids)
+        missing_ids = self._find_missing_ids(context, plans, node_ids)
+        change = context.remote.planned_change
+        return Plan(
+            self.options.environment, change, sort_node_plans(plans), warnings, missing_ids, seen_digests=seen_digests
+        )
+
+    def sync(
+        self, progress: RunProgress | None = None, approved_changes: frozenset[UnsafeChange] = frozenset()
+    ) -> Report:
+        """Sync the nodes and return the report. ``progress`` collects it as the nodes finish.
+
+        Before the first node is processed, this raises the same errors as ``plan``, and ``PlanChangedError`` if the
+        plan does not have the digest in the options. Later failures are part of the report.
+        """
+        options = self.options
+        stage = None if options.stage is None else options.stage.value
+        progress = progress or RunProgress(self.run_id, options.environment, self.clock, stage)
+        expected_plan = None
+        if options.plan_digest is not None:
+            # Nodes are changed as soon as they are planned, so checking the whole plan first takes a pass of its own.
+            plan = replace(self, listener=NullListener()).plan()
+            expected_plan = pin_plan(plan, options.plan_digest, approved_changes)
+
+        context, node_ids = self._prepare_sync(approved_changes)
+        planner = NodePlanner(context)
+        progress.start(node_ids, lambda: context.remote.applied_change, lambda: context.remote.planned_change)
+        context.remote.register_with_owners()
+        context.remote.store_secret_fields()
+        self.owners.mark_run_started(options.environment, self.run_id)
+        failpoints.hit("run-started")
+
+        def sync_node(snapshot: NodeSnapshot | NodeError) -> NodeReport:
+            work = planner.plan_node(snapshot)
+            if expected_plan is not None:
+                expected_plan.check(work.plan)
+            return apply_node(context, work)
+
+        for node_id, outcome in process_nodes(self.nodes, node_ids, sync_node, context.deadline, options.parallel):
+            if isinstance(outcome, ConfigDBSyncError):
+                # No new node is started, but those that are under way finish and must still be recorded.
+                progress.stop(outcome)
+                continue
+            self._record_node(progress, node_id, outcome)
+        self._store_results(context, progress, node_ids)
+        failpoints.hit("run-done")
+        return progress.build_report()
+
+    def _prepare_sync(self, approved_changes: frozenset[UnsafeChange]) -> tuple[RunContext, list[str]]:
+        """Return the run's context, and the IDs of the nodes to sync in order."""
+        node_ids = list(self.nodes.list_ids())
+        if self.journal is not None:
+            # A run may reach its time limit, so the nodes that have waited longest go first.
+            node_ids = self.journal.sort_by_last_sync(node_ids)
+        context, node_ids = self._create_context_and_select_nodes(node_ids, approved_changes)
+        if self.journal is not None:
+            self.journal.record_selection(node_ids)
+        if self.tracker is not None:
+            context = replace(context, tracked_keys=self.tracker.load_digests())
+        return context, node_ids
+
+    def _record_node(self, progress: RunProgress, node_id: str, report: NodeReport) -> None:
+        """Note a finished node at once, so that it counts even if the run is killed."""
+        self.listener.on_node_done(node_id, len(report.problems), has_changes=report.plan.has_changes)
+        progress.add_node(node_id, report)
+        if not report.plan.is_skipped and self.journal is not None:
+            problems = [Problem.from_error(error, self.options.environment) for error in report.failures]
+            self.journal.record_node(report.journal_entry, problems)
+
+    def _store_results(self, context: RunContext, progress: RunProgress, node_ids: list[str]) -> None:
+        """Store what is written once for all nodes: the index, the tracked keys, the fingerprints and the FQDNs."""
+        plans = [report.plan for report in progress.reports]
+        progress.missing_ids = self._find_missing_ids(context, plans, node_ids)
+        self._update_inventory(context, plans, progress, self._collect_found_ids(plans, node_ids))
+        if self.tracker is not None and self.source.supports_writes:
+            self._track_keys(self.tracker, context, progress)
+        fingerprints = {
+            report.plan.node: encode_fingerprint(report.fingerprint)
+            for report in progress.reports
+            if report.fingerprint is not None
+        }
+        context.records.save_fingerprints(fingerprints)
+        context.records.save_fqdns({plan.node: plan.fqdn for plan in plans if plan.fqdn})
+        if self.options.within is not None:  # These are only reported. It takes a full sync to mark a node as missing.
+            progress.missing_ids = tuple(sorted(self.options.within.difference(node_ids), key=natural_sort_key))
+
+    def _track_keys(self, tracker: KeyTracker, context: RunContext, progress: RunProgress) -> None:
+        """Pass on what the run has left in the files. This must follow its last write to ConfigDB."""
+        reports = [report for report in progress.reports if report.plan.inventory_node]
+        checks = {report.plan.node: KeyCheck(report.pending_keys) for report in reports}
+        checks |= dict.fromkeys(progress.missing_ids, KeyCheck(is_missing=True))
+        if self.roster is not None:
+            removed_ids = find_missing_ids(context.remote.root_bookkeeping, (), self.roster.by_id)
+            checks |= dict.fromkeys(removed_ids, KeyCheck(is_removed=True))
+        has_failed_write = any(len(report.problems) > len(report.plan.problems) for report in reports)
+        is_complete = progress.fatal_error is None and not has_failed_write
+        tracker.record([report.observation for report in reports if report.observation], checks, is_complete)
+
+    def _collect_found_ids(self, plans: list[NodePlan], node_ids: list[str]) -> set[str] | None:
+        """Return the IDs of all nodes that the source has, or None if the run looked only for some."""
+        return None if self.options.is_narrowed else set(node_ids) - {plan.node for plan in plans if plan.is_silent}
+
+    def _find_missing_ids(self, context: RunContext, plans: list[NodePlan], node_ids: list[str]) -> tuple[str, ...]:
+        """Return the IDs of the nodes that were synced before but were not found now."""
+        found_ids = self._collect_found_ids(plans, node_ids)
+        nodes = [plan.inventory_node for plan in plans if plan.inventory_node]
+        return () if found_ids is None else find_missing_ids(context.remote.root_bookkeeping, nodes, found_ids)
+
+    def _update_inventory(
+        self, context: RunContext, plans: list[NodePlan], progress: RunProgress, existing_ids: set[str] | None
+    ) -> None:
+        """Add the processed nodes to the index in ConfigDB, unless the run has lost ConfigDB or its lock."""
+        if isinstance(progress.fatal_error, ConfigDBError | BusyError):
+            return
+        nodes = [plan.inventory_node for plan in plans if plan.inventory_node]
+        try:
+            context.remote.index_nodes(nodes, self.options.data_sources, existing_ids)
+        except ConfigDBError as error:
+            progress.stop(error)
+
+    def _create_context_and_select_nodes(
+        self, node_ids: list[str], approved_changes: frozenset[UnsafeChange] = frozenset()
+    ) -> tuple[RunContext, list[str]]:
+        """Load the environment. Return the run's context and the selected ``node_ids`` in their original order."""
+        options = self.options
+        selected_ids = {node.id for node in select_nodes([*map(Node, node_ids)], options.nodes)}
+        if options.within is not None:
+            selected_ids &= options.within
+        remote = RemoteEnvironment(self.client, options, self.owners, self.masker.secret_fields)
+        remote.load()
+        if remote.exists and not options.addresses.is_keyed_by_id:
+            stored_nodes = self._load_inventory().nodes
+            remote.reserve_levels(node for node in stored_nodes if self._may_still_own_level(node, node_ids))
+        node_ids = [node_id for node_id in node_ids if node_id in selected_ids]
+        self.listener.on_start(len(node_ids))
+        context = RunContext(
+            client=self.client,
+            nodes=self.nodes,
+            remote=remote,
+            records=RecordStore(self.database, self.nodes.location, options.environment, self.run_id),
+            options=options,
+            deadline=Deadline(self.clock) if self.deadline is None else self.deadline,
+            rules=RunRules(remote.overrides, self.masker, remote.root_bookkeeping, self.clock.now()),
+            source=self.source,
+            approved_changes=approved_changes,
+            roster=self.roster,
+            load_nailgun_data=self.load_nailgun_data,
+        )
+        return context, node_ids
+
+    def _may_still_own_level(self, node: Node, listed_ids: Sequence[str]) -> bool:
+        """Return whether nothing shows that a stored node was removed or renamed (U4)."""
+        if self.roster is None:
+            # A narrowed run may not even look for the other nodes.
+            return self.options.is_narrowed or node.id in listed_ids
+        if node.id not in self.roster.by_id:
+            return False
+        current_value = self.options.addresses.get_level_value(node.id, self.roster.by_id[node.id].fqdn)
+        return current_value in {None, get_innermost_value(node.levels)}
+
+    def _load_inventory(self) -> Inventory:
+        options = self.options
+        fqdns = load_fqdns(self.database, options.environment)
+        return load_inventory(
+            self.client, options.environment, levels=options.levels, data_sources=options.data_sources, fqdns=fqdns
+        )
+
+    def _find_orphan_warnings(
+        self, context: RunContext, plans: list[NodePlan], node_ids: list[str]
+    ) -> tuple[OverrideWarning, ...]:
+        if not context.remote.exists:
+            return ()
+        inventory = self._load_inventory()
+        examined_nodes = [plan.inventory_node for plan in plans if plan.inventory_node]
+        storage, can_forget = context.remote.overrides, self.can_forget_nodes
+        return tuple(
+            find_orphan_warnings(storage, inventory, context.rules, examined_nodes, node_ids, can_forget=can_forget)
+        )
+
+
+@dataclass(frozen=True)
+class RunSession:
+    """Adds the environment's lock, the journal and the approvals to a run.
+
+    Attributes:
+        wait_seconds: How long to wait for another run to release the lock.
+        keep_runs: How many runs of the environment to keep in the history.
+        on_finished: Called with the report while the environment is still locked.
+    """
+
+    run: Run
+    info: RunInfo
+    state_directory: Path
+    deadline: Deadline
+    progress: RunProgress
+    wait_seconds: float = 240.0
+    keep_runs: int = 50
+    on_finished: Callable[[Run, Report], None] = lambda _run, _report: None
+
+    def sync(self) -> Report:
+        """Execute and record the run.
+
+        Raises ``BusyError`` if the lock is not released in time, and the errors of ``Run.sync``.
+        """
+        with self._lock_environment() as deadline:
+            journal = self._open_journal()
+            journal.begin()
+            try:
+                report = replace(self.run, journal=journal, deadline=deadline).sync(
+                    self.progress, self._load_approved_changes(deadline)
+                )
+            except ConfigDBSyncError as error:
+                exit_code = get_exit_code(error)
+                if self._is_invocation_error(exit_code):
+                    self._discard_run_record(journal)
+                else:
+                    self._record_aborted_run(journal, error, exit_code.name, exit_code)
+                raise
+            except BaseException:
+                self._record_aborted_run(
+                    journal, ConfigDBSyncError("the run was interrupted"), INTERRUPTED, ExitCode.INTERNAL
+                )
+                raise
+            if self._is_invocation_error(report.exit_code):
+                self._discard_run_record(journal)
+                return report
+            self._update_approvals(report)
+            self.on_finished(self.run, report)
+            self._record_finished_run(journal, report)
+            return report
+
+    def save_partial_report(self, report: Report) -> None:
+        """Record a run that has timed out, just before the process exits."""
+        self._record_finished_run(self._open_journal(), report)
+
+    @contextmanager
+    def _lock_environment(self) -> Iterator[Deadline]:
+        """Hold the environment's lock and lease. Yield a deadline that checks the lease before each step."""
+        run = self.run
+        with lock_environment(
+            run.database,
+            self.state_directory,
+            run.options.environment,
+            holder=run.run_id,
+            host=self.info.host,
+            wait=self.deadline.clamp_wait(self.wait_seconds),
+            clock=run.clock,
+        ) as lease:
+            yield self.deadline.with_guard(lease.check)
+
+    def _open_journal(self) -> RunJournal:
+        return RunJournal(self.run.database, self.info, self.run.clock, all_nodes=not self.run.options.is_narrowed)
+
+    def _load_approved_changes(self, deadline: Deadline) -> frozenset[UnsafeChange]:
+        """Return the approved unsafe changes. A digest that no run has reported yet is matched against a new plan."""
+        approvals, environment = Approvals(self.run.database, self.run.clock), self.run.options.environment
+        changes, unmatched_digests = approvals.list_approved(environment)
+        if unmatched_digests:
+            plan = replace(self.run, deadline=deadline, listener=NullListener()).plan()
+            if plan.unsafe_digest in unmatched_digests:
+                approvals.attach_changes(environment, plan.unsafe_changes)
+                changes |= frozenset(plan.unsafe_changes)
+        return changes
+
+    def _update_approvals(self, report: Report) -> None:
+        """Use up the approvals of the changes that were applied, and store the changes that were withheld."""
+        approvals, environment = Approvals(self.run.database, self.run.clock), self.run.options.environment
+        changed_documents = {
+            (node.plan.node, name) for node in report.nodes for name in (*node.uploaded_sources, *node.written_sources)
+        }
+        failed_documents = {(node.plan.node, problem.data_source) for node in report.nodes for problem in node.problems}
+        approvals.consume(environment, report.run_id, frozenset(changed_documents - failed_documents))
+        approvals.record_withheld(environment, report.run_id, report.unsafe_changes)
+
+    def _is_invocation_error(self, exit_code: ExitCode) -> bool:
+        """Return whether a manual run did nothing because of a wrong argument, such as a node, digest or environment.
+
+        Such a run is not recorded, because it would raise alerts and hide the outcome of the last real run.
+        """
+        options = self.run.options
+        if options.stage is not None:
+            return False
+        if exit_code is ExitCode.ENVIRONMENT:
+            return not RunStore(self.run.database, self.run.clock).list_sources(options.environment)
+        return exit_code in {ExitCode.USAGE, ExitCode.CHANGED} and not self.progress.has_started
+
+    def _discard_run_record(self, journal: RunJournal) -> None:
+        journal.discard()
+        self.run.owners.mark_run_finished(self.run.options.environment)
+
+    def _record_finished_run(self, journal: RunJournal, report: Report) -> None:
+        journal.finish(
+            report.outcome, report.totals, render_for_storage(report), self.run.nodes.list_ids(), self.keep_runs
+        )
+        self.run.owners.mark_run_finished(self.run.options.environment)
+
+    def _record_aborted_run(
+        self, journal: RunJournal, error: ConfigDBSyncError, outcome: str, exit_code: ExitCode
+    ) -> None:
+        self.progress.stop(error)
+        journal.abort(outcome, exit_code, render_for_storage(self.progress.build_report()))
+        self.run.owners.mark_run_finished(self.run.options.environment)
+
+
+def process_nodes(
+    nodes: Nodes,
+    node_ids: Sequence[str],
+    process_node: Callable[[NodeSnapshot | NodeError], T],
+    deadline: Deadline,
+    thread_count: int,
+) -> Iterator[tuple[str, T | ConfigDBSyncError]]:
+    """Call ``process_node`` for each node in a thread pool, and yield each node's ID and outcome as it finishes.
+
+    If ``process_node`` raises or the deadline is reached, the error is yielded and no more nodes are started.
+    """
+    node_ids_by_future: dict[Future[T], str] = {}
+
+    def process_timed(snapshot: NodeSnapshot | NodeError) -> T:
+        with deadline.time_step("node"):
+            return process_node(snapshot)
+
+    with ThreadPoolExecutor(thread_count, thread_name_prefix="node") as pool:
+        for snapshot in _read_until_deadline(nodes, node_ids, deadline):
+            if isinstance(snapshot, (OutOfTimeError, BusyError)):
+                yield "", snapshot
+                break
+            node_id = (snapshot.node or "") if isinstance(snapshot, NodeError) else snapshot.node_id
+            node_ids_by_future[pool.submit(process_timed, snapshot)] = node_id
+            should_stop = False
+            if len(node_ids_by_future) > thread_count:
+                for finished_id, outcome in _pop_finished_nodes(node_ids_by_future):
+                    should_stop = should_stop or isinstance(outcome, ConfigDBSyncError)
+                    yield finished_id, outcome
+            if should_stop:
+                break
+        while node_ids_by_future:
+            yield from _pop_finished_nodes(node_ids_by_future)
+
+
+def _read_until_deadline(
+    nodes: Nodes, node_ids: Sequence[str], deadline: Deadline
+) -> Iterator[NodeSnapshot | NodeError | OutOfTimeError | BusyError]:
+    """Yield each node's snapshot. If the deadline or the lock forbids another node, yield that error and stop."""
+    snapshots = iter(nodes.read(node_ids))
+    for _ in node_ids:
+        try:
+            deadline.check("node")
+        except (OutOfTimeError, BusyError) as error:
+            yield error
+            return
+        snapshot = next(snapshots, None)
+        if snapshot is None:
+            return
+        yield snapshot
+
+
+def _pop_finished_nodes(node_ids_by_future: dict[Future[T], str]) -> Iterator[tuple[str, T | ConfigDBSyncError]]:
+    """Wait until a node finishes. Remove the finished futures, and yield each node's ID and result or error."""
+    finished_futures, _ = wait(node_ids_by_future, return_when=FIRST_COMPLETED)
+    for future in finished_futures:
+        node_id = node_ids_by_future.pop(future)
+        error = future.exception()
+        if isinstance(error, ConfigDBSyncError):
+            yield node_id, error
+        else:
+            yield node_id, future.result()

@@ -1,0 +1,1 @@
+"""Access to the nodes, and to the master's settings and services."""

@@ -1,0 +1,437 @@
+"""The RPC client: sends requests to agents, matches replies to nodes, and resends after a reconnect (U8, U14)."""
+
+from __future__ import annotations
+
+import logging
+import threading
+from collections import deque
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Self
+
+from configdb_sync.basics.common.clock import Clock, SystemClock, generate_message_id
+from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.errors import BusError
+from configdb_sync.fuel.mcollective import envelope
+from configdb_sync.fuel.mcollective.broker import BrokerConnection, BrokerPool
+from configdb_sync.fuel.mcollective.bus_settings import BusSettings
+from configdb_sync.fuel.mcollective.envelope import Envelope, ForgedMessageError, UnreadableMessageError
+from configdb_sync.fuel.mcollective.marshal import MarshalError, RpcValue
+from configdb_sync.fuel.mcollective.outcomes import (
+    UNREADABLE_REPLY_CODE,
+    ErrorReply,
+    NoReply,
+    Outcome,
+    Reply,
+    ReplyCounts,
+    Rpc,
+)
+from configdb_sync.fuel.mcollective.transport import BrokerLostError, Message
+
+_log = logging.getLogger(__name__)
+_DISCOVERY_AGENT = "discovery"
+_MAX_NODES_IN_ERROR = 5
+_PING_INTERVAL_SECONDS = 1.0
+_GRACE_SECONDS = 0.1
+_MAX_OVERDUE_POLLS = 1000
+_MAX_PING_FILTER_NODES = 200
+_SLOT_TIMEOUT_DIVISOR = 20
+_MIN_SLOT_SECONDS = 1.0
+
+
+class BusRpc(Rpc):
+    """RPC over a real broker. Calls may be nested or run in several threads, because each gets its own connection."""
+
+    def __init__(self, settings: BusSettings, clock: Clock | None = None) -> None:
+        self._settings = settings
+        self._clock = clock or SystemClock()
+        self._pool = BrokerPool(settings, self._clock)
+        self._counts = ReplyCounts()
+        self._lock = threading.Lock()
+        for warning in settings.warnings:
+            _log.warning("%s", warning)
+
+    @property
+    def counts(self) -> ReplyCounts:
+        """Counters of discarded messages and lost connections."""
+        return self._counts
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *error: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        """Close the idle connections."""
+        self._pool.close()
+
+    def call_each(
+        self,
+        agent: str,
+        action: str,
+        requests: Mapping[str, Mapping[str, RpcValue]],
+        *,
+        timeout: float,
+    ) -> Iterator[Outcome]:
+        """Send each node its own request and yield the outcomes; see ``Rpc.call_each``."""
+        caller = self._settings.signer.caller
+        # Most calls send the same data to every node, so serialize each distinct object only once.
+        body_cache: dict[int, bytes] = {}
+        for data in requests.values():
+            if id(data) not in body_cache:
+                body_cache[id(data)] = envelope.build_rpc_request(agent, action, caller, data)
+        bodies = {identity: body_cache[id(data)] for identity, data in requests.items()}
+        return self._prepare_call(agent, bodies, timeout)
+
+    def discover(self, *, timeout: float, expected: Collection[str] = ()) -> list[str]:
+        """Return the identities of the nodes that reply to a ping; see ``Rpc.discover``."""
+        reply_filter = _ReplyFilter(self._settings, (), self._increment_counter)
+        lost_connections = 0
+        while True:
+            connection = self._pool.acquire()
+            try:
+                self._collect_pongs(connection, reply_filter, set(expected), timeout)
+            except BrokerLostError as error:
+                connection.close()
+                self._increment_counter("lost_connections")
+                if error.is_permanent or lost_connections == self._settings.limits.reconnects:
+                    raise
+                lost_connections += 1
+            except BaseException:
+                connection.close()
+                raise
+            else:
+                self._pool.release(connection)
+                _log.debug("%d nodes replied to the discovery ping", len(reply_filter.responders))
+                return sorted(reply_filter.responders, key=natural_sort_key)
+
+    def _collect_pongs(
+        self, connection: BrokerConnection, reply_filter: _ReplyFilter, expected_ids: set[str], timeout: float
+    ) -> None:
+        """Send a ping, and gather the responders in ``reply_filter`` until all expected ones reply or time is up."""
+        reply_filter.request_id = generate_message_id()
+        deadline = self._clock.monotonic() + timeout
+        self._send_ping(connection, reply_filter.request_id)
+        while not expected_ids or not expected_ids <= reply_filter.responders:
+            message = connection.receive(max(0.0, deadline - self._clock.monotonic()))
+            if message is None or self._clock.monotonic() > deadline + _GRACE_SECONDS:
+                return
+            reply = reply_filter.accept(message)
+            if reply is not None and not envelope.is_pong(reply.body):
+                reply_filter.responders.discard(reply.sender)
+                self._increment_counter("unreadable")
+
+    def _prepare_call(self, agent: str, bodies: Mapping[str, bytes], timeout: float) -> Iterator[Outcome]:
+        """Validate every identity and request size now, and return an iterator that performs the call lazily."""
+        connector, max_bytes = self._settings.connector, self._settings.limits.request_bytes
+        for identity, body in bodies.items():
+            connector.route_to_node(identity, connector.build_reply_queue(""))  # raises for an invalid identity
+            request_bytes = len(body) * 4 // 3 if self._settings.base64 else len(body)
+            if request_bytes > max_bytes:
+                raise MarshalError(
+                    f"the request is {request_bytes} bytes, which exceeds the limit of {max_bytes}", node=identity
+                )
+        nodes = NodeQueue(bodies, self._settings.limits.window, timeout)
+        return self._iter_outcomes(
+            _Call(agent, bodies, timeout, nodes, _ReplyFilter(self._settings, bodies, self._increment_counter)),
+        )
+
+    def _iter_outcomes(self, call: _Call) -> Iterator[Outcome]:
+        """Perform the call and yield each node's outcome, reconnecting if the connection is lost."""
+        nodes = call.nodes
+        connection: BrokerConnection | None = None
+        lost_connections = 0
+        try:
+            while nodes.has_pending:
+                if connection is None:
+                    connection = self._pool.acquire(call.timeout if lost_connections else 0.0)
+                    call.reply_filter.request_id, call.reply_filter.ping_id = (
+                        generate_message_id(),
+                        generate_message_id(),
+                    )
+                try:
+                    outcomes = self._send_and_receive(connection, call)
+                except BrokerLostError as error:
+                    _log.debug("%s", error)
+                    connection.close()
+                    connection = None
+                    lost_connections += 1
+                    if error.is_permanent:
+                        raise _build_aborted_call_error(error, nodes.pending, lost_connections) from error
+                    self._increment_counter("lost_connections")
+                    nodes.mark_all_absent(self._clock.monotonic())
+                    call.next_ping_at = 0.0
+                    if lost_connections > self._settings.limits.reconnects and nodes.has_pending:
+                        raise _build_aborted_call_error(error, nodes.pending, lost_connections) from error
+                    continue
+                if outcomes:
+                    # Brokers also drop a client that has not read for 30 seconds. Count only losses without progress,
+                    # so that a slow caller can still finish.
+                    lost_connections = 0
+                yield from outcomes
+        except BaseException:
+            if connection is not None:
+                connection.close()
+            raise
+        if connection is not None:
+            self._pool.release(connection)
+
+    def _send_and_receive(self, connection: BrokerConnection, call: _Call) -> list[Outcome]:
+        """Send the requests that are due, wait for one message, and return the resulting outcomes."""
+        now, nodes = self._clock.monotonic, call.nodes
+        while (identity := nodes.pop_next(now())) is not None:
+            target = self._settings.connector.route_to_node(identity, connection.reply_queue)
+            connection.send(target, self._get_signed_request(call.bodies[identity], call))
+            _log.debug("sent a request to agent %s on node %s", call.agent, identity)
+        absent_nodes = nodes.absent
+        if absent_nodes and now() >= call.next_ping_at:
+            self._send_ping(
+                connection,
+                call.reply_filter.ping_id,
+                absent_nodes if len(absent_nodes) <= _MAX_PING_FILTER_NODES else (),
+            )
+            call.next_ping_at = now() + _PING_INTERVAL_SECONDS
+        wait_seconds = nodes.get_wait_seconds(now())
+        # Accept replies that arrived while the caller was busy, even if their deadline has passed.
+        message = connection.receive(
+            max(_GRACE_SECONDS, min(wait_seconds, _PING_INTERVAL_SECONDS) if absent_nodes else wait_seconds)
+        )
+        outcome = None if message is None else self._record_reply(message, call)
+        if outcome is not None:
+            call.overdue_polls = 0
+            return [outcome]
+        call.overdue_polls += wait_seconds <= 0
+        if message is None or call.overdue_polls > _MAX_OVERDUE_POLLS:
+            return [self._build_timeout_outcome(identity, call) for identity in nodes.pop_expired(now())]
+        return []
+
+    def _record_reply(self, message: Message, call: _Call) -> Outcome | None:
+        """Record a reply and return the node's outcome, or None for a pong or a discarded message."""
+        reply = call.reply_filter.accept(message)
+        if reply is None:
+            return None
+        if reply.request_id == call.reply_filter.ping_id:
+            call.nodes.mark_present(reply.sender)
+            return None
+        if not call.nodes.mark_replied(reply.sender):
+            self._increment_counter("late")
+            return None
+        _log.debug("agent %s on node %s replied with %d bytes", call.agent, reply.sender, len(reply.body))
+        try:
+            rpc_reply = envelope.parse_rpc_reply(reply.body)
+        except UnreadableMessageError as error:
+            return ErrorReply(reply.sender, UNREADABLE_REPLY_CODE, error.message)
+        if rpc_reply.code == 0:
+            return Reply(reply.sender, rpc_reply.data, reply.sent_at)
+        return ErrorReply(reply.sender, rpc_reply.code, rpc_reply.text)
+
+    def _build_timeout_outcome(self, identity: str, call: _Call) -> NoReply:
+        rejection_reason = call.reply_filter.rejection_reasons.get(identity)
+        if rejection_reason is not None:
+            return NoReply(
+                identity, f"no valid reply within {call.timeout:g} s; discarded one reply: {rejection_reason}"
+            )
+        ttl = self._settings.signer.ttl
+        return NoReply(
+            identity,
+            f"no reply within {call.timeout:g} s; the node or its mcollective daemon is down or slow, uses a different"
+            f" pre-shared key (psk), or has a clock that is ahead by more than the ttl of {ttl} s",
+        )
+
+    def _get_signed_request(self, body: bytes, call: _Call) -> bytes:
+        """Return the signed message for ``body``. The last one is cached, because most nodes get the same request."""
+        request_id = call.reply_filter.request_id
+        signed_request = call.last_request
+        if signed_request is None or signed_request.body is not body or signed_request.request_id != request_id:
+            signed_request = _SignedRequest(body, request_id, self._build_signed_message(body, call.agent, request_id))
+            call.last_request = signed_request
+        return signed_request.message
+
+    def _send_ping(self, connection: BrokerConnection, request_id: str, identities: Sequence[str] = ()) -> None:
+        target = self._settings.connector.route_to_all(_DISCOVERY_AGENT, connection.reply_queue)
+        connection.send(
+            target, self._build_signed_message(envelope.build_ping(), _DISCOVERY_AGENT, request_id, identities)
+        )
+
+    def _build_signed_message(self, body: bytes, agent: str, request_id: str, identities: Sequence[str] = ()) -> bytes:
+        now = int(self._clock.now().timestamp())
+        signer = self._settings.signer
+        message = envelope.build_request(
+            signer, body=body, agent=agent, request_id=request_id, now=now, identities=identities
+        )
+        return envelope.encode(message, use_base64=self._settings.base64)
+
+    def _increment_counter(self, name: str) -> None:
+        with self._lock:
+            setattr(self._counts, name, getattr(self._counts, name) + 1)
+
+
+@dataclass(frozen=True)
+class _SignedRequest:
+    body: bytes = field(repr=False)
+    request_id: str
+    message: bytes = field(repr=False)
+
+
+@dataclass
+class _Call:
+    """The state of one call in progress.
+
+    ``overdue_polls`` counts the unrelated messages read since a node's deadline passed, so that a flood of them cannot
+    postpone the timeout forever.
+    """
+
+    agent: str
+    bodies: Mapping[str, bytes] = field(repr=False)
+    timeout: float
+    nodes: NodeQueue
+    reply_filter: _ReplyFilter
+    next_ping_at: float = 0.0
+    overdue_polls: int = 0
+    last_request: _SignedRequest | None = field(default=None, repr=False)
+
+
+class NodeQueue:
+    """Tracks which nodes of a call are waiting for their request, owe a reply, or are absent after a reconnect.
+
+    Times are monotonic seconds. At most ``window`` requests are in flight. A node frees its slot after a twentieth of
+    the timeout even without replying, so that unresponsive nodes do not hold up the others.
+    """
+
+    def __init__(self, identities: Iterable[str], window: int, timeout: float) -> None:
+        self._waiting = deque(identities)
+        self._absent_since: dict[str, float] = {}
+        # These dicts are ordered by time, oldest first.
+        self._sent_at: dict[str, float] = {}
+        self._slot_taken_at: dict[str, float] = {}
+        self._window = window
+        self._timeout = timeout
+        self._slot_seconds = max(_MIN_SLOT_SECONDS, timeout / _SLOT_TIMEOUT_DIVISOR)
+
+    @property
+    def has_pending(self) -> bool:
+        """Whether any node has no outcome yet."""
+        return bool(self._waiting or self._sent_at or self._absent_since)
+
+    @property
+    def pending(self) -> list[str]:
+        """The nodes that have no outcome yet."""
+        return [*self._sent_at, *self._waiting, *self._absent_since]
+
+    @property
+    def absent(self) -> list[str]:
+        """The nodes that must reply to a ping before they get their request."""
+        return list(self._absent_since)
+
+    def pop_next(self, now: float) -> str | None:
+        """Return the next node to send to and mark it as sent. Return None if none is waiting or the window is full."""
+        while self._slot_taken_at and now - _get_oldest_time(self._slot_taken_at) >= self._slot_seconds:
+            del self._slot_taken_at[next(iter(self._slot_taken_at))]
+        if not self._waiting or len(self._slot_taken_at) >= self._window:
+            return None
+        identity = self._waiting.popleft()
+        self._sent_at[identity] = self._slot_taken_at[identity] = now
+        return identity
+
+    def mark_replied(self, identity: str) -> bool:
+        """Record a node's reply, and return whether one was expected."""
+        self._slot_taken_at.pop(identity, None)
+        return self._sent_at.pop(identity, None) is not None
+
+    def mark_all_absent(self, now: float) -> None:
+        """Mark all pending nodes as absent. Once present again, a node gets its request and a full timeout.
+
+        The broker silently drops messages to a node that has not reconnected yet.
+        """
+        self._absent_since = dict.fromkeys(self.pending, now)
+        self._waiting.clear()
+        self._sent_at.clear()
+        self._slot_taken_at.clear()
+
+    def mark_present(self, identity: str) -> None:
+        """Queue an absent node's request, now that the node has replied to a ping."""
+        if self._absent_since.pop(identity, None) is not None:
+            self._waiting.append(identity)
+
+    def pop_expired(self, now: float) -> list[str]:
+        """Remove and return the nodes that have timed out."""
+        expired_ids = []
+        for start_times in (self._sent_at, self._absent_since):
+            while start_times and now - _get_oldest_time(start_times) >= self._timeout:
+                identity = next(iter(start_times))
+                del start_times[identity]
+                self._slot_taken_at.pop(identity, None)
+                expired_ids.append(identity)
+        return expired_ids
+
+    def get_wait_seconds(self, now: float) -> float:
+        """Return the seconds until the next node times out or frees its slot."""
+        deadlines = [_get_oldest_time(times) + self._timeout for times in (self._sent_at, self._absent_since) if times]
+        if self._waiting and self._slot_taken_at:
+            deadlines.append(_get_oldest_time(self._slot_taken_at) + self._slot_seconds)
+        return max(0.0, min(deadlines) - now) if deadlines else 0.0
+
+
+def _get_oldest_time(times: dict[str, float]) -> float:
+    """Return the first time in a dict that is ordered oldest first."""
+    return next(iter(times.values()))
+
+
+@dataclass
+class _ReplyFilter:
+    """Separates the valid replies to one call from all other messages.
+
+    ``increment_counter`` takes the name of a ``ReplyCounts`` field. ``ping_id`` is the request ID of the pings sent
+    after a reconnect; every reply to them is accepted. ``rejection_reasons`` maps an identity to the reason why a
+    message that claimed to come from it was discarded.
+    """
+
+    settings: BusSettings
+    recipients: Collection[str]
+    increment_counter: Callable[[str], None]
+    request_id: str = ""
+    ping_id: str = ""
+    responders: set[str] = field(default_factory=set)
+    rejection_reasons: dict[str, str] = field(default_factory=dict)
+
+    def accept(self, message: Message) -> Envelope | None:
+        """Return the envelope if ``message`` is a recipient's first reply. Otherwise count it and return None."""
+        try:
+            if message.body is None:
+                raise UnreadableMessageError(f"the message exceeds the size limit ({message.size} bytes)")
+            marshaled_reply = envelope.decode(message.body, use_base64=self.settings.base64)
+            reply = envelope.parse_reply(marshaled_reply, self.settings.signer)
+        except UnreadableMessageError as error:
+            self.increment_counter("forged" if isinstance(error, ForgedMessageError) else "unreadable")
+            # The sender header is not authenticated, so it is used only to explain a missing reply.
+            if message.sender in self.recipients:
+                self.rejection_reasons[message.sender] = error.message
+            return None
+        if reply.request_id == self.ping_id:
+            return reply
+        if reply.request_id != self.request_id:
+            self.increment_counter("late")
+        elif self.recipients and reply.sender not in self.recipients:
+            self.increment_counter("unsolicited")
+        elif reply.sender in self.responders:
+            self.increment_counter("duplicates")
+        else:
+            self.responders.add(reply.sender)
+            return reply
+        return None
+
+
+def _build_aborted_call_error(error: BrokerLostError, pending_ids: list[str], lost_connections: int) -> BusError:
+    listed_ids = ", ".join(pending_ids[:_MAX_NODES_IN_ERROR])
+    if len(pending_ids) > _MAX_NODES_IN_ERROR:
+        listed_ids += f" and {len(pending_ids) - _MAX_NODES_IN_ERROR} more"
+    node_count = len(pending_ids)
+    connections_phrase = f"{lost_connections} connections" if lost_connections > 1 else "the connection"
+    message = (
+        f"{error.message}; gave up after losing {connections_phrase},"
+        f" with no reply from {node_count} nodes: {listed_ids}"
+    )
+    return BrokerLostError(
+        message, hint=error.hint, phase="call", broker_message=error.broker_message, is_permanent=error.is_permanent
+    )

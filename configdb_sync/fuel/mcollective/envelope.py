@@ -1,0 +1,249 @@
+"""Serializes and parses MCollective messages: the signed envelope and the RPC body inside it.
+
+An envelope is a marshaled Ruby Hash whose body is itself a Marshal dump. Its signature is the MD5 of the body followed
+by the pre-shared key, and is compared in constant time before the body is parsed. The other fields are not signed.
+"""
+
+from __future__ import annotations
+
+import base64
+import binascii
+import hashlib
+import hmac
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+
+from configdb_sync.errors import ConfigDBSyncError
+from configdb_sync.fuel.mcollective.marshal import (
+    US_ASCII,
+    UTF_8,
+    MarshalError,
+    MarshalLimits,
+    RpcValue,
+    RubyValue,
+    String,
+    Symbol,
+    describe_type,
+    dumps,
+    loads,
+    to_dict,
+    to_text,
+    unwrap_strings,
+)
+
+IDENTITY_PATTERN = re.compile(r"[\w.-]{1,200}", flags=re.ASCII)
+CALLER_PATTERN = re.compile(r"\w+=[\w.-]+", flags=re.ASCII)
+FUEL_TTL_SECONDS = 4294957
+"""The maximum age of a request. This is Fuel's value, which is effectively unlimited (B11)."""
+
+PING, PONG = String(b"ping", UTF_8), String(b"pong", UTF_8)
+
+_ENVELOPE_LIMITS = MarshalLimits(depth=8, values=2000)
+_MAX_NAME_BYTES = 200
+_BASE64_OPTION = "plugin.rabbitmq.base64"
+_BASE64_MARSHAL_PREFIX = b"BAh"
+
+
+class UnreadableMessageError(ConfigDBSyncError):
+    """A message is truncated, too large or otherwise malformed."""
+
+
+class ForgedMessageError(UnreadableMessageError):
+    """A message was not signed with our pre-shared key."""
+
+
+@dataclass(frozen=True)
+class Signer:
+    """The sender's identity and the key that signs its messages."""
+
+    identity: str
+    psk: bytes = field(repr=False)
+    caller: str = "uid=0"
+    collective: str = "mcollective"
+    ttl: int = FUEL_TTL_SECONDS
+
+    def sign(self, body: bytes) -> bytes:
+        """Return the signature of ``body`` as ASCII hex digits."""
+        digest = hashlib.md5(body, usedforsecurity=False)
+        digest.update(self.psk)
+        return digest.hexdigest().encode("ascii")
+
+
+@dataclass(frozen=True)
+class Envelope:
+    """A message with a valid signature. Only ``body`` is authenticated; the other fields are merely well-formed.
+
+    ``sent_at`` is a Unix timestamp and ``ttl`` is in seconds; each is 0 if the message lacks it. ``filters`` holds a
+    request's filters by type, such as ``agent`` and ``identity``.
+    """
+
+    sender: str
+    request_id: str
+    agent: str
+    body: bytes = field(repr=False)
+    sent_at: int = 0
+    ttl: int = 0
+    filters: Mapping[str, Sequence[str]] = field(default_factory=dict)
+
+
+@dataclass(frozen=True)
+class RpcReply:
+    """An agent's reply: MCollective's status code, the status message and the action's outputs."""
+
+    code: int
+    text: str
+    data: Mapping[str, RpcValue] = field(repr=False)
+
+
+def build_request(
+    signer: Signer, *, body: bytes, agent: str, request_id: str, now: int, identities: Sequence[str] = ()
+) -> bytes:
+    """Return a signed request to ``agent``. If ``identities`` is not empty, only those nodes act on it."""
+    filters = {"fact": [], "cf_class": [], "agent": [agent], "identity": list(identities), "compound": []}
+    return build_envelope(
+        signer,
+        {
+            "body": body,
+            "senderid": signer.identity,
+            "requestid": request_id,
+            "filter": filters if agent != "discovery" else filters | {"agent": []},
+            "collective": signer.collective,
+            "agent": agent,
+            "callerid": signer.caller,
+            "ttl": signer.ttl,
+            "msgtime": now,
+        },
+    )
+
+
+def parse_reply(raw: bytes, signer: Signer) -> Envelope:
+    """Verify and parse a reply. Raises the same errors as ``parse_envelope``."""
+    return parse_envelope(raw, signer, "senderagent")
+
+
+def build_rpc_request(agent: str, action: str, caller: str, data: Mapping[str, RpcValue]) -> bytes:
+    """Return the body of an RPC request. Raises ``MarshalError`` for data that cannot be sent."""
+    inputs = {Symbol(name): value for name, value in data.items()}
+    inputs[Symbol("process_results")] = True
+    return dumps({Symbol("agent"): agent, Symbol("action"): action, Symbol("caller"): caller, Symbol("data"): inputs})
+
+
+def parse_rpc_reply(body: bytes) -> RpcReply:
+    """Parse the body of an RPC reply and sanitize its status message. Raises ``UnreadableMessageError``."""
+    try:
+        fields = to_dict(loads(body))
+        code = fields.get("statuscode")
+        if isinstance(code, bool) or not isinstance(code, int):
+            raise MarshalError(f"the status code is {describe_type(code)}")
+        status_message = fields.get("statusmsg")
+        text = sanitize_line(status_message.content) if isinstance(status_message, String) else ""
+        data = {name: unwrap_strings(value) for name, value in to_dict(fields.get("data", {})).items()}
+    except MarshalError as error:
+        raise UnreadableMessageError(f"unreadable reply: body of {len(body)} bytes: {error.message}") from None
+    return RpcReply(code, text, data)
+
+
+def build_ping() -> bytes:
+    """Return the body of a discovery request."""
+    return dumps(PING)
+
+
+def is_pong(body: bytes) -> bool:
+    """Return whether ``body`` is the reply to a ping."""
+    try:
+        return bool(unwrap_strings(loads(body, _ENVELOPE_LIMITS)) == PONG.content)
+    except MarshalError:
+        return False
+
+
+def encode(raw: bytes, *, use_base64: bool) -> bytes:
+    """Encode a message for sending, in base64 if the bus is configured for it (B13)."""
+    return base64.b64encode(raw) if use_base64 else raw
+
+
+def decode(raw: bytes, *, use_base64: bool) -> bytes:
+    """Reverse ``encode``. Raises ``UnreadableMessageError`` if the sender's base64 setting differs from ours."""
+    if not use_base64:
+        if raw.startswith(_BASE64_MARSHAL_PREFIX):
+            raise UnreadableMessageError(f"a message of {len(raw)} bytes is in base64, but {_BASE64_OPTION} is not set")
+        return raw
+    try:
+        # Ruby wraps base64 into lines.
+        return base64.b64decode(raw.translate(None, b"\r\n"), validate=True)
+    except binascii.Error:
+        raise UnreadableMessageError(
+            f"a message of {len(raw)} bytes is not in base64, but {_BASE64_OPTION} is set"
+        ) from None
+
+
+def sanitize_line(content: bytes | str, max_length: int = 300) -> str:
+    """Return untrusted text as one line, with control characters escaped, truncated to ``max_length``."""
+    text = content.decode("utf-8", errors="backslashreplace") if isinstance(content, bytes) else content
+    text = " ".join(text.split())
+    text = "".join(
+        char if char.isprintable() else char.encode("unicode_escape").decode() for char in text[: max_length + 1]
+    )
+    return text if len(text) <= max_length else f"{text[:max_length]}..."
+
+
+def build_envelope(signer: Signer, fields: Mapping[str, RubyValue]) -> bytes:
+    """Return a marshaled message that consists of ``fields`` and the signature of their ``body``."""
+    message = {Symbol(name): value for name, value in fields.items()}
+    message[Symbol("hash")] = String(signer.sign(fields["body"]), US_ASCII)
+    return dumps(message)
+
+
+def parse_envelope(raw: bytes, signer: Signer, agent_field: str) -> Envelope:
+    """Verify and parse a message. ``agent_field`` is the key that holds the agent's name.
+
+    Raises ``ForgedMessageError`` for a wrong signature and ``UnreadableMessageError`` for a malformed message.
+    """
+    try:
+        fields = to_dict(loads(raw, _ENVELOPE_LIMITS))
+        body, digest = fields.get("body"), fields.get("hash")
+        if not isinstance(body, String) or not isinstance(digest, String):
+            raise MarshalError("body or hash is missing")
+    except MarshalError as error:
+        raise UnreadableMessageError(f"unreadable message of {len(raw)} bytes: {error.message}") from None
+    if not hmac.compare_digest(signer.sign(body.content), digest.content):
+        raise ForgedMessageError(f"a message of {len(raw)} bytes was not signed with our pre-shared key")
+    try:
+        return Envelope(
+            sender=_parse_identity(fields.get("senderid")),
+            request_id=to_text(fields.get("requestid"), _MAX_NAME_BYTES),
+            agent=to_text(fields.get(agent_field), _MAX_NAME_BYTES),
+            body=body.content,
+            sent_at=_parse_seconds(fields.get("msgtime")),
+            ttl=_parse_seconds(fields.get("ttl")),
+            filters=_parse_filters(fields.get("filter")),
+        )
+    except MarshalError as error:
+        raise UnreadableMessageError(f"unreadable message of {len(raw)} bytes: {error.message}") from None
+
+
+def _parse_identity(value: RubyValue) -> str:
+    name = to_text(value, _MAX_NAME_BYTES)
+    if not IDENTITY_PATTERN.fullmatch(name):
+        raise MarshalError("the sender is not a valid identity")
+    return name
+
+
+def _parse_seconds(value: RubyValue) -> int:
+    if value is None:
+        return 0
+    if isinstance(value, bool) or not isinstance(value, int):
+        raise MarshalError(f"expected a time as an Integer, got {describe_type(value)}")
+    return value
+
+
+def _parse_filters(value: RubyValue) -> dict[str, list[str]]:
+    if value is None:
+        return {}
+    filters = {}
+    for filter_type, conditions in to_dict(value).items():
+        if not isinstance(conditions, list):
+            raise MarshalError(f"expected a filter as an Array, got {describe_type(conditions)}")
+        # Skip fact filters, which are Hashes. We neither create nor apply them.
+        filters[filter_type] = [to_text(condition) for condition in conditions if isinstance(condition, String)]
+    return filters

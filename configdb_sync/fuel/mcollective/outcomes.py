@@ -1,0 +1,99 @@
+"""The RPC interface and the outcomes that a call can have for each node."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Protocol, TypeAlias
+
+from configdb_sync.fuel.mcollective.marshal import RpcValue
+
+UNREADABLE_REPLY_CODE = -1
+"""The code of an ``ErrorReply`` for a correctly signed reply whose body could not be parsed."""
+
+
+@dataclass(frozen=True)
+class Reply:
+    """A successful reply (status code 0).
+
+    ``data`` holds the action's outputs, with strings as bytes. ``sent_at`` is the Unix time on the node's clock when it
+    replied, or 0 if the reply has none.
+    """
+
+    identity: str
+    data: Mapping[str, RpcValue] = field(repr=False)
+    sent_at: int = field(default=0, compare=False)
+
+
+@dataclass(frozen=True)
+class ErrorReply:
+    """A reply with status code 1 to 5, or ``UNREADABLE_REPLY_CODE``. ``text`` is the sanitized status message."""
+
+    identity: str
+    code: int
+    text: str
+
+
+@dataclass(frozen=True)
+class NoReply:
+    """No valid reply arrived in time. ``reason`` lists the known or likely causes."""
+
+    identity: str
+    reason: str
+
+
+Outcome: TypeAlias = Reply | ErrorReply | NoReply
+
+
+@dataclass
+class ReplyCounts:
+    """Counters of discarded messages and lost connections over a client's lifetime."""
+
+    duplicates: int = 0
+    """Repeated replies from one node."""
+    unsolicited: int = 0
+    """Replies from nodes that were not sent the request."""
+    late: int = 0
+    """Replies to an earlier request, or after the node had timed out."""
+    unreadable: int = 0
+    forged: int = 0
+    lost_connections: int = 0
+
+
+class Rpc(Protocol):
+    """Calls agents on nodes. Callers depend only on this protocol, so that tests can substitute a fake bus."""
+
+    def call_each(
+        self,
+        agent: str,
+        action: str,
+        requests: Mapping[str, Mapping[str, RpcValue]],
+        *,
+        timeout: float,
+    ) -> Iterator[Outcome]:
+        """Call nodes concurrently and yield exactly one outcome per identity, in order of arrival.
+
+        ``requests`` maps each identity to the action's inputs. ``timeout`` is in seconds and starts when a node's
+        request is sent. Requests are resent after a lost connection even though a node may have received them, so
+        they must be safe to repeat. Raises ``BusError`` if the bus is unusable and ``MarshalError`` if the inputs
+        cannot be serialized.
+        """
+
+    def call(
+        self,
+        agent: str,
+        action: str,
+        data: Mapping[str, RpcValue],
+        identities: Sequence[str],
+        *,
+        timeout: float,
+    ) -> Iterator[Outcome]:
+        """Like ``call_each``, but with the same inputs for every node. Duplicate identities are called once."""
+        requests = dict.fromkeys(identities, data)
+        return self.call_each(agent, action, requests, timeout=timeout)
+
+    def discover(self, *, timeout: float, expected: Collection[str] = ()) -> list[str]:
+        """Return the sorted identities of the nodes that reply to a ping.
+
+        Waits ``timeout`` seconds, or until all ``expected`` nodes have replied. Raises ``BusError``.
+        """

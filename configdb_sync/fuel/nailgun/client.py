@@ -1,0 +1,637 @@
+"""The Nailgun API client (U4, U12, U14, U21, U29, U34). It writes only links, notifications and task runs.
+
+Any method may raise ``NailgunUnavailableError``, ``NailgunResponseError``, ``AccessError`` if Nailgun rejects the
+token, or an error from the token source.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import json
+import logging
+import threading
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from typing import TypeVar
+from urllib.parse import urlencode, urlsplit
+
+from configdb_sync.basics.common.jsonvalues import Json
+from configdb_sync.basics.common.names import format_names
+from configdb_sync.errors import (
+    AccessError,
+    ConfigDBError,
+    ConfigDBSyncError,
+    EnvironmentBusyError,
+    EnvironmentMismatchError,
+    NailgunError,
+    NailgunResponseError,
+    NailgunUnavailableError,
+    RunOutcomeUnknownError,
+    RunRefusedError,
+    StaleResponseError,
+    TLSError,
+    UnavailableError,
+)
+from configdb_sync.fuel.nailgun import model, transactions
+from configdb_sync.fuel.nailgun.model import (
+    Cluster,
+    DeploymentData,
+    NailgunNode,
+    NailgunVersion,
+    PluginLink,
+    PluginSettings,
+    UndeployedChange,
+)
+from configdb_sync.fuel.nailgun.roster import READY
+from configdb_sync.fuel.nailgun.transactions import TaskDefinition, TaskRun, TaskStatus, Transaction
+from configdb_sync.infrastructure.http import json_bodies, urls
+from configdb_sync.infrastructure.http.session import ApiCall, ApiSession, RetryPolicy, Timing, get_auth_scheme
+from configdb_sync.infrastructure.http.tokens import TokenSource
+from configdb_sync.infrastructure.http.transport import HttpResponse, Transport
+
+T = TypeVar("T")
+
+NAILGUN = urls.Peer(
+    "Nailgun",
+    example_url="https://<master>:8443 or http://<master>:8000",
+    login_hint="set the credentials in the OS_* variables",
+    ca_option="--nailgun-ca FILE",
+)
+
+NODES_PER_REQUEST = 20
+"""For ``get_deployment_data``. The overhead per request dominates, but among 200 nodes, 20 nodes take 10 MB."""
+
+_LOG = logging.getLogger(__name__)
+_VERSION_PATH = "/api/version"
+_LOGIN_HINT = (
+    "set the credentials of a Fuel Keystone user: the user name and password in the plugin's settings, 'login' in the"
+    " settings file, or OS_AUTH_URL, OS_USERNAME, OS_PASSWORD and OS_PROJECT_NAME"
+)
+_ADDRESS_HINT = "check that Nailgun is running and that --nailgun is correct"
+_CLIENT_ERROR_STATUSES = frozenset(range(400, 500)) - {401}
+_UPLOAD_TASKS = ("upload_configuration", "upload_node_configuration")
+"""The task that writes a node's deployment data to it, in Fuel 9 and in later releases."""
+_HISTORY_BATCH_SIZE = 50
+"""Nodes per request. Each has some 200 rows that repeat the task's definition, and a response is limited to 64 MiB."""
+_MAX_TASK_FILTER_LENGTH = 3000
+"""In characters. The master's web server rejects a request line above 8 KiB."""
+
+
+def normalize_url(url: str) -> str:
+    """Return Nailgun's base URL without a trailing ``/api`` or ``/api/v1``. Raises ``SettingsError`` if invalid."""
+    return NAILGUN.parse_base_url(url).removesuffix("/v1").removesuffix("/api").rstrip("/")
+
+
+def resolve_redirect(base_url: str, path: str, location: str) -> str | None:
+    """Return the new base URL after ``base_url + path`` redirects to ``location``, or None if it is not safe.
+
+    A Fuel master may redirect from HTTP port 8000 to HTTPS port 8443. Because later requests carry a token, only a
+    redirect from HTTP to HTTPS with the same host and path is followed.
+    """
+    origin = urls.get_https_origin(base_url + path, location)
+    return None if origin is None else origin + urlsplit(base_url).path
+
+
+class NailgunClient:
+    """A thread-safe client for one Nailgun server.
+
+    ``connect`` creates the transport for a base URL. ``login`` returns the token source for a base URL, or None if no
+    credentials are configured; it is called only if Nailgun requires authentication. Nothing secret is sent until any
+    redirect has been resolved (U12).
+    """
+
+    def __init__(
+        self,
+        url: str,
+        connect: Callable[[str], Transport],
+        login: Callable[[str], TokenSource | None],
+        policy: RetryPolicy | None = None,
+        timing: Timing | None = None,
+    ) -> None:
+        self._url = normalize_url(url)
+        self._create_transport = connect
+        self._create_token_source = login
+        self._policy = policy
+        self._timing = timing
+        self._lock = threading.Lock()
+        self._session: ApiSession | None = None
+        self._version: NailgunVersion | None = None
+        self._custom_data_by_env: dict[int, DeploymentData] = {}
+        # A transaction that has ended never changes, and `deploy` asks again before each batch.
+        self._uploaded_ids_by_transaction: dict[int, set[str]] = {}
+        self._common_data_by_transaction: dict[int, Mapping[str, str]] = {}
+
+    def __enter__(self) -> NailgunClient:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        """Close the pooled connections."""
+        with self._lock:
+            if self._session is not None:
+                self._session.close()
+            self._session = None
+
+    @property
+    def url(self) -> str:
+        """Nailgun's base URL as configured. It contains no credentials."""
+        return self._url
+
+    @property
+    def resolved_url(self) -> str:
+        """The base URL that requests go to: ``url``, or the HTTPS URL it redirects to. Connects if necessary."""
+        return self._get_session().base_url
+
+    def get_version(self) -> NailgunVersion:
+        """Return Nailgun's version."""
+        self._get_session()
+        assert self._version is not None
+        return self._version
+
+    def get_cluster(self, env: int) -> Cluster:
+        """Return an environment. Raises ``EnvironmentMismatchError`` if it does not exist."""
+        path = f"/api/clusters/{env}"
+        cluster = self._get(path, model.parse_cluster)
+        if cluster is None:
+            raise EnvironmentMismatchError(
+                f"Nailgun {self._url} has no environment {env}",
+                hint="run `fuel env` on the master to list the environment IDs",
+            )
+        if cluster.id != env:
+            raise NailgunResponseError(
+                f"GET {self._url}{path} returned environment {cluster.id} instead", hint=_ADDRESS_HINT
+            )
+        return cluster
+
+    def is_cluster_deleted(self, env: int) -> bool:
+        """Return whether Nailgun itself says that it has no such environment. A proxy's 404 is an error (R8)."""
+        path = f"/api/clusters/{env}"
+        response = self._send(self._get_session(), ApiCall("GET", path, idempotent=True, accept=frozenset({404})))
+        if response.status == 404 and json_bodies.extract_error_message(response) != "Cluster not found":
+            raise NailgunResponseError(f"GET {self._url}{path} returned 404", hint=_ADDRESS_HINT)
+        return response.status == 404
+
+    def list_nodes(self, env: int) -> tuple[NailgunNode, ...]:
+        """Return an environment's nodes, sorted by ID. Raises ``EnvironmentMismatchError`` if it does not exist."""
+        nodes = self._get(f"/api/nodes?cluster_id={env}", lambda body: model.parse_nodes(body, env))
+        if nodes is None:
+            # A 404 must not count as "no nodes", which would allow forgetting all of them (R8).
+            raise NailgunResponseError(f"GET {self._url}/api/nodes returned HTTP 404", hint=_ADDRESS_HINT)
+        if not nodes:
+            # Nailgun also returns an empty list for an unknown environment.
+            self.get_cluster(env)
+        return nodes
+
+    def get_role_tags(self, env: int) -> Mapping[str, tuple[str, ...]]:
+        """Return the tags of an environment's roles, by role. Fuel 9.0 has no tags."""
+        return self._get(f"/api/clusters/{env}/roles", model.parse_role_tags) or {}
+
+    def confirm_node_list(self, env: int, node_ids: Collection[str]) -> None:
+        """Raise ``NailgunResponseError`` unless a second, independent list shows no other nodes in an environment.
+
+        Call this before deleting the data of the others: an empty or outdated list, or a proxy's 404, looks just like
+        nodes that are gone (R8).
+        """
+        listed_ids = self._get("/api/nodes", lambda body: model.parse_node_ids(body, env))
+        if listed_ids is None:
+            raise NailgunResponseError(f"GET {self._url}/api/nodes returned 404", hint=_ADDRESS_HINT)
+        if other_ids := sorted(listed_ids.difference(node_ids)):
+            raise NailgunResponseError(
+                f"Nailgun's responses disagree about whether environment {env} has node {format_names(other_ids)}",
+                hint=StaleResponseError.hint,
+            )
+
+    def get_plugin_settings(self, env: int, plugin: str) -> PluginSettings | None:
+        """Return a plugin's settings in an environment, or None if the plugin is not available there (U3)."""
+        # Wrap the result in a tuple, because a bare None would be mistaken for a 404 response.
+        (settings,) = self._get_cluster_resource(
+            env, "attributes", lambda body: (model.parse_plugin_settings(body, plugin),)
+        )
+        return settings
+
+    def get_secret_fields(self, env: int) -> frozenset[tuple[str, ...]]:
+        """Return the keys of an environment's settings that the Fuel UI treats as secret, including plugins' (Y20)."""
+        return self._get_cluster_resource(env, "attributes", model.parse_cluster_secret_fields)
+
+    def get_node_secret_fields(self, node_id: str) -> frozenset[tuple[str, ...]]:
+        """Like ``get_secret_fields``, for the attributes that plugins add to a node. Empty if the node is gone."""
+        return self._get(f"/api/nodes/{node_id}/attributes", model.parse_node_secret_fields) or frozenset()
+
+    def get_interface_secret_fields(self, node_id: str) -> frozenset[tuple[str, ...]]:
+        """Like ``get_node_secret_fields``, for the attributes that plugins add to NICs and bonds."""
+        nic_fields = self._get(f"/api/nodes/{node_id}/interfaces", model.parse_interface_secret_fields)
+        # This node may have no bond, although others do. Fuel 9.0 responds with 404.
+        bond_fields = self._get(f"/api/nodes/{node_id}/bonds/attributes/defaults", model.parse_bond_secret_fields)
+        return frozenset().union(nic_fields or (), bond_fields or ())
+
+    def get_deployment_data(self, env: int, node_ids: Sequence[str]) -> dict[str, Mapping[str, Json]]:
+        """Return the data that Nailgun would deploy to the given nodes now, by node ID (U21).
+
+        The master and nodes without deployment data are omitted.
+        """
+        # With split=1, Fuel 9.2 and later send the data shared by all nodes only once.
+        resource = f"orchestrator/deployment/defaults?split=1&nodes={','.join(node_ids)}"
+        defaults = self._get_cluster_resource(env, resource, model.parse_deployment_data)
+        data_by_node = defaults.apply_custom_data(self._get_custom_data(env)).merge_per_node()
+        return {node_id: data for node_id, data in data_by_node.items() if node_id in node_ids}
+
+    def _get_custom_data(self, env: int) -> DeploymentData:
+        """Return the deployment data that an operator uploaded to replace Nailgun's defaults. The result is cached."""
+        if env not in self._custom_data_by_env:
+            is_customized = self.get_cluster(env).is_customized
+            self._custom_data_by_env[env] = (
+                self._get_cluster_resource(env, "orchestrator/deployment?split=1", model.parse_deployment_data)
+                if is_customized
+                else DeploymentData()
+            )
+        return self._custom_data_by_env[env]
+
+    def get_release_version(self, env: int) -> str:
+        """Return the version of an environment's release, such as ``mitaka-9.0``. It is safe to use in a file name."""
+        return self._get_required(f"/api/releases/{self.get_cluster(env).release_id}", model.parse_release_version)
+
+    def get_deployment_tasks(self, env: int) -> tuple[TaskDefinition, ...]:
+        """Return the tasks of an environment's default graph, including those of enabled plugins."""
+        return self._get_cluster_resource(env, "deployment_tasks", transactions.parse_deployment_tasks)
+
+    def list_undeployed_changes(self, env: int) -> tuple[UndeployedChange, ...]:
+        """Return what was saved in Fuel but not deployed, and what Fuel might skip after ``run_tasks``."""
+        nodes = self.list_nodes(env)
+        ready_ids = {node.uid for node in nodes if node.online and node.status == READY}
+        if self.get_version().clears_changes:
+            changes = list(self.get_cluster(env).changes)
+        else:
+            changes = [UndeployedChange("attributes")] if self._has_undeployed_attributes(env, ready_ids) else []
+        for node in nodes:
+            flags = {"addition": node.pending_addition, "deletion": node.pending_deletion, "roles": node.pending_roles}
+            changes += [UndeployedChange(name, node.uid) for name, is_pending in flags.items() if is_pending]
+        if self._has_undeployed_networks(env):
+            changes.append(UndeployedChange("networks"))
+        return tuple(dict.fromkeys(changes or self._find_common_data_changes(env, ready_ids)))
+
+    def _has_undeployed_attributes(self, env: int, node_ids: set[str]) -> bool:
+        """Compare the environment's settings with those that Nailgun last sent to each of these nodes."""
+        current = self._get_cluster_resource(env, "attributes", model.digest_attribute_values)
+        return any(
+            self._get_required(f"/api/transactions/{transaction.id}/settings", model.digest_attribute_values) != current
+            for transaction in self._find_last_uploads(env, node_ids)
+        )
+
+    def _has_undeployed_networks(self, env: int) -> bool:
+        """Compare the network settings with those of the last deployment. Saving them adds nothing to ``changes``."""
+        deployed = self._get(f"/api/clusters/{env}/network_configuration/deployed", model.parse_network_settings)
+        return deployed is not None and deployed != self._get_cluster_resource(
+            env, "network_configuration/neutron", model.parse_network_settings
+        )
+
+    def _find_common_data_changes(self, env: int, node_ids: set[str]) -> Iterator[UndeployedChange]:
+        """Compare the data that all nodes share with what Nailgun last sent to each of them.
+
+        Nailgun remembers this data once per task, so after a task has run on one node, it looks unchanged on all.
+        A node's own data needs no comparison: it is remembered per node, and every run of ``deploy`` uploads it.
+        That is all there is in Fuel 9.0.
+        """
+        if not node_ids or self.get_version().release == "9.0":
+            return
+        resource = f"orchestrator/deployment/defaults?split=1&nodes={min(node_ids)}"
+        defaults = self._get_cluster_resource(env, resource, model.parse_deployment_data)
+        current = model.digest_unlisted_keys(defaults.apply_custom_data(self._get_custom_data(env)).common)
+        for transaction in self._find_last_uploads(env, node_ids):
+            if transaction.id not in self._common_data_by_transaction:
+                path = f"/api/transactions/{transaction.id}/deployment_info"
+                self._common_data_by_transaction[transaction.id] = self._get_required(path, model.parse_common_data)
+            deployed = self._common_data_by_transaction[transaction.id]
+            if keys := [key for key in deployed if deployed[key] != current.get(key)]:
+                yield UndeployedChange(f"deployment data ({', '.join(keys)})")
+
+    def _find_last_uploads(self, env: int, node_ids: set[str]) -> Iterator[Transaction]:
+        """Yield the transactions that last wrote Fuel's data to these nodes."""
+        history = list(self._list_transactions("transactions", env))
+        while node_ids and history:
+            if (transaction := history.pop()).is_real_deployment and not transaction.is_running:
+                if transaction.id not in self._uploaded_ids_by_transaction:
+                    path = (
+                        f"/api/transactions/{transaction.id}/deployment_history?tasks_names={','.join(_UPLOAD_TASKS)}"
+                    )
+                    runs = self._get(path, transactions.parse_task_runs) or ()
+                    self._uploaded_ids_by_transaction[transaction.id] = {
+                        run.node for run in runs if run.task in _UPLOAD_TASKS and run.status == TaskStatus.READY
+                    }
+                if node_ids & (uploaded_ids := self._uploaded_ids_by_transaction[transaction.id]):
+                    yield transaction
+                    node_ids = node_ids - uploaded_ids
+
+    def list_transactions(self, env: int) -> tuple[Transaction, ...]:
+        """Return an environment's transactions of all kinds, oldest first. Resetting it deletes its deployments."""
+        return tuple(self._end_if_deleted(transaction) for transaction in self._list_transactions("transactions", env))
+
+    def list_running_transactions(self, env: int) -> tuple[Transaction, ...]:
+        """Return the transactions that keep an environment busy, oldest first."""
+        return tuple(transaction for transaction in self._list_transactions("tasks", env) if transaction.is_running)
+
+    def _list_transactions(self, resource: str, env: int) -> tuple[Transaction, ...]:
+        """List ``transactions``, or ``tasks``, which leaves out those that were superseded or deleted."""
+        path = f"/api/{resource}?cluster_id={env}"
+        return self._get_required(path, lambda body: transactions.parse_transactions(body, env))
+
+    def get_transaction(self, transaction_id: int) -> Transaction | None:
+        """Return a transaction, or None if it does not exist."""
+        transaction = self._get(f"/api/transactions/{transaction_id}", transactions.parse_transaction)
+        return transaction and self._end_if_deleted(transaction)
+
+    def _end_if_deleted(self, transaction: Transaction) -> Transaction:
+        """Report a transaction as failed if an operator deleted it while it ran. Nailgun leaves it running forever."""
+        if not transaction.is_running:
+            return transaction
+        if self._get(f"/api/tasks/{transaction.id}", transactions.parse_transaction) is not None:
+            return transaction
+        # It is also hidden if it has just ended and the next one has started.
+        latest = self._get(f"/api/transactions/{transaction.id}", transactions.parse_transaction) or transaction
+        if not latest.is_running:
+            return latest
+        return dataclasses.replace(latest, status="error", message="The transaction was deleted while it was running.")
+
+    def get_task_runs(
+        self,
+        transaction: Transaction,
+        nodes: Collection[str],
+        tasks: Collection[str] | None = None,
+        *,
+        include_summary: bool = False,
+    ) -> tuple[TaskRun, ...]:
+        """Return a transaction's history so far, in no particular order.
+
+        Args:
+            transaction: One that ``has_history``, or one that ``run_tasks`` returned, whose child may have it.
+            nodes: Node IDs, or ``master``. A node that Nailgun left out of the transaction has no rows.
+            tasks: The tasks to include, or None for all.
+            include_summary: Also fetch Puppet's reports.
+        """
+        owner = self.find_history_owner(transaction)
+        if owner is None:
+            return ()
+        query = {"include_summary": "1"} if include_summary else {}
+        if tasks and len(task_filter := ",".join(sorted(tasks))) <= _MAX_TASK_FILTER_LENGTH:
+            query["tasks_names"] = task_filter
+        node_ids, runs = sorted(set(nodes)), list[TaskRun]()
+        for start in range(0, len(node_ids), _HISTORY_BATCH_SIZE):
+            batch = node_ids[start : start + _HISTORY_BATCH_SIZE]
+            batch_query = urlencode({"nodes": ",".join(batch), **query}, safe=",")
+            path = f"/api/transactions/{owner.id}/deployment_history?{batch_query}"
+            batch_runs = self._get(path, transactions.parse_task_runs) or ()
+            runs += [run for run in batch_runs if run.node in batch and (tasks is None or run.task in tasks)]
+        return tuple(runs)
+
+    def find_history_owner(self, transaction: Transaction) -> Transaction | None:
+        """Return the transaction that runs the tasks of this one: itself, or its child if that exists."""
+        if transaction.has_history:
+            return transaction
+        if transaction.name != transactions.PARENT_NAME or transaction.env is None:
+            return None
+        return transactions.find_child(transaction, self._list_transactions("transactions", transaction.env))
+
+    def run_tasks(
+        self, env: int, nodes: Collection[str], tasks: Collection[str] | None, *, noop: bool = False
+    ) -> Transaction:
+        """Force tasks, or for None all tasks, to run on nodes. Return the transaction, which may have ended already.
+
+        Nailgun silently leaves out offline nodes, tasks of other roles and tasks whose condition is false, so check
+        ``get_task_runs`` afterward. With ``noop``, Puppet only reports what it would change. It is never retried.
+
+        Raises:
+            ValueError: ``nodes`` or ``tasks`` is empty, or a node ID is invalid. Nailgun might take that for all nodes.
+            RunRefusedError: Nothing started. ``EnvironmentBusyError`` if another transaction is the reason.
+            RunOutcomeUnknownError: The tasks may have started.
+        """
+        if (
+            not nodes
+            or (tasks is not None and not tasks)
+            or not all(model.UID_PATTERN.fullmatch(node_id) for node_id in nodes)
+        ):
+            raise ValueError("run_tasks needs at least one task and one node, and node IDs must be numbers")
+        version = self.get_version()
+        if noop and not version.supports_run_options:
+            raise RunRefusedError(
+                f"Fuel {version.release} is not known to support noop runs, and might really run the tasks",
+                hint="`noop` requires Fuel 9.1 to 11",
+            )
+        query = f"nodes={','.join(sorted(set(nodes), key=int))}&force=1" + ("&noop_run=1" if noop else "")
+        if tasks is None and not version.supports_run_options:
+            tasks = [task.id for task in self.get_deployment_tasks(env)]
+        # From Fuel 9.1 on, naming all tasks would skip those of old-style plugins, which Nailgun does not list.
+        resource, body = ("deploy", {}) if tasks is None else ("deploy_tasks", sorted(set(tasks)))
+        session, path = self._get_session(), f"/api/clusters/{env}/{resource}/?{query}"
+        call = ApiCall("PUT", path, json.dumps(body).encode(), accept=_CLIENT_ERROR_STATUSES)
+        try:
+            response = self._send(session, call)
+            if response.status not in _CLIENT_ERROR_STATUSES:
+                return self._parse_response(session, call, response, transactions.parse_transaction)
+        except NailgunError as error:
+            raise RunOutcomeUnknownError(
+                f"the tasks may or may not have started: {error.message}",
+                hint="run `fuel task` on the master to see whether a deployment is running",
+            ) from None
+        reason = json_bodies.extract_error_message(response) or f"HTTP {response.status}"
+        message = f"Nailgun refused to run tasks in environment {env}: {reason}"
+        # Fuel 9.0 responds with 400.
+        if response.status == 409 or "task is already" in reason:
+            raise EnvironmentBusyError(message, hint="wait until the running deployment has ended")
+        raise RunRefusedError(message, hint="check the environment and its nodes in the Fuel UI")
+
+    def list_links(self, env: int) -> tuple[PluginLink, ...]:
+        """Return all links on an environment's dashboard. The result is empty if Nailgun responds with 404."""
+        return self._get(f"/api/clusters/{env}/plugin_links", model.parse_links) or ()
+
+    def put_link(self, env: int, link: PluginLink) -> None:
+        """Create a dashboard link, or update it if it has an ID. An existing link with the same URL is not an error.
+
+        Raises ``EnvironmentMismatchError`` if the environment does not exist.
+        """
+        path = f"/api/clusters/{env}/plugin_links"
+        # Nailgun rejects any other field.
+        body = {"title": link.title, "url": link.url, "description": link.description, "hidden": False}
+        content = json_bodies.encode(body)
+        if link.id is None:
+            # Check first, because Nailgun responds with a server error if the environment does not exist.
+            self.get_cluster(env)
+            self._send(self._get_session(), ApiCall("POST", path, content, accept=frozenset({409})))
+            return
+        call = ApiCall("PUT", f"{path}/{link.id}", content, idempotent=True, accept=frozenset({404, 409}))
+        status = self._send(self._get_session(), call).status
+        if status == 404:
+            self.get_cluster(env)  # raises if the environment does not exist
+        elif status == 409:
+            # Since Fuel 10, URLs are unique per environment. Another link already has this URL, so ours is redundant.
+            self.delete_link(env, link.id)
+
+    def delete_link(self, env: int, link_id: int) -> None:
+        """Delete a dashboard link. Does nothing if it does not exist."""
+        path = f"/api/clusters/{env}/plugin_links/{link_id}"
+        self._send(self._get_session(), ApiCall("DELETE", path, idempotent=True, accept=frozenset({404})))
+
+    def notify(self, env: int, message: str) -> int:
+        """Create a warning notification for an environment in the Fuel UI and return its ID."""
+        # Check first, because Nailgun responds with a server error if the environment does not exist.
+        self.get_cluster(env)
+        session, body = self._get_session(), {"topic": "warning", "message": message, "cluster_id": env}
+        call = ApiCall("POST", "/api/notifications", json_bodies.encode(body))
+        return self._parse_response(session, call, self._send(session, call), model.parse_notification_id)
+
+    def mark_as_read(self, notification_id: int) -> None:
+        """Mark a notification as read. Does nothing if it does not exist."""
+        body = json_bodies.encode({"status": "read"})
+        path = f"/api/notifications/{notification_id}"
+        self._send(self._get_session(), ApiCall("PUT", path, body, idempotent=True, accept=frozenset({404})))
+
+    def _get_cluster_resource(self, env: int, resource: str, parse: Callable[[Json], T]) -> T:
+        """GET and parse a resource below an environment. Raises an error if either does not exist."""
+        path = f"/api/clusters/{env}/{resource}"
+        parsed_body = self._get(path, parse)
+        if parsed_body is None:
+            self.get_cluster(env)  # raises if the environment does not exist
+            raise NailgunResponseError(
+                f"GET {self._url}{urls.redact_url(path)} returned 404", hint="Fuel 9.0 or later is required"
+            )
+        return parsed_body
+
+    def _get_required(self, path: str, parse: Callable[[Json], T]) -> T:
+        """GET ``path`` and return the parsed body. A 404 is an error."""
+        parsed_body = self._get(path, parse)
+        if parsed_body is None:
+            raise NailgunResponseError(f"GET {self._url}{urls.redact_url(path)} returned 404", hint=_ADDRESS_HINT)
+        return parsed_body
+
+    def _get(self, path: str, parse: Callable[[Json], T]) -> T | None:
+        """GET ``path`` and return the parsed body, or None if the status is 404."""
+        session = self._get_session()
+        call = ApiCall("GET", path, idempotent=True, accept=frozenset({404}))
+        response = self._send(session, call)
+        return None if response.status == 404 else self._parse_response(session, call, response, parse)
+
+    def _parse_response(
+        self, session: ApiSession, call: ApiCall, response: HttpResponse, parse: Callable[[Json], T]
+    ) -> T:
+        try:
+            return session.parse_response(call, response, parse)
+        except ConfigDBError as error:
+            raise self._translate_error(error) from None
+
+    def _get_session(self) -> ApiSession:
+        with self._lock:
+            if self._session is None:
+                self._session = self._open_session(self._url)
+            return self._session
+
+    def _create_session(self, transport: Transport, token_source: TokenSource | None) -> ApiSession:
+        return ApiSession(transport, NAILGUN, token_source, policy=self._policy, timing=self._timing)
+
+    def _open_session(self, base_url: str) -> ApiSession:
+        """Open a session. The first request has no token, and detects redirects and whether a login is required."""
+        transport = self._create_transport(base_url)
+        try:
+            call = ApiCall("GET", _VERSION_PATH, idempotent=True, accept=urls.REDIRECT_STATUSES | {401})
+            session = self._create_session(transport, None)
+            response = self._send(session, call)
+            if response.status not in urls.REDIRECT_STATUSES:
+                return self._authenticate(base_url, transport, session, call, response)
+            location = response.headers.get("location", "")
+            https_base_url = resolve_redirect(base_url, _VERSION_PATH, location) if base_url == self._url else None
+            if https_base_url is None:
+                redacted_location = urls.redact_url(location)[:120] or "an empty location"
+                raise NailgunResponseError(
+                    f"{session.describe_call(call)} redirects to {redacted_location}; the redirect was not followed,"
+                    " because that would send the token there",
+                    hint="set --nailgun to Nailgun's actual URL",
+                )
+        except BaseException:
+            transport.close()
+            raise
+        transport.close()
+        return self._open_session(https_base_url)
+
+    def _authenticate(
+        self, base_url: str, transport: Transport, session: ApiSession, call: ApiCall, response: HttpResponse
+    ) -> ApiSession:
+        """Return the session to use after the unauthenticated version request, logging in if necessary.
+
+        A master that requires authentication responds with 401 even to the version request.
+        """
+        is_unauthorized = response.status == 401
+        if is_unauthorized and get_auth_scheme(response) not in {"keystone", None}:
+            raise NailgunResponseError(
+                f"{session.describe_call(call)} returned 401; the server does not accept Keystone tokens",
+                hint=f"check that {base_url} is Nailgun's URL",
+            )
+        if not is_unauthorized:
+            self._version = self._parse_response(session, call, response, model.parse_version)
+            if not self._version.auth_required:
+                return session
+        token_source = self._create_token_source(base_url)
+        if token_source is None:
+            raise AccessError(f"Nailgun {base_url} requires a login, but no credentials are set", hint=_LOGIN_HINT)
+        if base_url.startswith("http:") and not urls.is_loopback(base_url):
+            _LOG.warning(
+                "Nailgun %s does not use TLS, so the token is sent in plain text; use https://<master>:8443", base_url
+            )
+        authenticated_session = self._create_session(transport, _ErrorWrappingTokenSource(token_source))
+        if is_unauthorized:
+            call = dataclasses.replace(call, accept=frozenset())
+            response = self._send(authenticated_session, call)
+            self._version = self._parse_response(authenticated_session, call, response, model.parse_version)
+        return authenticated_session
+
+    def _send(self, session: ApiSession, call: ApiCall) -> HttpResponse:
+        """Send a request and return the response, translating session errors into Nailgun errors."""
+        try:
+            response = session.call(dataclasses.replace(call, accept=call.accept | {403}))
+        except _LoginError as error:
+            raise error.cause from None
+        except ConfigDBError as error:
+            raise self._translate_error(error) from None
+        if response.status != 403:
+            return response
+        detail = json_bodies.extract_error_message(response)
+        raise AccessError(
+            f"Nailgun denied access: {session.describe_call(call)} returned 403" + (f": {detail}" if detail else ""),
+            hint="give the user the admin role in their project; since Fuel 10, other users have read-only access",
+        )
+
+    def _translate_error(self, error: ConfigDBError) -> ConfigDBSyncError:
+        if isinstance(error, AccessError):
+            return AccessError(
+                f"Nailgun denied access: {error.message}",
+                hint="Nailgun rejected the token from Keystone; check that OS_AUTH_URL is this master's Keystone",
+                request_id=error.request_id,
+            )
+        if isinstance(error, TLSError):
+            return NailgunUnavailableError(error.message, hint=error.hint)
+        if isinstance(error, UnavailableError):
+            return NailgunUnavailableError(error.message, hint=_ADDRESS_HINT, request_id=error.request_id)
+        return NailgunResponseError(error.message, hint=f"check that {self._url} is Nailgun's URL")
+
+
+class _LoginError(Exception):
+    """Wraps a Keystone error so that it is not translated into a Nailgun error."""
+
+    def __init__(self, cause: ConfigDBError) -> None:
+        self.cause = cause
+
+
+@dataclasses.dataclass(frozen=True)
+class _ErrorWrappingTokenSource:
+    """A token source that raises ``_LoginError``, to distinguish login failures from request failures."""
+
+    source: TokenSource
+
+    def get_token(self) -> str:
+        return self._wrap_errors(self.source.get_token)
+
+    def renew(self, rejected_token: str) -> str | None:
+        return self._wrap_errors(lambda: self.source.renew(rejected_token))
+
+    def _wrap_errors(self, operation: Callable[[], T]) -> T:
+        try:
+            return operation()
+        except ConfigDBError as error:
+            raise _LoginError(error) from None

@@ -1,0 +1,95 @@
+"""Creates a Nailgun client from a URL, a CA file and the login environment variables (U3, U12)."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from pathlib import Path
+from urllib.parse import urlsplit
+
+from configdb_sync.errors import SettingsError
+from configdb_sync.fuel.nailgun.client import NAILGUN, NailgunClient
+from configdb_sync.infrastructure.http.connections import HttpTransport
+from configdb_sync.infrastructure.http.session import RetryPolicy, Timing
+from configdb_sync.infrastructure.http.tokens import TokenSource
+from configdb_sync.infrastructure.http.transport import TransferLimits, Transport
+from configdb_sync.infrastructure.http.trust import Trust, is_server_certificate
+from configdb_sync.infrastructure.http.urls import get_host
+from configdb_sync.infrastructure.keystone.clouds import get_master_defaults
+
+MASTER_CERTIFICATE = Path("/var/lib/fuel/keys/master/nginx/nginx.crt")
+"""The path of the web server's self-signed certificate on a Fuel master."""
+
+DEFAULT_LIMITS = TransferLimits(connect=5.0, read=120.0, total=240.0)
+"""Nailgun computes deployment data on demand, which can delay the first byte by a minute."""
+
+
+def get_keystone_trust(nailgun_trust: Trust, environ: Mapping[str, str], nailgun_url: str) -> Trust:
+    """Return how to verify Keystone's certificate: like Nailgun's if they share a host, else with the system CAs."""
+    return nailgun_trust if get_host(environ.get("OS_AUTH_URL", "")) == get_host(nailgun_url) else Trust()
+
+
+def is_master_web_server(url: str, master_hosts: Collection[str], nailgun_url: str | None) -> bool:
+    """Return whether ``url`` is served by the master's nginx, which uses the master's self-signed certificate."""
+    try:
+        # Port 8000 redirects to 8443 when the master forces HTTPS.
+        ports = {8000, 8443, *([urlsplit(nailgun_url).port] if nailgun_url else [])}
+        return get_host(url) in master_hosts and urlsplit(url).port in ports
+    except ValueError:
+        return False
+
+
+def get_nailgun_trust(ca_file: Path | None, master_certificate: Path = MASTER_CERTIFICATE) -> Trust:
+    """Return how to verify Nailgun's certificate: with ``ca_file``, the master's certificate, or the system CAs."""
+    if ca_file is not None:
+        # Fuel writes the master's IP addresses into its certificate as DNS names, which no name check accepts.
+        return Trust(ca_file, ignore_hostname=is_server_certificate(ca_file))
+    return Trust(master_certificate, ignore_hostname=True) if master_certificate.is_file() else Trust()
+
+
+def connect(
+    url: str,
+    *,
+    environ: Mapping[str, str],
+    ca_file: Path | None = None,
+    master_certificate: Path = MASTER_CERTIFICATE,
+    limits: TransferLimits = DEFAULT_LIMITS,
+    policy: RetryPolicy | None = None,
+    timing: Timing | None = None,
+) -> NailgunClient:
+    """Return a client for the Nailgun at ``url``. It connects on first use.
+
+    ``ca_file`` holds the CAs to trust. Without it, ``master_certificate`` is pinned if that file exists. The host name
+    is then not checked, because a master has several names and its certificate lists only one. Credentials come from
+    the ``OS_*`` variables in ``environ`` or from ``clouds.yaml``. Without an auth URL, the Keystone behind Nailgun's
+    web server is used. Raises ``SettingsError``.
+    """
+    if ca_file is not None and not ca_file.is_file():
+        raise SettingsError(f"the CA file {ca_file} does not exist", hint="check --nailgun-ca")
+    trust = get_nailgun_trust(ca_file, master_certificate)
+
+    def create_transport(base_url: str) -> Transport:
+        trusted_file = trust.file if base_url.startswith("https:") else None
+        return HttpTransport(
+            base_url,
+            limits=limits,
+            ca_file=trusted_file,
+            ignore_hostname=trust.ignore_hostname,
+            ca_option=NAILGUN.ca_option,
+        )
+
+    def create_token_source(base_url: str) -> TokenSource | None:
+        login_environ = environ
+        if not login_environ.get("OS_AUTH_URL") and not login_environ.get("OS_CLOUD"):
+            if not login_environ.get("OS_USERNAME") and not login_environ.get("OS_USER_ID"):
+                return None
+            login_environ = {**environ, "OS_AUTH_URL": f"{base_url}/keystone"}
+        login_environ = {**login_environ, **get_master_defaults(login_environ, {get_host(base_url)})}
+        # Imported late, because loading keystoneauth takes longer than a small run.
+        from configdb_sync.infrastructure.keystone.login import read_login
+
+        keystone_trust = get_keystone_trust(trust, login_environ, base_url)
+        return read_login(
+            login_environ, default_ca=keystone_trust.file, ignore_hostname=keystone_trust.ignore_hostname, limits=limits
+        )
+
+    return NailgunClient(url, create_transport, create_token_source, policy, timing)

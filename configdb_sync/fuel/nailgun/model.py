@@ -1,0 +1,459 @@
+"""Nailgun's resources, and the parsers for their JSON.
+
+Responses are untrusted. The parsers raise ``ValueError`` with a message that names the field but never its value.
+Unknown fields are ignored, because they vary between Fuel releases.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Annotated, TypeVar
+
+import msgspec
+
+from configdb_sync.basics.common.jsonvalues import Json, hash_value
+from configdb_sync.basics.common.redaction import describe_validation_error
+
+MASTER_UID = "master"
+"""The uid of the Fuel Master. Nailgun has deployment data for it, but it is not a node of any environment."""
+
+COMMON_UID = "common"
+"""The uid under which split deployment data lists the values shared by all nodes."""
+
+_SECRET_TYPES = ("password", "file")
+"""The types of the Fuel UI's secret fields. Files are keys and licenses. ``hidden`` fields are mostly constants."""
+
+_UNLISTED_KEYS = ("network_metadata", "nodes")
+"""The common deployment data that can be edited without a trace in ``changes``: nodes' names, tags and attributes."""
+
+_T = TypeVar("_T")
+Id = Annotated[int, msgspec.Meta(gt=0, lt=10**18)]
+Name = Annotated[str, msgspec.Meta(min_length=1, max_length=255)]
+UID_PATTERN = re.compile(r"[1-9][0-9]{0,17}")
+_PathSegment = Annotated[str, msgspec.Meta(pattern=r"\A\w[\w.+-]{0,254}\Z")]
+_RELEASES_AFTER_9_0 = re.compile(r"(9\.[12]|1[01]\.\d+)(\.\d+)?")
+
+
+class NailgunVersion(msgspec.Struct, frozen=True):
+    """The Fuel release, such as ``9.0``, and whether the API requires a token."""
+
+    release: Name
+    auth_required: bool = True
+
+    def __post_init__(self) -> None:
+        check_printable(release=self.release)
+
+    @property
+    def supports_run_options(self) -> bool:
+        """Whether the release is known to force a whole graph on some nodes, and to honor ``noop_run``.
+
+        Fuel 9.0 forces only named tasks, and 9.0.1 (which says ``9.0``) really runs the tasks of a noop run.
+        """
+        return _RELEASES_AFTER_9_0.fullmatch(self.release) is not None
+
+    @property
+    def clears_changes(self) -> bool:
+        """Whether a deployment empties an environment's ``changes``. The graph sequences of Fuel 10 and 11 never do."""
+        return self.release.startswith("9.")
+
+
+@dataclass(frozen=True)
+class UndeployedChange:
+    """Something that was saved in Fuel but not deployed.
+
+    ``name`` says what: Nailgun's own ``attributes``, ``networks``, ``disks`` or ``interfaces``, or ``addition``,
+    ``deletion``, ``roles`` or ``deployment data (KEYS)``. ``node`` is None if it concerns the whole environment.
+    """
+
+    name: str
+    node: str | None = None
+
+
+@dataclass(frozen=True)
+class Cluster:
+    """An environment. ``is_customized`` means that an operator uploaded deployment data to replace the defaults."""
+
+    id: int
+    name: str
+    status: str
+    is_customized: bool = False
+    release_id: int | None = None
+    changes: tuple[UndeployedChange, ...] = ()
+
+
+@dataclass(frozen=True)
+class NailgunNode:
+    """A node of an environment."""
+
+    id: int
+    fqdn: str | None
+    status: str
+    online: bool
+    pending_deletion: bool
+    roles: tuple[str, ...]
+    name: str | None = None
+    pending_addition: bool = False
+    pending_roles: tuple[str, ...] = ()
+
+    @property
+    def uid(self) -> str:
+        """The ID as a string, which is both the node's ``uid`` fact and its node ID."""
+        return str(self.id)
+
+
+@dataclass(frozen=True)
+class DeploymentData:
+    """Deployment data, split into ``common`` values (empty in Fuel 9.0) and each node's values by node ID."""
+
+    common: Mapping[str, Json] = field(default_factory=dict, repr=False)
+    nodes: Mapping[str, Mapping[str, Json]] = field(default_factory=dict, repr=False)
+
+    def apply_custom_data(self, custom: DeploymentData) -> DeploymentData:
+        """Apply uploaded data as Nailgun does: common values are merged, and a node's values are replaced."""
+        nodes = {node_id: custom.nodes.get(node_id, values) for node_id, values in self.nodes.items()}
+        return DeploymentData(_deep_merge(self.common, custom.common), nodes)
+
+    def merge_per_node(self) -> dict[str, Mapping[str, Json]]:
+        """Return each node's complete data by node ID. Common values are shared between the nodes, not copied."""
+        return {node_id: _deep_merge(self.common, values) for node_id, values in self.nodes.items()}
+
+
+def _deep_merge(base: Mapping[str, Json], overrides: Mapping[str, Json]) -> dict[str, Json]:
+    """Return ``base`` updated with ``overrides``, merging nested dicts recursively."""
+    merged = dict(base)
+    for key, value in overrides.items():
+        existing = merged.get(key)
+        merged[key] = _deep_merge(existing, value) if isinstance(existing, dict) and isinstance(value, dict) else value
+    return merged
+
+
+@dataclass(frozen=True)
+class PluginSettings:
+    """A plugin's settings from the Fuel UI.
+
+    ``values`` maps attribute names to values and may include a password. ``metadata`` holds the plugin's constants
+    along with Nailgun's bookkeeping.
+    """
+
+    enabled: bool
+    values: Mapping[str, Json] = field(repr=False)
+    metadata: Mapping[str, Json] = field(repr=False)
+
+
+@dataclass(frozen=True)
+class PluginLink:
+    """A link on an environment's dashboard in the Fuel UI. ``id`` is None until the link has been created."""
+
+    title: str
+    url: str
+    description: str = ""
+    id: int | None = None
+
+
+# The response schemas. Fields typed as Json are not essential, so an unexpected type there does not fail the request.
+
+
+class _ChangeBody(msgspec.Struct):
+    name: Name
+    node_id: Id | None = None
+
+    def __post_init__(self) -> None:
+        check_printable(name=self.name)
+
+
+class _ReleaseBody(msgspec.Struct):
+    version: _PathSegment
+
+
+class _NetworksBody(msgspec.Struct):
+    networks: list[dict[str, Json]]
+    networking_parameters: dict[str, Json]
+
+
+class _DeploymentInfoBody(msgspec.Struct):
+    common: dict[str, Json] = {}
+
+
+class _ClusterBody(msgspec.Struct):
+    id: Id
+    name: Name
+    status: Name
+    is_customized: Json = False
+    release_id: Id | None = None
+    changes: tuple[_ChangeBody, ...] = ()
+
+    def __post_init__(self) -> None:
+        check_printable(name=self.name, status=self.status)
+
+
+class _NodeBody(msgspec.Struct):
+    id: Id
+    cluster: int | float
+    status: Name
+    online: bool
+    pending_deletion: bool
+    roles: tuple[str, ...] = ()
+    fqdn: Json = None
+    name: Json = None
+    pending_addition: bool = False
+    pending_roles: tuple[str, ...] = ()
+
+    def __post_init__(self) -> None:
+        # Any empty value means that the node has no FQDN yet.
+        self.fqdn = msgspec.convert(self.fqdn or None, Name | None)
+        check_printable(status=self.status, fqdn=self.fqdn or "")
+
+
+class _NodeAssignment(msgspec.Struct):
+    id: Id
+    cluster: int | float | None
+
+
+class _RoleMetadata(msgspec.Struct):
+    tags: tuple[str, ...] | None = None
+
+
+class _RoleBody(msgspec.Struct):
+    name: str
+    meta: _RoleMetadata
+
+
+class _LinkBody(msgspec.Struct):
+    id: Id
+    title: Json = None
+    url: Json = None
+    description: Json = None
+
+
+class _NotificationBody(msgspec.Struct):
+    id: Id
+
+
+class _AttributesBody(msgspec.Struct):
+    editable: dict[str, Json]
+
+
+class _InterfaceBody(msgspec.Struct):
+    attributes: Json = None
+
+
+class _PluginMetadata(msgspec.Struct):
+    enabled: Json = False
+    chosen_id: Json = None
+    versions: list[dict[str, Json]] = []
+
+
+class _PluginSection(msgspec.Struct):
+    metadata: _PluginMetadata
+
+
+class _PluginVersion(msgspec.Struct):
+    metadata: dict[str, Json]
+
+
+class _NodeDeploymentBody(msgspec.Struct):
+    uid: int | str
+
+
+def parse_version(body: Json) -> NailgunVersion:
+    """Parse the response to ``GET /api/version``."""
+    return convert_body(body, NailgunVersion, "the version")
+
+
+def parse_cluster(body: Json) -> Cluster:
+    """Parse the response to ``GET /api/clusters/ID``."""
+    cluster = convert_body(body, _ClusterBody, "the environment")
+    changes = tuple(
+        UndeployedChange(change.name, None if change.node_id is None else str(change.node_id))
+        for change in cluster.changes
+    )
+    return Cluster(cluster.id, cluster.name, cluster.status, cluster.is_customized is True, cluster.release_id, changes)
+
+
+def parse_release_version(body: Json) -> str:
+    """Return the version from the response to ``GET /api/releases/ID``."""
+    return convert_body(body, _ReleaseBody, "the release").version
+
+
+def parse_network_settings(body: Json) -> str:
+    """Return an environment's network settings in a form that is equal if the settings are."""
+    settings = convert_body(body, _NetworksBody, "the network configuration")
+    networks = sorted(json.dumps(network, sort_keys=True) for network in settings.networks)
+    return json.dumps([networks, settings.networking_parameters], sort_keys=True)
+
+
+def digest_attribute_values(body: Json) -> str:
+    """Return a digest of the values in an environment's attributes. Installing a plugin does not change it."""
+    values = {}
+    for name, section in convert_body(body, _AttributesBody, "the attribute list").editable.items():
+        attributes = convert_body(section, dict[str, Json], "a section of the attributes")
+        metadata = convert_body(attributes.get("metadata", {}), dict[str, Json], "a section's metadata")
+        if metadata.get("enabled") is not False:
+            if "versions" in metadata:
+                attributes = _find_chosen_attributes(convert_body(metadata, _PluginMetadata, "a plugin's metadata"))
+            values[name] = [metadata.get("chosen_id"), _get_values(attributes)]
+    return hash_value(values)
+
+
+def parse_common_data(body: Json) -> dict[str, str]:
+    """Return the result of ``digest_unlisted_keys`` for the deployment data that a transaction used."""
+    return digest_unlisted_keys(convert_body(body or {}, _DeploymentInfoBody, "the deployment data").common)
+
+
+def digest_unlisted_keys(common: Mapping[str, Json]) -> dict[str, str]:
+    """Return a digest of each part of the common deployment data whose changes Fuel does not list."""
+    return {key: hash_value(common[key]) for key in _UNLISTED_KEYS if key in common}
+
+
+def parse_nodes(body: Json, env: int) -> tuple[NailgunNode, ...]:
+    """Parse a node list and sort it by ID. Every node must belong to the environment ``env``."""
+    nodes_by_id: dict[int, NailgunNode] = {}
+    for node in convert_body(body, list[_NodeBody], "the node list"):
+        if node.cluster != env:
+            raise ValueError(f"the node list includes a node that is not in environment {env}")
+        if node.id in nodes_by_id:
+            raise ValueError(f"the node list includes node {node.id} twice")
+        nodes_by_id[node.id] = NailgunNode(
+            id=node.id,
+            fqdn=node.fqdn,
+            status=node.status,
+            online=node.online,
+            pending_deletion=node.pending_deletion,
+            roles=node.roles,
+            name=node.name if isinstance(node.name, str) else None,
+            pending_addition=node.pending_addition,
+            pending_roles=node.pending_roles,
+        )
+    return tuple(nodes_by_id[node_id] for node_id in sorted(nodes_by_id))
+
+
+def parse_role_tags(body: Json) -> dict[str, tuple[str, ...]]:
+    """Return the tags of each role that has any, from the response to ``GET /api/clusters/ID/roles``."""
+    return {role.name: role.meta.tags for role in convert_body(body, list[_RoleBody], "the roles") if role.meta.tags}
+
+
+def parse_node_ids(body: Json, env: int) -> set[str]:
+    """Return the IDs of an environment's nodes from the list of all nodes."""
+    return {str(node.id) for node in convert_body(body, list[_NodeAssignment], "the node list") if node.cluster == env}
+
+
+def parse_plugin_settings(body: Json, plugin: str) -> PluginSettings | None:
+    """Return the settings of a plugin's chosen version from an environment's attributes, or None if it has none."""
+    sections = convert_body(body, _AttributesBody, "the attribute list").editable
+    if plugin not in sections:
+        return None
+    metadata = convert_body(sections[plugin], _PluginSection, "the plugin's section").metadata
+    attributes = _find_chosen_attributes(metadata)
+    return PluginSettings(metadata.enabled is True, _get_values(attributes), attributes.get("metadata", {}))
+
+
+def _get_values(attributes: Mapping[str, Json]) -> dict[str, Json]:
+    return {
+        name: attribute["value"]
+        for name, attribute in attributes.items()
+        if name != "metadata" and isinstance(attribute, dict) and "value" in attribute
+    }
+
+
+def parse_cluster_secret_fields(body: Json) -> frozenset[tuple[str, ...]]:
+    """Return the keys that the secret fields of an environment's attributes have in its deployment data."""
+    fields = parse_node_secret_fields(convert_body(body, _AttributesBody, "the attribute list").editable)
+    # Nailgun moves the fields of this section to the top level.
+    return frozenset(path[1:] if path[0] == "common" else path for path in fields)
+
+
+def parse_node_secret_fields(body: Json) -> frozenset[tuple[str, ...]]:
+    """Return the section and name of each secret field in a node's attributes, in all versions of a plugin."""
+    return frozenset(
+        (section_name, name)
+        for section_name, section in convert_body(body, dict[str, Json], "the attribute list").items()
+        for attributes in _list_attribute_sets(section)
+        for name, attribute in attributes.items()
+        if isinstance(attribute, dict) and attribute.get("type") in _SECRET_TYPES
+    )
+
+
+def parse_interface_secret_fields(body: Json) -> frozenset[tuple[str, ...]]:
+    """Return the keys that the secret fields in a node's list of interfaces have in its ``network_scheme``."""
+    interfaces = convert_body(body, list[_InterfaceBody], "the interface list")
+    return frozenset(path for interface in interfaces for path in parse_bond_secret_fields(interface.attributes))
+
+
+def parse_bond_secret_fields(body: Json) -> frozenset[tuple[str, ...]]:
+    """Return the keys that the secret fields in the attributes of a bond or a NIC have in ``network_scheme``."""
+    # Nailgun puts the fields of all plugins in one mapping. The body is null if the node is in no environment.
+    return frozenset(("vendor_specific", name) for _, name in parse_node_secret_fields(body or {}))
+
+
+def _list_attribute_sets(section: Json) -> list[dict[str, Json]]:
+    """Return a section and, for a plugin, its versions. A malformed section must not hide the fields of the others."""
+    try:
+        return [section, *msgspec.convert(section, _PluginSection).metadata.versions]
+    except msgspec.ValidationError:
+        return [section] if isinstance(section, dict) else []
+
+
+def _find_chosen_attributes(plugin: _PluginMetadata) -> dict[str, Json]:
+    """Return the attributes of the chosen version, or else of the only version, or else an empty dict."""
+    versions = convert_body(plugin.versions, list[_PluginVersion], "the plugin's version list")
+    for version, attributes in zip(versions, plugin.versions, strict=True):
+        if version.metadata.get("plugin_id") == plugin.chosen_id:
+            return attributes
+    return plugin.versions[0] if len(plugin.versions) == 1 else {}
+
+
+def parse_links(body: Json) -> tuple[PluginLink, ...]:
+    """Parse an environment's dashboard links. Their texts come from other plugins and are not sanitized."""
+    return tuple(
+        PluginLink(_str_or_empty(link.title), _str_or_empty(link.url), _str_or_empty(link.description), link.id)
+        for link in convert_body(body, list[_LinkBody], "the link list")
+    )
+
+
+def parse_notification_id(body: Json) -> int:
+    """Return the ID of a newly created notification."""
+    return convert_body(body, _NotificationBody, "the notification").id
+
+
+def parse_deployment_data(body: Json) -> DeploymentData:
+    """Parse deployment data, omitting the master's. Each node must appear once, with its roles merged."""
+    common_values: dict[str, Json] = {}
+    values_by_node: dict[str, Mapping[str, Json]] = {}
+    for parsed_node, values in zip(
+        convert_body(body, list[_NodeDeploymentBody], "the deployment data"), body, strict=True
+    ):
+        uid = str(parsed_node.uid)
+        if uid in values_by_node or (uid == COMMON_UID and common_values):
+            raise ValueError(f"the deployment data includes uid {uid} twice")
+        if uid == COMMON_UID:
+            common_values = {key: value for key, value in values.items() if key != "uid"}
+        elif UID_PATTERN.fullmatch(uid):
+            values_by_node[uid] = values
+        elif uid != MASTER_UID:
+            raise ValueError("the deployment data includes a uid that is not a node ID")
+    return DeploymentData(common_values, values_by_node)
+
+
+def convert_body(body: Json, schema: type[_T], body_name: str) -> _T:
+    """Convert ``body`` to ``schema``. Raises ``ValueError`` with a message that starts with ``body_name``."""
+    # msgspec's messages name only types and fields. That would change if a schema used an Enum or a Literal.
+    try:
+        return msgspec.convert(body, schema)
+    except msgspec.ValidationError as error:
+        raise ValueError(f"{body_name} is invalid: {describe_validation_error(error)}") from None
+    except UnicodeEncodeError:
+        raise ValueError(f"{body_name} contains invalid Unicode") from None
+
+
+def check_printable(**fields: str) -> None:
+    """Raise ``ValueError`` if a field could not be shown safely in a terminal."""
+    for name, text in fields.items():
+        if not text.isprintable():
+            raise ValueError(f"the field '{name}' contains unprintable characters")
+
+
+def _str_or_empty(value: Json) -> str:
+    return value if isinstance(value, str) else ""

@@ -1,0 +1,144 @@
+"""An environment's nodes as listed by Nailgun, and which of them can be synced now."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import cached_property
+from typing import NamedTuple
+
+from configdb_sync.errors import NodeError
+from configdb_sync.fuel.nailgun.model import MASTER_UID, NailgunNode
+
+DEPLOYING = "deploying"
+"""The status of a node in the running deployment, from the end of its first task to the end of its last."""
+
+READY = "ready"
+"""The status of a deployed node outside a running deployment."""
+
+FAILED_STATUSES = frozenset({"error", "stopped"})
+"""The statuses of a node whose last deployment did not finish."""
+
+UNDEPLOYED_STATUSES = frozenset({"discover", "provisioning", "provisioned"})
+"""The statuses of a node on which no task has run since it was added or reset."""
+
+_SKIP_REASONS = {
+    "discover": "the node has no operating system yet",
+    "provisioning": "the node's operating system is being installed",
+}
+
+
+def get_skip_reason(node: NailgunNode) -> str | None:
+    """Return why a node cannot be synced now, or None if it can."""
+    if node.pending_deletion:
+        return "the node is pending deletion"
+    if node.status == "removing":
+        return "the node is being deleted"
+    if node.status in _SKIP_REASONS:
+        return _SKIP_REASONS[node.status]
+    return None if node.online else "the node is offline"
+
+
+class RoleCheck(NamedTuple):
+    """A node's ``roles`` according to Nailgun, and the names that its files have in excess or lack."""
+
+    roles: tuple[str, ...]
+    unassigned: tuple[str, ...]
+    omitted: tuple[str, ...]
+
+
+@dataclass(frozen=True)
+class Roster:
+    """The nodes of one environment, as listed by the Nailgun at ``url``.
+
+    Since Fuel 9.2, a node's files list the tags of its roles instead of the roles. A role that is not in
+    ``tags_by_role`` is its own only tag.
+    """
+
+    url: str
+    environment: int
+    nodes: Sequence[NailgunNode]
+    tags_by_role: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    environment_name: str | None = None
+
+    @cached_property
+    def by_id(self) -> Mapping[str, NailgunNode]:
+        """The nodes by node ID."""
+        return {node.uid: node for node in self.nodes}
+
+    @cached_property
+    def _by_fqdn(self) -> Mapping[str, tuple[NailgunNode, ...]]:
+        nodes_by_fqdn: dict[str, tuple[NailgunNode, ...]] = {}
+        for node in self.nodes:
+            if node.fqdn is not None:
+                fqdn = node.fqdn.lower()
+                nodes_by_fqdn[fqdn] = (*nodes_by_fqdn.get(fqdn, ()), node)
+        return nodes_by_fqdn
+
+    @property
+    def statuses(self) -> Mapping[str, str]:
+        """Each node's status by node ID (U14)."""
+        return {node.uid: node.status for node in self.nodes}
+
+    @property
+    def has_running_deployment(self) -> bool:
+        """Whether any node is being deployed. One that went offline in a deployment may keep that status for long."""
+        return any(node.online and node.status == DEPLOYING for node in self.nodes)
+
+    def is_deploying(self, uid: str) -> bool:
+        """Return whether a deployment is running tasks on a node."""
+        return uid in self.by_id and self.by_id[uid].status == DEPLOYING
+
+    def find_ids_by_fqdn(self, fqdn: str) -> tuple[str, ...]:
+        """Return the IDs of the nodes with this FQDN. There is at most one, unless Nailgun's data is inconsistent."""
+        return tuple(node.uid for node in self._by_fqdn.get(fqdn.lower(), ()))
+
+    def check_node_identity(self, uid: str, fqdn: str | None) -> None:
+        """Raise ``NodeError`` unless Nailgun has exactly one node with this FQDN, and its ID is ``uid`` (U4)."""
+        environment_label = f"environment {self.environment} of Nailgun {self.url}"
+        if uid == MASTER_UID:
+            raise NodeError("this is the Fuel Master, not a node", hint="exclude the master from the sync")
+        if fqdn is None:
+            raise NodeError("the node has no fqdn fact, so it cannot be found in Nailgun", hint="deploy the node")
+        node_ids = self.find_ids_by_fqdn(fqdn)
+        if not node_ids:
+            raise NodeError(
+                f"{environment_label} has no node {fqdn}",
+                hint="run `fuel node` to see whether the node belongs to another environment",
+            )
+        if node_ids != (uid,):
+            raise NodeError(
+                f"{environment_label} lists {fqdn} as {' and '.join(node_ids)}, but the node's uid fact is {uid}",
+                hint="the node was not changed; check whether these files belong to a node that was replaced",
+            )
+
+    def check_roles(self, uid: str, claimed_roles: Sequence[str], denied_roles: Collection[str] = ()) -> RoleCheck:
+        """Compare the roles in a node's files with those that Nailgun has assigned to it (U4).
+
+        Nailgun's node list does not say which node is the primary one of a role, so the files decide that, except
+        for ``denied_roles``. A role that is assigned but not yet deployed counts once the files have it.
+        """
+        node = self.by_id[uid]
+        tags = self._list_tags(node.roles)
+        allowed_names = {*tags, *node.roles, *self._list_tags(node.pending_roles), *node.pending_roles}
+        confirmed = [
+            role
+            for role in claimed_roles
+            if {role, role.removeprefix("primary-")} & allowed_names and role not in denied_roles
+        ]
+        confirmed_names = {*confirmed, *(role.removeprefix("primary-") for role in confirmed)}
+        return RoleCheck(
+            roles=(*confirmed, *(name for name in dict.fromkeys((*node.roles, *tags)) if name not in confirmed_names)),
+            unassigned=tuple(role for role in claimed_roles if role not in confirmed),
+            omitted=tuple(role for role in node.roles if confirmed_names.isdisjoint({role, *self._list_tags([role])})),
+        )
+
+    def describe_node(self, uid: str) -> str:
+        """Return a text that changes when Nailgun renames a node, or changes its roles or their tags."""
+        node = self.by_id.get(uid)
+        if node is None:
+            return ""
+        return repr((node.name, node.roles, node.pending_roles, self._list_tags([*node.roles, *node.pending_roles])))
+
+    def _list_tags(self, roles: Sequence[str]) -> list[str]:
+        return [tag for role in roles for tag in self.tags_by_role.get(role, (role,))]

@@ -1,0 +1,289 @@
+"""Nailgun's deployment tasks, transactions and their history, and the parsers for their JSON (U34).
+
+As in ``model``, responses are untrusted, and the parsers raise ``ValueError`` without quoting a value.
+"""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+from enum import StrEnum
+
+import msgspec
+
+from configdb_sync.basics.common.jsonvalues import Json
+from configdb_sync.fuel.nailgun.model import MASTER_UID, UID_PATTERN, Id, Name, check_printable, convert_body
+
+PARENT_NAME = "deploy"
+_DRY_RUN_NAME = "dry_run_deployment"
+FINAL_STATUSES = frozenset({"ready", "error"})
+"""The statuses of a transaction that has ended."""
+_MAX_MESSAGE_LENGTH = 1000
+
+
+class TaskStatus(StrEnum):
+    """The state of a task on a node. ``missing`` means that the transaction's history has no such row."""
+
+    PENDING = "pending"
+    RUNNING = "running"
+    READY = "ready"
+    ERROR = "error"
+    SKIPPED = "skipped"
+    MISSING = "missing"
+
+
+@dataclass(frozen=True)
+class TaskDefinition:
+    """A task of an environment's deployment graph, from the release or from an enabled plugin.
+
+    ``roles``, ``groups`` and ``tags`` select nodes by name or ``/pattern/``, and are None if the task lacks the field.
+    ``tasks`` lists the members of a task of type ``group``. ``condition`` is the YAQL expression, if there is one.
+    ``requires`` and ``required_for`` name the tasks that run before and after it on the same node.
+    """
+
+    id: str
+    type: str
+    roles: tuple[str, ...] | None = None
+    groups: tuple[str, ...] | None = None
+    tags: tuple[str, ...] | None = None
+    tasks: tuple[str, ...] = ()
+    condition: str | None = None
+    parameters: Mapping[str, Json] = field(default_factory=dict, repr=False)
+    requires: tuple[str, ...] = ()
+    required_for: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True)
+class Transaction:
+    """A job of Nailgun, such as a deployment. Later transactions have higher IDs.
+
+    Attributes:
+        status: ``pending``, ``running``, ``ready`` or ``error``. ``ready`` does not prove that any task ran.
+        is_dry_run: This is a dry run or a noop run. Its tasks become ``ready`` without having changed anything.
+        progress: In percent.
+        message: One printable line. It may quote deployment data, so mask it before showing it.
+    """
+
+    id: int
+    env: int | None
+    name: str
+    status: str
+    is_dry_run: bool = False
+    message: str = field(default="", repr=False)
+    progress: int = 0
+
+    @property
+    def is_running(self) -> bool:
+        """Whether the transaction is pending or running."""
+        return self.status not in FINAL_STATUSES
+
+    @property
+    def has_succeeded(self) -> bool:
+        """Whether it has ended without an error."""
+        return self.status == "ready"
+
+    @property
+    def has_history(self) -> bool:
+        """Whether the transaction runs tasks itself, unlike a parent, a network check or a provisioning."""
+        return self.name in {"deployment", _DRY_RUN_NAME}
+
+    @property
+    def is_real_deployment(self) -> bool:
+        """Whether it runs tasks itself, and they can change nodes."""
+        return self.has_history and not self.is_dry_run
+
+
+@dataclass(frozen=True)
+class PuppetMessage:
+    """A line of Puppet's report. Both fields may contain secrets and control characters."""
+
+    source: str = field(repr=False)
+    message: str = field(repr=False)
+
+
+@dataclass(frozen=True)
+class TaskSummary:
+    """Puppet's report on one task: the numbers of resources that differ and that failed, and its messages."""
+
+    out_of_sync: int = 0
+    failed: int = 0
+    messages: tuple[PuppetMessage, ...] = ()
+
+
+@dataclass(frozen=True)
+class TaskRun:
+    """One task on one node in a transaction's history.
+
+    Attributes:
+        node: A node ID, or ``master``.
+        status: ``pending``, ``running``, ``ready``, ``error`` or ``skipped``. After a failure, the tasks that were not
+            reached stay ``pending``.
+        summary: None unless it was requested and the node sent one. Fuel 9.0 has none.
+    """
+
+    node: str
+    task: str
+    status: str
+    summary: TaskSummary | None = None
+
+
+def find_child(parent: Transaction, transactions: Iterable[Transaction]) -> Transaction | None:
+    """Return the child that runs a parent's tasks, given all transactions of its environment, oldest first.
+
+    Only ``/api/tasks`` names a parent, and it hides a transaction once the next one starts. But Nailgun creates both
+    while it holds the environment's lock, so the child is the next deployment.
+    """
+    later_transactions = (other for other in transactions if other.id > parent.id)
+    candidates = itertools.takewhile(lambda other: other.name != PARENT_NAME, later_transactions)
+    return next((candidate for candidate in candidates if candidate.has_history), None)
+
+
+def was_stopped(transaction_id: int, transactions: Iterable[Transaction]) -> bool:
+    """Return whether someone has stopped a deployment, given all transactions of its environment, oldest first.
+
+    Nailgun ends a stopped deployment as ``ready``. The only trace is a separate transaction that follows it, so
+    ``transaction_id`` must be that of the child, if there is one.
+    """
+    later = (other for other in transactions if other.id > transaction_id)
+    before_next = itertools.takewhile(lambda other: other.name != PARENT_NAME and not other.has_history, later)
+    return any(other.name == "stop_deployment" for other in before_next)
+
+
+_Selector = str | tuple[str, ...] | None
+
+
+class _TaskBody(msgspec.Struct):
+    id: Name
+    type: Name
+    # Task files say "role"; Nailgun returns both.
+    role: _Selector = None
+    roles: _Selector = None
+    groups: _Selector = None
+    tags: _Selector = None
+    tasks: _Selector = None
+    requires: Json = None
+    required_for: Json = None
+    condition: Json = None
+    parameters: dict[str, Json] | None = None
+
+    def __post_init__(self) -> None:
+        check_printable(id=self.id, type=self.type)
+
+
+class _TransactionBody(msgspec.Struct):
+    id: Id
+    cluster: int | None
+    name: Name
+    status: Name
+    dry_run: bool | None = None
+    message: str | None = None
+    progress: int | None = None
+
+    def __post_init__(self) -> None:
+        check_printable(name=self.name, status=self.status)
+
+
+class _RunBody(msgspec.Struct):
+    task_name: Name
+    node_id: str | None
+    status: Name
+    summary: Json = None
+
+    def __post_init__(self) -> None:
+        check_printable(task_name=self.task_name, status=self.status)
+
+
+class _ResourceCounts(msgspec.Struct):
+    out_of_sync: int = 0
+    failed: int = 0
+
+
+class _ReportLine(msgspec.Struct):
+    source: str = ""
+    message: str = ""
+
+
+class _SummaryBody(msgspec.Struct):
+    resources: _ResourceCounts
+    raw_report: list[_ReportLine] | None = None
+
+
+def parse_deployment_tasks(body: Json) -> tuple[TaskDefinition, ...]:
+    """Parse the response to ``GET /api/clusters/ID/deployment_tasks``, or the content of a task file."""
+    return tuple(
+        TaskDefinition(
+            id=task.id,
+            type=task.type,
+            roles=_to_names(task.role if task.roles is None else task.roles),
+            groups=_to_names(task.groups),
+            tags=_to_names(task.tags),
+            tasks=_to_names(task.tasks) or (),
+            condition=_get_expression(task.condition),
+            parameters=task.parameters or {},
+            requires=_list_task_ids(task.requires),
+            required_for=_list_task_ids(task.required_for),
+        )
+        for task in convert_body(body, list[_TaskBody], "the task list")
+    )
+
+
+def _to_names(selector: _Selector) -> tuple[str, ...] | None:
+    return (selector,) if isinstance(selector, str) else selector
+
+
+def _list_task_ids(relation: Json) -> tuple[str, ...]:
+    """Return nothing for a relation that is a YAQL expression."""
+    return tuple(name for name in relation if isinstance(name, str)) if isinstance(relation, list) else ()
+
+
+def _get_expression(condition: Json) -> str | None:
+    expression = condition.get("yaql_exp") if isinstance(condition, dict) else None
+    return expression if isinstance(expression, str) else None
+
+
+def parse_transaction(body: Json) -> Transaction:
+    """Parse a transaction, which older parts of the API call a task."""
+    transaction = convert_body(body, _TransactionBody, "the transaction")
+    message = " ".join((transaction.message or "").split())[:_MAX_MESSAGE_LENGTH]
+    return Transaction(
+        id=transaction.id,
+        env=transaction.cluster,
+        name=transaction.name,
+        status=transaction.status,
+        is_dry_run=bool(transaction.dry_run) or transaction.name == _DRY_RUN_NAME,
+        message="".join(character if character.isprintable() else "?" for character in message),
+        progress=min(max(transaction.progress or 0, 0), 100),
+    )
+
+
+def parse_transactions(body: Json, env: int) -> tuple[Transaction, ...]:
+    """Parse a list of transactions and sort it by ID. All of them must belong to the environment ``env``."""
+    transactions = [parse_transaction(entry) for entry in convert_body(body, list[Json], "the transaction list")]
+    if any(transaction.env != env for transaction in transactions):
+        raise ValueError(f"the transaction list includes a transaction that is not in environment {env}")
+    return tuple(sorted(transactions, key=lambda transaction: transaction.id))
+
+
+def parse_task_runs(body: Json) -> tuple[TaskRun, ...]:
+    """Parse a deployment history. Rows without a node are left out: they are padding, or synchronization points."""
+    return tuple(
+        TaskRun(
+            node=row.node_id,
+            task=row.task_name,
+            status=row.status,
+            summary=_parse_summary(row.summary),
+        )
+        for row in convert_body(body, list[_RunBody], "the deployment history")
+        if row.node_id is not None and (row.node_id == MASTER_UID or UID_PATTERN.fullmatch(row.node_id))
+    )
+
+
+def _parse_summary(body: Json) -> TaskSummary | None:
+    """Return None for anything but a Puppet report. Nailgun stores whatever the node sent."""
+    try:
+        summary = convert_body(body, _SummaryBody, "the summary")
+    except ValueError:
+        return None
+    messages = tuple(PuppetMessage(line.source, line.message) for line in summary.raw_report or ())
+    return TaskSummary(summary.resources.out_of_sync, summary.resources.failed, messages)

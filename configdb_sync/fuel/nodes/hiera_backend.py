@@ -1,0 +1,163 @@
+"""Removes the Hiera backend from nodes, using the same Ruby code as the ``configdb_hiera_off`` task (U15).
+
+The code is sent with the command, so it works with any version of the plugin on the node, or with none.
+"""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+import msgspec
+
+from configdb_sync.errors import NodeError, SettingsError
+from configdb_sync.fuel.mcollective.outcomes import Rpc
+from configdb_sync.fuel.nodes.node_files import escape_name, is_printable_name
+from configdb_sync.fuel.nodes.remote.agents import Agents
+from configdb_sync.fuel.nodes.remote.command_output import CommandOutput, describe_command_failure
+from configdb_sync.fuel.nodes.remote.commands import CommandBuilder
+
+RUBY_LIBRARY_DIR = Path("deployment_scripts/puppet/configdb/lib/configdb_hiera")
+"""The location of the Ruby code, relative to the directory that contains this package."""
+
+_RUBY_FILES = (
+    "errors",
+    "private_files",
+    "settings",
+    "yaml_files",
+    "setup/hiera_yaml",
+    "setup/installation",
+    "setup/removal",
+)
+_RUBY_ENTRY_POINT = "ConfigdbHiera::Setup::Removal.main(*ARGV)\n"
+_OUTPUT_PREFIX = b"configdb-sync 1 "
+_LOCAL_TIMEOUT_SECONDS = 60
+
+
+@dataclass(frozen=True)
+class RemovalRequest:
+    """The options of a removal. ``explicit_nodes`` means that the user selected the nodes by name."""
+
+    environment: int
+    explicit_nodes: bool
+    dry_run: bool
+
+    @property
+    def arguments(self) -> tuple[str, str, str]:
+        """The arguments of the Ruby program that follow the root directory."""
+        return str(self.environment), "yes" if self.explicit_nodes else "no", "dry-run" if self.dry_run else "remove"
+
+
+@dataclass(frozen=True)
+class RemovalResult:
+    """The result for one node.
+
+    ``paths`` are the backend's files, which have been removed unless this was a dry run. ``operator_config`` is the
+    path of a settings file that the operator wrote, which is kept. ``other_environment`` is set if the node was skipped
+    because it belongs to that environment.
+    """
+
+    node_id: str
+    paths: tuple[str, ...] = ()
+    operator_config: str | None = None
+    other_environment: int | None = None
+
+
+class _RemovalReport(msgspec.Struct):
+    """The JSON that the Ruby program prints."""
+
+    environment: int | None
+    paths: tuple[str, ...]
+    operator_config: str | None
+    error: str | None
+
+
+def build_removal_program(package_parent: Path) -> bytes:
+    """Assemble the Ruby program from the files below ``package_parent``, the parent of the ``configdb_sync`` package.
+
+    Raises ``SettingsError`` if a file is missing.
+    """
+    try:
+        ruby_sources = [(package_parent / RUBY_LIBRARY_DIR / f"{name}.rb").read_bytes() for name in _RUBY_FILES]
+    except OSError as error:
+        raise SettingsError(
+            f"cannot read the Hiera backend's code: {error.filename}: {error.strerror}",
+            hint="run the configdb-sync that is installed with the plugin, or run it from a source checkout",
+        ) from error
+    return b"\n".join([*ruby_sources, _RUBY_ENTRY_POINT.encode()])
+
+
+def remove_over_bus(
+    rpc: Rpc, program: bytes, node_ids: Sequence[str], request: RemovalRequest, *, timeout: float
+) -> Iterator[RemovalResult | NodeError]:
+    """Remove the backend over MCollective and yield one result per node as it arrives. Raises ``BusError``."""
+    command = CommandBuilder(max(1, round(timeout))).build_ruby_command(program, "/", *request.arguments)
+    for node_id, output in Agents(rpc, timeout).run_all(command, node_ids):
+        yield output if isinstance(output, NodeError) else _build_removal_result(node_id, output, request)
+
+
+def remove_in_trees(
+    root: Path, program: bytes, node_ids: Sequence[str], request: RemovalRequest
+) -> Iterator[RemovalResult | NodeError]:
+    """Remove the backend from the local trees ``<root>/node-<id>`` and yield one result per node.
+
+    Raises ``SettingsError`` if Ruby is not installed.
+    """
+    ruby_path = shutil.which("ruby")
+    if ruby_path is None:
+        raise SettingsError("ruby is not installed", hint="install Ruby, or remove the backend over MCollective")
+    for node_id in node_ids:
+        node_dir = root / f"node-{node_id}"
+        if not is_printable_name(node_id) or "/" in node_id or node_dir.is_symlink() or not node_dir.is_dir():
+            yield NodeError(f"{escape_name(str(node_dir))} is not a node directory", node=node_id)
+            continue
+        command = [ruby_path, "-", str(node_dir), *request.arguments]
+        try:
+            process = subprocess.run(  # noqa: S603  # the program is ours, and the directory is only an argument
+                command, input=program, capture_output=True, check=False, timeout=_LOCAL_TIMEOUT_SECONDS
+            )
+        except subprocess.TimeoutExpired:
+            yield NodeError(f"the removal timed out after {_LOCAL_TIMEOUT_SECONDS} s", node=node_id)
+        else:
+            yield _build_removal_result(
+                node_id, CommandOutput(process.stdout, process.stderr, process.returncode), request
+            )
+
+
+def _build_removal_result(node_id: str, output: CommandOutput, request: RemovalRequest) -> RemovalResult | NodeError:
+    """Turn a node's output into its result, or into an error if the removal failed or the environment is wrong."""
+    report = _parse_report(output.stdout)
+    failure = describe_command_failure(output)
+    if failure or report is None:
+        return NodeError(failure or "the node's reply is malformed", node=node_id)
+    if report.error is not None:
+        return NodeError(escape_name(report.error), node=node_id)
+    environment, paths = report.environment, tuple(map(escape_name, report.paths))
+    if environment == request.environment or (environment is None and (request.explicit_nodes or not paths)):
+        return RemovalResult(node_id, paths, report.operator_config and escape_name(report.operator_config))
+    if environment is None:
+        return NodeError(
+            f"the node has the backend ({', '.join(paths)}), but its environment is unknown",
+            hint=f'select the node explicitly with `node="{node_id}"`',
+            node=node_id,
+        )
+    if request.explicit_nodes:
+        return NodeError(
+            f"the node belongs to environment {environment}",
+            hint="the node was not changed; check the node ID and the environment",
+            node=node_id,
+        )
+    return RemovalResult(node_id, other_environment=environment)
+
+
+def _parse_report(stdout: bytes) -> _RemovalReport | None:
+    """Parse the output of the Ruby program, or return None if it is malformed."""
+    if not stdout.startswith(_OUTPUT_PREFIX):
+        return None
+    try:
+        return msgspec.json.decode(stdout.removeprefix(_OUTPUT_PREFIX), type=_RemovalReport)
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+        return None

@@ -1,0 +1,144 @@
+"""Wrappers for the two MCollective agents that every Fuel node has (U8, B19)."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+
+from configdb_sync.basics.common.redaction import redact_ruby_strings
+from configdb_sync.errors import NodeError, NodeFileError
+from configdb_sync.fuel.mcollective.outcomes import ErrorReply, NoReply, Outcome, Reply, Rpc
+from configdb_sync.fuel.nodes.node_files import escape_name
+from configdb_sync.fuel.nodes.remote.command_output import CommandOutput, OutputError
+
+SHELL_AGENT, SHELL_ACTION = "execute_shell_command", "execute"
+UPLOAD_AGENT, UPLOAD_ACTION = "uploadfile", "upload"
+
+MAX_PATH_LENGTH = 256
+_TEMP_SUFFIX_LENGTH = len("/.configdb-sync.0123456789abcdef.tmp/new")
+"""The length that an upload's path adds to the directory of the file being written."""
+_UNSAFE_PATH_PATTERN = re.compile(r"[`$;|<>]|&&")
+
+MAX_UPLOAD_BYTES = 1_500_000
+"""The maximum size of one upload, which keeps the whole message below 2 MB."""
+SINGLE_PART_NAME = "new"
+"""The part name used when the content fits in one upload."""
+_PADDING = b"."
+
+
+@dataclass(frozen=True)
+class Agents:
+    """Runs commands on nodes and uploads files to them. Each node has ``timeout`` seconds to reply."""
+
+    rpc: Rpc
+    timeout: float
+
+    def run_all(self, command: str, node_ids: Sequence[str]) -> Iterator[tuple[str, CommandOutput | NodeError]]:
+        """Run the same command on all nodes and yield each node's output as it arrives. Raises ``BusError``."""
+        for outcome in self.rpc.call(SHELL_AGENT, SHELL_ACTION, {"cmd": command}, node_ids, timeout=self.timeout):
+            yield outcome.identity, parse_command_output(outcome)
+
+    def run_each(self, commands_by_node: dict[str, str]) -> Iterator[tuple[str, CommandOutput | NodeError]]:
+        """Run a different command on each node and yield the outputs as they arrive. Raises ``BusError``."""
+        requests = {node_id: {"cmd": command} for node_id, command in commands_by_node.items()}
+        for outcome in self.rpc.call_each(SHELL_AGENT, SHELL_ACTION, requests, timeout=self.timeout):
+            yield outcome.identity, parse_command_output(outcome)
+
+    def run(self, node_id: str, command: str) -> CommandOutput:
+        """Run a command on one node. Raises ``NodeError`` if it returns no output, or ``BusError``."""
+        for _, output in self.run_all(command, [node_id]):
+            if isinstance(output, NodeError):
+                raise output
+            return output
+        raise NodeError("the bus returned no outcome for this node", node=node_id)
+
+    def upload(self, path: str, content: bytes, node_ids: Sequence[str], *, overwrite: bool) -> Iterator[Outcome]:
+        """Upload ``content`` to ``path`` on the nodes, owned by root with mode 0600. Raises ``BusError``."""
+        inputs = {
+            "path": path,
+            "content": content,
+            "overwrite": overwrite,
+            "parents": False,
+            "user_owner": "root",
+            "group_owner": "root",
+            "permissions": "0600",
+        }
+        yield from self.rpc.call(UPLOAD_AGENT, UPLOAD_ACTION, inputs, node_ids, timeout=self.timeout)
+
+
+def get_agent_error(outcome: Outcome) -> NodeError | None:
+    """Return the error for a failed agent call, or None if it succeeded."""
+    if isinstance(outcome, NoReply):
+        return NodeError(f"the node did not respond: {outcome.reason}", node=outcome.identity)
+    if isinstance(outcome, ErrorReply):
+        return NodeError(
+            f"the agent failed: {escape_name(redact_ruby_strings(outcome.text)) or 'no message'} (code {outcome.code})",
+            hint="see /var/log/mcollective.log on the node",
+            node=outcome.identity,
+        )
+    return None
+
+
+def parse_command_output(outcome: Outcome) -> CommandOutput | NodeError:
+    """Return the output of a shell command, or the error if the agent did not provide it."""
+    agent_error = get_agent_error(outcome)
+    if agent_error is not None or not isinstance(outcome, Reply):
+        return agent_error or NodeError("the node's reply is malformed", node=outcome.identity)
+    outputs = outcome.data
+    try:
+        exit_code = outputs.get("exit_code")
+        if isinstance(exit_code, bool) or not isinstance(exit_code, int):
+            raise OutputError("the exit code is missing")
+        return CommandOutput(_to_bytes(outputs.get("stdout")), _to_bytes(outputs.get("stderr")), exit_code)
+    except OutputError as error:
+        return NodeError(f"the node's reply is malformed: {error}", node=outcome.identity)
+
+
+def _to_bytes(value: object) -> bytes:
+    if value is None:
+        return b""
+    if isinstance(value, str):
+        return value.encode("utf-8", "surrogateescape")
+    if isinstance(value, bytes):
+        return value
+    raise OutputError("the output is not a string")
+
+
+def check_upload_path(path: str) -> None:
+    """Raise ``NodeFileError`` if the ``uploadfile`` agent would reject ``path`` (B19)."""
+    if len(path) > MAX_PATH_LENGTH:
+        raise NodeFileError(
+            f"cannot be written: the path is too long; the upload agent accepts {MAX_PATH_LENGTH} characters, which"
+            f" leaves {MAX_PATH_LENGTH - _TEMP_SUFFIX_LENGTH} for the directory"
+        )
+    match = _UNSAFE_PATH_PATTERN.search(path)
+    if match is not None:
+        raise NodeFileError(f"cannot be written: the upload agent rejects paths that contain {match[0]}")
+
+
+@dataclass(frozen=True)
+class UploadPart:
+    """One upload and its file name in the temporary directory. A name ending in ``p`` marks one byte of padding."""
+
+    name: str
+    content: bytes = field(repr=False)
+
+
+def split_upload(content: bytes, max_part_bytes: int = MAX_UPLOAD_BYTES) -> list[UploadPart]:
+    """Split ``content`` into parts that the ``uploadfile`` agent accepts (B19). Empty content has no parts.
+
+    The agent validates content against ``^.+$``, so a part that consists only of newlines is padded.
+    """
+    chunks = [content[offset : offset + max_part_bytes] for offset in range(0, len(content), max_part_bytes)]
+    if len(chunks) == 1 and content.strip(b"\n"):
+        return [UploadPart(SINGLE_PART_NAME, content)]
+    return [
+        UploadPart(str(number), chunk) if chunk.strip(b"\n") else UploadPart(f"{number}p", chunk + _PADDING)
+        for number, chunk in enumerate(chunks, start=1)
+    ]
+
+
+def list_parts_to_join(parts: list[UploadPart]) -> list[str]:
+    """Return the names of the parts that the node must concatenate. A single complete part needs no joining."""
+    return [part.name for part in parts if part.name != SINGLE_PART_NAME]

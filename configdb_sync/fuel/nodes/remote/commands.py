@@ -1,0 +1,168 @@
+"""Builds the shell commands that run on nodes from the files in ``scripts`` (U8, U10).
+
+They need only what Ubuntu 14.04 and CentOS 7 provide: a POSIX shell, coreutils, findutils and gzip. Every command runs
+under ``timeout``, because the agent leaves a command running when it gives up on it. Commands never contain file
+content, because they are visible in ``ps`` and in the node's log.
+"""
+
+from __future__ import annotations
+
+import base64
+import functools
+import gzip
+import re
+import shlex
+from collections.abc import Sequence
+from dataclasses import dataclass
+from importlib.resources import files
+
+from configdb_sync.fuel.nodes.node_files import (
+    HIERA_DIR,
+    HIERA_YAML_PATHS,
+    MAX_HIERA_YAML_BYTES,
+    NEW_FILE_MODE,
+    NodeFile,
+)
+
+MAX_OUTPUT_BYTES = 1_900_000
+"""The output limit of a read command. It is a multiple of 4 for base64 and keeps the message below 2 MB."""
+
+MAX_CHUNK_BATCH_BYTES = 1_300_000
+"""The total size of the chunks in one command. In base64, they fit in a message even if they are incompressible."""
+
+MAX_ARGUMENT_BYTES = 90_000
+"""The space for file names in one command. Linux limits the argument of ``sh -c``, script included, to 128 KiB."""
+
+_KILL_AFTER_SECONDS = 5
+_STANDALONE_SCRIPTS = frozenset({"read", "chunks", "ruby", "describe", "describe-begin", "health", "puppet", "quorum"})
+_LIBRARIES = {"health": "daemons", "programs": "daemons", "restart": "daemons", "options": "ini"}
+"""The functions that a script needs, by the first word of its name. The default is ``common.sh``."""
+
+
+@dataclass(frozen=True)
+class FileChunk:
+    """A byte range of one file."""
+
+    path: str
+    offset: int
+    length: int
+
+
+@dataclass(frozen=True)
+class CommandBuilder:
+    """Builds commands that time out after ``timeout`` seconds. ``root`` is prepended to all paths, for tests."""
+
+    timeout: int = 60
+    max_file_bytes: int = 32 << 20
+    root: str = ""
+
+    @property
+    def hiera_dir(self) -> str:
+        """The path of the Hiera directory, including ``root``."""
+        return self.root + HIERA_DIR
+
+    def build_read_command(self, directories: Sequence[bytes], *, contents: bool = True) -> str:
+        """Return a command that prints ``hiera.yaml`` and the settings files below ``directories``.
+
+        If ``contents`` is false, the settings files are only listed. ``parse_listing`` parses the output.
+        """
+        hiera_yaml_paths = [self.root + path for path in HIERA_YAML_PATHS]
+        print_command = "cat" if contents else "true"
+        # Read one byte more than the limit to detect an oversized hiera.yaml.
+        return self.build_command(
+            "read",
+            self.max_file_bytes,
+            MAX_OUTPUT_BYTES,
+            print_command,
+            MAX_HIERA_YAML_BYTES + 1,
+            *hiera_yaml_paths,
+            *directories,
+        )
+
+    def build_chunks_command(self, chunks: Sequence[FileChunk]) -> str:
+        """Return a command that prints the given file chunks."""
+        arguments = [argument for chunk in chunks for argument in (chunk.path, chunk.offset, chunk.length)]
+        return self.build_command("chunks", *arguments)
+
+    def build_begin_replace_command(
+        self, file: NodeFile, temp_name: str, part_names: Sequence[str], required_link: str = ""
+    ) -> str:
+        """Return a command that prepares to replace ``file``. A ``required_link`` must point to the file."""
+        return self.build_command(
+            "replace-begin",
+            *self._build_file_arguments(file),
+            temp_name,
+            required_link and self.root + required_link,
+            *part_names,
+        )
+
+    def build_finish_replace_command(
+        self, file: NodeFile, new_sha256: str, temp_name: str, part_names: Sequence[str]
+    ) -> str:
+        """Return a command that verifies the uploaded content and moves it over ``file``."""
+        return self.build_command("replace-end", *self._build_file_arguments(file), new_sha256, temp_name, *part_names)
+
+    def build_begin_create_command(
+        self, path: str, temp_name: str, writable_paths: Sequence[str], part_names: Sequence[str]
+    ) -> str:
+        """Return a command that prepares to create a file, if it is at or below one of ``writable_paths``."""
+        allowed_paths = [self.root + allowed_path for allowed_path in writable_paths]
+        return self.build_command(
+            "create-begin", self.hiera_dir, path, temp_name, len(allowed_paths), *allowed_paths, *part_names
+        )
+
+    def build_finish_create_command(
+        self, directory: str, path: str, new_sha256: str, temp_name: str, part_names: Sequence[str]
+    ) -> str:
+        """Return a command that verifies the upload and links the new file into ``directory``."""
+        return self.build_command(
+            "create-end", directory, self.hiera_dir, path, new_sha256, f"{NEW_FILE_MODE:04o}", temp_name, *part_names
+        )
+
+    def build_remove_command(self, file: NodeFile) -> str:
+        """Return the command that removes a file."""
+        return self.build_command("remove", self.hiera_dir, file.path, self.root + file.target, file.sha256)
+
+    def build_discard_command(self, directory: str, temp_name: str, path: str) -> str:
+        """Return a command that cleans up after a failed write. ``directory`` already includes ``root``."""
+        return self.build_command("discard", directory, temp_name, self.hiera_dir, path)
+
+    def build_ruby_command(self, program: bytes, *arguments: str) -> str:
+        """Return a command that runs a Ruby program. The program is visible in the node's process list."""
+        return self.build_command("ruby", base64.b64encode(gzip.compress(program, mtime=0)), *arguments)
+
+    def _build_file_arguments(self, file: NodeFile) -> tuple[str, str, str]:
+        return f"{self.hiera_dir}/{file.path}", self.root + file.target, file.sha256
+
+    def build_command(self, script_name: str, *arguments: str | bytes | int) -> str:
+        """Return the command that runs one of the scripts, which documents its arguments."""
+        string_arguments = [
+            argument.decode("utf-8") if isinstance(argument, bytes) else str(argument) for argument in arguments
+        ]
+        words = [
+            "timeout",
+            "-k",
+            str(_KILL_AFTER_SECONDS),
+            str(self.timeout),
+            "sh",
+            "-c",
+            load_script(script_name),
+            script_name,
+            *string_arguments,
+        ]
+        return shlex.join(words)
+
+
+def count_argument_bytes(argument: str) -> int:
+    """Return the number of bytes that ``argument`` takes in a command after shell quoting."""
+    return len(shlex.quote(argument).encode()) + 1
+
+
+@functools.cache
+def load_script(name: str) -> str:
+    """Return a script with its shared preamble, stripped of comments, indentation and blank lines."""
+    directory = files(__package__) / "scripts"
+    library = _LIBRARIES.get(name.partition("-")[0], "common")
+    script_names = ["environment", name] if name in _STANDALONE_SCRIPTS else ["environment", library, name]
+    source = "".join((directory / f"{script_name}.sh").read_text(encoding="utf-8") for script_name in script_names)
+    return re.sub(r"^(?:[ ]+|[ ]*#.*\n|\n)", "", source, flags=re.MULTILINE)

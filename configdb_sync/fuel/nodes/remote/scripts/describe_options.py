@@ -1,0 +1,259 @@
+"""Ask an installed service about its options (U38). This runs on a node, under Python 2.7 or 3.
+
+Arguments: TYPE PROJECT FILE, such as ``nova_config nova /etc/nova/nova.conf``. In the current directory,
+``questions.json`` has pairs of a title and its lines for each TYPE, and ``TYPE.json`` receives the results.
+``fuel/nodes/option_descriptions.py`` documents them. No result quotes a value from a question or from FILE.
+"""
+
+import collections
+import difflib
+import json
+import re
+import sys
+
+from oslo_config import cfg
+
+# A service loads these libraries late, so importing its options does not reveal that it uses them.
+LATE_LIBRARIES = ("oslo", "keystonemiddleware", "osprofiler")
+BACKEND_SECTIONS = ("backend_defaults", "DEFAULT")
+MIN_SIMILARITY = 0.8
+
+Declaration = collections.namedtuple("Declaration", "section option")
+
+
+def fold_section(group):
+    """Return the name of a section or an ``OptGroup`` as oslo.config compares it."""
+    name = getattr(group, "name", group) or "DEFAULT"
+    return name if name == "DEFAULT" else name.lower()
+
+
+def list_names(declaration):
+    """Return the pairs of section and name that set an option. The first one that a file has wins."""
+    section, option = declaration
+    names = [(section, option.dest)]
+    for alias in option.deprecated_opts:
+        names.append((fold_section(alias.group or section), alias.name or option.dest))
+    return list(collections.OrderedDict.fromkeys(names))
+
+
+def list_entry_points(group):
+    """Return the top-level package, the name and the loader of each entry point."""
+    if sys.version_info[0] == 2:
+        import pkg_resources  # Python 3 may lack it.
+
+        # Unlike load(), resolve() accepts the versions of the dependencies that a distribution has chosen.
+        entries = [
+            (entry.module_name, entry.name, getattr(entry, "resolve", entry.load))
+            for entry in pkg_resources.iter_entry_points(group)
+        ]
+    else:
+        from importlib import metadata  # Python 2 lacks it.
+
+        entries = [(entry.module, entry.name, entry.load) for entry in metadata.entry_points(group=group)]
+    entries.sort(key=lambda entry: entry[1])
+    return [(module.split(".")[0], name, load) for module, name, load in entries if "tests." not in module]
+
+
+class OptionCatalog(object):
+    """The options that a service and its libraries declare, by section and by current or deprecated name."""
+
+    def __init__(self):
+        self.sections = {}
+        self.failed_entry_points = []
+
+    def load(self, project):
+        """Import the options. Return whether the service itself has listed any."""
+        entry_points = list_entry_points("oslo.config.opts")
+        for package, name, load in entry_points:
+            if package == project:
+                self._add_entry_point(name, load)
+        if not self.sections:
+            return False
+        for package, name, load in list_entry_points("oslo.config.opts.defaults"):
+            if package == project:
+                self._add_entry_point(name, load)
+        prefixes = LATE_LIBRARIES + (project + "_",)
+        for package, name, load in entry_points:
+            if package != project and (package in sys.modules or package.startswith(prefixes)):
+                self._add_entry_point(name, load)
+        self._add_registered_options()
+        self._add_auth_plugins()
+        return True
+
+    def get(self, section, name):
+        """Return the declarations of a name. The programs of one service may each have their own."""
+        declarations = self.sections.get(section, {}).get(name, [])
+        return sorted(declarations, key=lambda declaration: list_names(declaration)[0] != (section, name))
+
+    def _add(self, group, options):
+        for option in options:
+            declaration = Declaration(fold_section(group), option)
+            for section, name in list_names(declaration):
+                self.sections.setdefault(section, {}).setdefault(name, []).append(declaration)
+
+    def _add_entry_point(self, name, load):
+        try:
+            for group, options in load()() or ():
+                self._add(group, options)
+        except (Exception, SystemExit):
+            self.failed_entry_points.append(name)
+
+    def _add_registered_options(self):
+        """Add what the imported modules have registered but not listed. oslo.config has no public way to get that."""
+        groups = dict(vars(cfg.CONF).get("_groups", {}), DEFAULT=cfg.CONF)
+        for name, group in groups.items():
+            self._add(name, [entry["opt"] for entry in vars(group).get("_opts", {}).values()])
+
+    def _add_auth_plugins(self):
+        """Add the credentials, which are registered only once a section's ``auth_type`` has been read."""
+        sections = [section for section, names in self.sections.items() if {"auth_type", "auth_plugin"} & set(names)]
+        for _, name, _ in list_entry_points("keystoneauth1.plugin") if sections else ():
+            try:
+                from keystoneauth1 import loading  # Not every node has it.
+
+                options = loading.get_auth_plugin_conf_options(name)
+            except Exception:  # noqa: S112  # the service cannot use this plugin either
+                continue
+            for section in sections:
+                self._add(section, options)
+
+
+def list_named_sections(path, questions):
+    """Return the sections that an option such as ``enabled_backends`` or ``auth_section`` names."""
+    with open(path, "rb") as stream:
+        lines = stream.read().decode("utf-8", "replace").split("\n")
+    lines += [title.partition("/")[2] + "=" + text for title, texts in questions for text in texts]
+    matches = filter(None, (re.match(r"\w+_(?:backends|section)\s*[=:](.*)", line) for line in lines))
+    return {fold_section(name.strip(" \t\r\"'")) for match in matches for name in match.group(1).split(",")}
+
+
+def find_declarations(catalog, section, name):
+    """Return the declarations of an option. That of a storage backend is declared once for all their sections."""
+    has_backends = catalog.get("DEFAULT", "enabled_backends")
+    if not has_backends or find_similar(section.lower(), [known.lower() for known in catalog.sections]):
+        return catalog.get(section, name)
+    return [Declaration(section, option) for shared in BACKEND_SECTIONS for _, option in catalog.get(shared, name)]
+
+
+def find_similar(word, candidates):
+    """Return a list with the candidate of which a word may be a misspelling, if there is one."""
+    return difflib.get_close_matches(word, sorted(candidates), 1, MIN_SIMILARITY)
+
+
+def suggest_title(catalog, section, name):
+    """Return the current title of the option that was most likely meant, or None."""
+    # Between releases, options move from DEFAULT/quota_instances to quota/instances.
+    moved_names = [("DEFAULT", section + "_" + name), name.partition("_")[::2]]
+    sections = find_similar(section, catalog.sections) + sorted(catalog.sections)
+    all_names = {known for names in catalog.sections.values() for known in names}
+    spellings = [name] + find_similar(name.lower(), all_names)
+    for candidate in moved_names + [(other, spelling) for spelling in spellings for other in sections]:
+        for declaration in catalog.get(*candidate):
+            return "/".join(list_names(declaration)[0])
+    return None
+
+
+def list_references(texts):
+    """Return the names that oslo.config would replace with the values of other options."""
+    pattern = cfg.ConfigOpts.Template.pattern
+    matches = [match for text in texts for match in pattern.finditer(text.replace("\\$", "$$"))]
+    return list(filter(None, (match.group("named") or match.group("braced") for match in matches)))
+
+
+def is_resolvable(catalog, section, reference):
+    """Return whether ``$reference`` is the current name of an option, as seen from a section."""
+    names = [tuple(reference.split(".", 1))] if "." in reference else [(section, reference), ("DEFAULT", reference)]
+    return any(
+        list_names(declaration)[0] == (fold_section(group), name)
+        for group, name in names
+        for declaration in catalog.get(fold_section(group), name)
+    )
+
+
+def is_accepted(option, texts):
+    """Return whether oslo.config can read an option from a file with these lines."""
+    lines = ["[trial]"] + [option.dest + " = " + text for text in texts]
+    with open("trial.conf", "wb") as stream:
+        stream.write("\n".join(lines).encode("utf-8"))
+    config = cfg.ConfigOpts()
+    try:
+        config(["--config-file", "trial.conf"], project="configdb-sync-trial", default_config_files=[])
+        config.register_opt(option, "trial")
+        _ = config.trial[option.dest]
+    except UnicodeError:
+        pass  # This process has another locale than the service.
+    except (ValueError, cfg.ConfigFileValueError, cfg.ConfigFileParseError):
+        return False
+    return True
+
+
+def format_default(value):
+    """Return a value as a configuration file would have it."""
+    if isinstance(value, dict):
+        value = ["%s:%s" % item for item in sorted(value.items())]
+    if isinstance(value, (list, tuple, set)):
+        return ",".join(map(format_default, value))
+    return "%s" % (value,)
+
+
+def describe_type(option):
+    """Return a text such as ``Integer, min 1``."""
+    parts = [getattr(option.type, "__name__", type(option.type).__name__)]
+    for limit in ("min", "max"):
+        if getattr(option.type, limit, None) is not None:
+            parts.append("%s %s" % (limit, getattr(option.type, limit)))
+    if getattr(option.type, "choices", None):
+        parts.append("one of " + " | ".join(map(format_default, option.type.choices)))
+    return ", ".join(parts)
+
+
+def describe_option(catalog, named_sections, title, texts):
+    """Return the result for one question."""
+    section, _, name = title.partition("/")
+    section = fold_section(section)
+    declarations = find_declarations(catalog, section, name)
+    references = list_references(texts)
+    home_section = declarations[0].section if declarations else section
+    result = {"has_unknown_reference": not all(is_resolvable(catalog, home_section, word) for word in references)}
+    if not declarations:
+        # Drivers read sections such as [ml2_mech_cisco_nexus:192.0.2.1] without declaring them.
+        if section not in catalog.sections and (section in named_sections or re.search("[:.]", section)):
+            return result
+        return dict(result, is_unknown=True, suggestion=suggest_title(catalog, section, name))
+    options = [declaration.option for declaration in declarations]
+    option = options[0]
+    if option.default is not None:
+        is_repeated = option.multi and isinstance(option.default, (list, tuple))
+        result["default"] = list(map(format_default, option.default if is_repeated else [option.default]))
+    # What a reference or Hiera's %{...} stands for differs between nodes, so such a value is never rejected.
+    if texts and not references and not any("%{" in text for text in texts):
+        result["is_rejected"] = not any(is_accepted(candidate, texts) for candidate in options)
+    return dict(
+        result,
+        titles=[title if pair == (section, name) else "/".join(pair) for pair in list_names(declarations[0])],
+        type=describe_type(option),
+        help=" ".join((option.help or "").split()),
+        is_secret=any(candidate.secret for candidate in options),
+        is_repeatable=bool(option.multi),
+    )
+
+
+def main():
+    """Describe the options of one file."""
+    resource_type, project, path = sys.argv[1:]
+    del sys.argv[1:]  # Some modules parse the command line when they are imported.
+    with open("questions.json") as stream:
+        questions = json.load(stream)[resource_type]
+    catalog = OptionCatalog()
+    if catalog.load(project):
+        named_sections = list_named_sections(path, questions)
+        results = [describe_option(catalog, named_sections, title, texts) for title, texts in questions]
+        reply = {"options": [dict(result, failed_entry_points=catalog.failed_entry_points) for result in results]}
+    else:
+        reply = {"error": project + " is not installed, or cannot list its options"}
+    with open(resource_type + ".json", "w") as stream:
+        stream.write(json.dumps(reply) + "\n")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,187 @@
+"""Replaces, creates and removes a file on a node through the two agents (W01, W02, W04, W05).
+
+The first command creates a temporary directory (0700) next to the file, with empty files (0600) for the uploads. After
+the upload, a second command checks that the file is unchanged, copies its attributes and renames the new file over it.
+If a write is killed, a later write removes its directory. An upload that arrives too late fails because the directory
+is gone, so it leaves nothing behind.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import posixpath
+import re
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+
+from configdb_sync.errors import BusError, NodeError, NodeFileError
+from configdb_sync.fuel.nodes import node_files
+from configdb_sync.fuel.nodes.node_files import HIERA_DIR, NodeFile, is_printable_name
+from configdb_sync.fuel.nodes.remote.agents import (
+    Agents,
+    UploadPart,
+    check_upload_path,
+    get_agent_error,
+    list_parts_to_join,
+    split_upload,
+)
+from configdb_sync.fuel.nodes.remote.command_output import (
+    CommandOutput,
+    decode_text,
+    describe_command_failure,
+    parse_system_error,
+)
+from configdb_sync.fuel.nodes.remote.commands import CommandBuilder
+from configdb_sync.fuel.nodes.writable import ASTUTE_LINK, WritablePaths
+
+# A write command prints a status word with optional details, and sometimes a path on a second line.
+_REPLY_PATTERN = re.compile(rb"configdb-sync 1 (?P<status>[a-z]+)(?: (?P<details>[^\n]*))?\n(?:(?P<path>[^\n]*)\n)?")
+_WRITTEN_FILE_PATTERN = re.compile(rb"(?P<mode>[0-7]{1,4}) (?P<owner>\d+) (?P<group>\d+) (?P<sha256>[0-9a-f]{64})")
+_RETRY_HINT = "run the command again"
+_ERRORS_BY_STATUS = {
+    "damaged": ("the upload was corrupted in transit", _RETRY_HINT),
+    "lost": ("the temporary file disappeared, probably because another run wrote the same file", _RETRY_HINT),
+    "unsettled": (
+        "the file was changed, but flushing it to the node's disk failed",
+        "check the disk, then run the command again",
+    ),
+    "undressed": (
+        "cannot preserve the file's owner, group, mode or SELinux label",
+        "check the file's attributes on the node",
+    ),
+    "blocked": ("cannot be created: a component of the path is not a directory", None),
+    "dangling": ("the path is a symlink to a file that does not exist", None),
+}
+
+
+@dataclass(frozen=True)
+class RemoteFileWriter:
+    """Writes files on one node. ``generate_token`` returns eight random hex digits for temporary names."""
+
+    agents: Agents
+    commands: CommandBuilder
+    node_id: str
+    generate_token: Callable[[], str]
+
+    def replace(self, path: str, content: bytes, expected: NodeFile, writable: WritablePaths) -> NodeFile:
+        """Replace the file that was read as ``expected``. Raises ``FileChangedError`` or ``NodeFileError``."""
+        requires_astute_link = not writable.allows(expected.target)
+        if requires_astute_link and not writable.allows_via_astute_link(expected.target):
+            raise writable.build_error(expected.target)
+        directory = self.commands.root + posixpath.dirname(expected.target)
+        temp_name = self._generate_temp_name(expected.target)
+        parts = split_upload(content)
+        new_sha256 = hashlib.sha256(content).hexdigest()
+        check_upload_path(_build_longest_upload_path(directory, temp_name))
+        begin_command = self.commands.build_begin_replace_command(
+            expected, temp_name, list_parts_to_join(parts), ASTUTE_LINK if requires_astute_link else ""
+        )
+        if self._run_command(begin_command, "ready", "forbidden")["status"] == b"forbidden":
+            raise writable.build_error(expected.target)
+        self._upload_parts(parts, directory, temp_name, path)
+        finish_command = self.commands.build_finish_replace_command(
+            expected, new_sha256, temp_name, list_parts_to_join(parts)
+        )
+        return _parse_written_file(path, expected.target, content, self._run_command(finish_command, "written"))
+
+    def create(self, path: str, content: bytes, writable: WritablePaths) -> NodeFile:
+        """Create a file that does not exist yet. Raises the same errors as ``replace``."""
+        temp_name = self._generate_temp_name(posixpath.join(HIERA_DIR, path))
+        parts = split_upload(content)
+        new_sha256 = hashlib.sha256(content).hexdigest()
+        check_upload_path(
+            _build_longest_upload_path(posixpath.dirname(posixpath.join(self.commands.hiera_dir, path)), temp_name)
+        )
+        begin_command = self.commands.build_begin_create_command(
+            path, temp_name, writable.paths, list_parts_to_join(parts)
+        )
+        reply = self._run_command(begin_command, "ready", "forbidden")
+        directory = decode_text(reply["path"] or b"")
+        if reply["status"] == b"forbidden":
+            raise writable.build_error(directory.removeprefix(self.commands.root))
+        if not directory.startswith(self.commands.root + "/") or not is_printable_name(directory):
+            raise NodeFileError("cannot be created: the directory name is not printable UTF-8")
+        target = posixpath.join(directory.removeprefix(self.commands.root), posixpath.basename(path))
+        with self._remove_temp_dir_on_error(directory, temp_name, path):
+            # The script has already checked this, but the node's reply is not trusted.
+            writable.check(target)
+            check_upload_path(_build_longest_upload_path(directory, temp_name))
+        self._upload_parts(parts, directory, temp_name, path)
+        finish_command = self.commands.build_finish_create_command(
+            directory, path, new_sha256, temp_name, list_parts_to_join(parts)
+        )
+        return _parse_written_file(path, target, content, self._run_command(finish_command, "written"))
+
+    def remove(self, expected: NodeFile) -> None:
+        """Remove a file and the directories that were created for it. Raises the same errors as ``replace``."""
+        self._run_command(self.commands.build_remove_command(expected), "gone", action="removed")
+
+    def _generate_temp_name(self, target: str) -> str:
+        """Return a temporary name whose hash prefix lets a later write of ``target`` find and remove leftovers."""
+        return f".configdb-sync.{hashlib.sha256(target.encode()).hexdigest()[:8]}{self.generate_token()}.tmp"
+
+    def _upload_parts(self, parts: Sequence[UploadPart], directory: str, temp_name: str, path: str) -> None:
+        with self._remove_temp_dir_on_error(directory, temp_name, path):
+            for part in parts:
+                upload_path = f"{directory}/{temp_name}/{part.name}"
+                for outcome in self.agents.upload(upload_path, part.content, [self.node_id], overwrite=True):
+                    error = get_agent_error(outcome)
+                    if error is not None:
+                        raise _to_file_error(error) from error
+
+    @contextlib.contextmanager
+    def _remove_temp_dir_on_error(self, directory: str, temp_name: str, path: str) -> Iterator[None]:
+        """Remove the temporary directory if the block fails. If that fails too, the next write removes it."""
+        try:
+            yield
+        except BaseException:
+            with contextlib.suppress(NodeError, BusError):
+                self.agents.run(self.node_id, self.commands.build_discard_command(directory, temp_name, path))
+            raise
+
+    def _run_command(self, command: str, *expected_statuses: str, action: str = "written") -> re.Match[bytes]:
+        """Run a command and return its parsed reply. Raises ``NodeFileError`` unless the status is an expected one."""
+        try:
+            output = self.agents.run(self.node_id, command)
+        except NodeError as error:
+            raise _to_file_error(error, action) from error
+        reply = _REPLY_PATTERN.fullmatch(output.stdout) if output.exit_code == 0 else None
+        if reply is None:
+            reason = describe_command_failure(output) or "the node's reply is malformed"
+            raise NodeFileError(f"cannot be {action}: {reason}", hint=_RETRY_HINT)
+        if reply["status"].decode("ascii") not in expected_statuses:
+            raise _build_status_error(reply, output, action)
+        return reply
+
+
+def _build_longest_upload_path(directory: str, temp_name: str) -> str:
+    return f"{directory}/{temp_name}/new"
+
+
+def _parse_written_file(path: str, target: str, content: bytes, reply: re.Match[bytes]) -> NodeFile:
+    """Return the new file with the attributes that the node reported. Raises ``NodeFileError`` for a wrong digest."""
+    match = _WRITTEN_FILE_PATTERN.fullmatch(reply["details"] or b"")
+    sha256 = hashlib.sha256(content).hexdigest()
+    if match is None or match["sha256"].decode("ascii") != sha256:
+        raise NodeFileError("the file on the node does not have the content that was just written", hint=_RETRY_HINT)
+    return NodeFile(path, target, content, sha256, int(match["mode"], 8), int(match["owner"]), int(match["group"]))
+
+
+def _build_status_error(reply: re.Match[bytes], output: CommandOutput, action: str) -> NodeFileError:
+    status, details = reply["status"].decode("ascii"), reply["details"] or b""
+    if status == "changed":
+        return node_files.build_changed_error()
+    if status == "appeared":
+        return node_files.build_already_exists_error()
+    if status == "linked":
+        link_count = int(details) if details.isdigit() else 2
+        return node_files.build_hard_link_error(link_count)
+    if status in _ERRORS_BY_STATUS:
+        return NodeFileError(*_ERRORS_BY_STATUS[status])
+    reason, hint = parse_system_error(output.stderr)
+    return NodeFileError(f"cannot be {action}: {reason}", hint=hint)
+
+
+def _to_file_error(error: NodeError, action: str = "written") -> NodeFileError:
+    return NodeFileError(f"cannot be {action}: {error.message}", hint=error.hint)

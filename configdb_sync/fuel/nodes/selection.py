@@ -1,0 +1,104 @@
+"""Selects the nodes that a run works on (U4, U14, F6).
+
+One message bus connects all of a master's nodes: those of every environment, spare ones, and ones that have an
+operating system but have never been deployed. Only the environment's deployed nodes have settings to sync.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+
+from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.errors import NodeError, NotDeployedError
+from configdb_sync.fuel.nailgun.roster import DEPLOYING, READY, Roster, get_skip_reason
+from configdb_sync.fuel.nodes.node_files import NodeFile, Nodes, NodeSnapshot, SkippedNode
+
+
+def is_awaiting_deployment(outcome: NodeSnapshot | NodeError, status: str | None) -> bool:
+    """Return whether a node has no settings because no deployment has included it yet.
+
+    ``outcome`` is what reading the node returned. ``status`` is its status in Nailgun, or None without Nailgun.
+    """
+    if status in {DEPLOYING, READY}:
+        return False
+    if isinstance(outcome, NodeSnapshot):
+        # Without Nailgun, the mere existence of /etc/hiera is the sign that a deployment has reached the node.
+        return status is not None and not outcome.files
+    return isinstance(outcome, NotDeployedError)
+
+
+@dataclass(frozen=True)
+class SelectedNodes:
+    """A ``Nodes`` source narrowed to an environment. Nodes that cannot be synced now are read as ``SkippedNode``.
+
+    ``roster`` is Nailgun's node list, if Nailgun is used. ``member_ids`` are the environment's nodes; with None, every
+    node of ``source`` is read. ``requested`` holds the IDs that the user selected: missing settings are an error
+    on those. ``on_ignored`` is called once with the nodes of ``source`` that are not members, if there are any.
+    """
+
+    source: Nodes
+    roster: Roster | None = None
+    member_ids: Collection[str] | None = None
+    requested: Collection[str] = ()
+    on_ignored: Callable[[Sequence[str]], None] = lambda _node_ids: None
+
+    @property
+    def location(self) -> str:
+        """The location of the underlying source."""
+        return self.source.location
+
+    @cached_property
+    def _reachable_ids(self) -> frozenset[str]:
+        node_ids = frozenset(self.source.list_ids())
+        ignored_ids = frozenset() if self.member_ids is None else node_ids.difference(self.member_ids)
+        if ignored_ids:
+            self.on_ignored(sorted(ignored_ids, key=natural_sort_key))
+        return node_ids - ignored_ids
+
+    def list_ids(self) -> Sequence[str]:
+        """Return the IDs of the environment's nodes, reachable or not, in natural order."""
+        listed_ids = self.roster.by_id if self.roster else self.member_ids or ()
+        return sorted({*self._reachable_ids, *listed_ids}, key=natural_sort_key)
+
+    def read(self, node_ids: Sequence[str]) -> Iterator[NodeSnapshot | NodeError]:
+        """Yield one result for each node, starting with those that are skipped without being read."""
+        readable_ids = []
+        for node_id in node_ids:
+            if skipped_node := self._build_skip_if_unavailable(node_id):
+                yield skipped_node
+            else:
+                readable_ids.append(node_id)
+        if readable_ids:
+            yield from map(self._replace_with_skip_if_undeployed, self.source.read(readable_ids))
+
+    def _build_skip_if_unavailable(self, node_id: str) -> SkippedNode | None:
+        """Return a ``SkippedNode`` if the node cannot be synced now or cannot be reached, and None otherwise."""
+        node = self.roster.by_id.get(node_id) if self.roster else None
+        if node is not None and (reason := get_skip_reason(node)):
+            return SkippedNode(node_id, {}, {}, f"Nailgun reports that {reason} (status {node.status})", node.fqdn)
+        if node_id in self._reachable_ids:
+            return None
+        if node is None:
+            return SkippedNode(node_id, {}, {}, "the node does not respond", None, is_silent=True)
+        return SkippedNode(
+            node_id, {}, {}, f"Nailgun lists the node, but the node was not found at {self.location}", node.fqdn
+        )
+
+    def _replace_with_skip_if_undeployed(self, outcome: NodeSnapshot | NodeError) -> NodeSnapshot | NodeError:
+        """Return a ``SkippedNode`` for an undeployed node that the user did not select, and otherwise ``outcome``."""
+        node_id = outcome.node_id if isinstance(outcome, NodeSnapshot) else outcome.node or ""
+        node = self.roster.by_id.get(node_id) if self.roster else None
+        status, fqdn = (node.status, node.fqdn) if node else (None, None)
+        if is_awaiting_deployment(outcome, status) and node_id not in self.requested:
+            return SkippedNode(node_id, {}, {}, "the node has not been deployed yet", fqdn)
+        return outcome
+
+    def write(self, node_id: str, path: str, content: bytes, expected: NodeFile | None) -> NodeFile:
+        """Replace or create a file through the underlying source."""
+        return self.source.write(node_id, path, content, expected)
+
+    def remove(self, node_id: str, expected: NodeFile) -> None:
+        """Remove a file through the underlying source."""
+        self.source.remove(node_id, expected)

@@ -1,0 +1,207 @@
+"""Reads every ``*.yaml`` file below the Hiera directory of a local node tree.
+
+Reads are limited in size, never open devices, and never return a partially written file.
+"""
+
+from __future__ import annotations
+
+import os
+import stat
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+
+from configdb_sync.errors import NodeError, NodeFileError
+from configdb_sync.fuel.nodes import node_files
+from configdb_sync.fuel.nodes.node_files import (
+    HIERA_DIR,
+    HIERA_YAML_PATHS,
+    MAX_HIERA_YAML_BYTES,
+    UNPRINTABLE_NAME_MESSAGE,
+    YAML_SUFFIX,
+    NodeFile,
+    NodeSnapshot,
+    ReadLimits,
+    escape_name,
+    is_printable_name,
+)
+from configdb_sync.fuel.nodes.tree import FILE_OPEN_FLAGS, NodeTree, OpenDirectory, ResolvedPath, lstat_or_none
+
+_READ_ATTEMPTS = 3
+
+_Inode = tuple[int, int]
+
+
+@contextmanager
+def open_regular_file(resolved: ResolvedPath) -> Iterator[int]:
+    """Open the regular file at ``resolved`` for reading and yield its descriptor.
+
+    Raises ``NodeFileError`` if it is missing or not a regular file, and ``OSError`` for other failures.
+    """
+    if resolved.file_stat is None:
+        raise (
+            node_files.build_dangling_link_error(resolved.target)
+            if resolved.is_symlink
+            else NodeFileError("the path does not exist")
+        )
+    if not resolved.is_file:
+        raise NodeFileError("the path is not a regular file")
+    descriptor = os.open(resolved.name, FILE_OPEN_FLAGS, dir_fd=resolved.dir_fd)
+    try:
+        if not stat.S_ISREG(os.fstat(descriptor).st_mode):
+            raise NodeFileError("the path is not a regular file")
+        yield descriptor
+    finally:
+        os.close(descriptor)
+
+
+def read_stable_content(descriptor: int, max_bytes: int) -> tuple[bytes, os.stat_result]:
+    """Return the content and ``stat`` result of an open regular file.
+
+    Raises ``NodeFileError`` if it is larger than ``max_bytes`` bytes or is being written in place, as Astute's
+    ``uploadfile`` agent does.
+    """
+    for _ in range(_READ_ATTEMPTS):
+        stat_before = os.fstat(descriptor)
+        if stat_before.st_size > max_bytes:
+            raise node_files.build_file_too_large_error(max_bytes)
+        content = _read_up_to(descriptor, stat_before.st_size + 1)
+        stat_after = os.fstat(descriptor)
+        is_unchanged = (stat_before.st_size, stat_before.st_mtime_ns) == (stat_after.st_size, stat_after.st_mtime_ns)
+        if len(content) == stat_after.st_size and is_unchanged:
+            return content, stat_after
+    raise node_files.build_concurrent_write_error()
+
+
+def _read_up_to(descriptor: int, max_bytes: int) -> bytes:
+    chunks: list[bytes] = []
+    offset = 0
+    while offset < max_bytes:
+        chunk = os.pread(descriptor, max_bytes - offset, offset)
+        if not chunk:
+            break
+        chunks.append(chunk)
+        offset += len(chunk)
+    return b"".join(chunks)
+
+
+def read_tree(tree: NodeTree, node_id: str, limits: ReadLimits) -> NodeSnapshot:
+    """Read a node's settings files and ``hiera.yaml``. Raises ``NodeError`` if the Hiera directory cannot be listed."""
+    reader = _TreeReader(tree, node_id, limits)
+    reader.read_directory("", ())
+    for path, error in node_files.find_duplicate_paths(reader.files).items():
+        del reader.files[path]
+        reader.record_error(path, error)
+    files, errors = dict(sorted(reader.files.items())), dict(sorted(reader.errors.items()))
+    return NodeSnapshot(node_id, files, errors, hiera_yaml=_read_hiera_yaml(tree))
+
+
+def _read_hiera_yaml(tree: NodeTree) -> bytes | None:
+    for path in HIERA_YAML_PATHS:
+        try:
+            with tree.resolve(path) as resolved:
+                if not resolved.is_file:
+                    continue
+                with open_regular_file(resolved) as descriptor:
+                    content, _ = read_stable_content(descriptor, MAX_HIERA_YAML_BYTES)
+                    return content
+        except NodeFileError:
+            return None
+        except OSError:
+            continue
+    return None
+
+
+class _TreeReader:
+    def __init__(self, tree: NodeTree, node_id: str, limits: ReadLimits) -> None:
+        self.files: dict[str, NodeFile] = {}
+        self.errors: dict[str, NodeFileError] = {}
+        self._tree = tree
+        self._node_id = node_id
+        self._limits = limits
+        self._remaining_bytes = limits.node_bytes
+        self._entry_count = 0
+
+    def record_error(self, path: str, error: NodeFileError | OSError) -> None:
+        escaped_path = escape_name(path)
+        if isinstance(error, OSError):
+            error = node_files.build_file_error(error, "read", node_id=self._node_id, path=escaped_path)
+        error.node, error.file = self._node_id, escaped_path
+        self.errors[escaped_path] = error.detach()
+
+    def read_directory(self, relative_dir: str, ancestor_inodes: tuple[_Inode, ...]) -> None:
+        """Read a directory recursively. ``ancestor_inodes`` identifies its parent directories, to detect loops."""
+        try:
+            with self._tree.open_directory(f"{HIERA_DIR}/{relative_dir}") as directory:
+                names_and_modes, inode = self._list_directory(directory.descriptor, ancestor_inodes)
+                self._read_files(
+                    directory, relative_dir, [name for name, _ in names_and_modes if name.endswith(YAML_SUFFIX)]
+                )
+        except (OSError, NodeFileError) as error:
+            if relative_dir:
+                self.record_error(relative_dir, error)
+                return
+            if isinstance(error, FileNotFoundError):
+                raise node_files.build_missing_hiera_error(self._node_id, _read_hiera_yaml(self._tree)) from error
+            reason = node_files.describe_os_error(error) if isinstance(error, OSError) else error.message
+            raise NodeError(
+                f"{HIERA_DIR} cannot be listed: {reason}", hint="check the directory on the node", node=self._node_id
+            ) from error
+        for name, mode in names_and_modes:
+            path = relative_dir + name
+            if name.endswith(YAML_SUFFIX):
+                continue
+            if stat.S_ISDIR(mode) or (stat.S_ISLNK(mode) and self._is_directory_link(path)):
+                if is_printable_name(name):
+                    self.read_directory(path + "/", (*ancestor_inodes, inode))
+                else:
+                    self.record_error(path + "/", NodeFileError(UNPRINTABLE_NAME_MESSAGE))
+
+    def _list_directory(self, dir_fd: int, ancestor_inodes: tuple[_Inode, ...]) -> tuple[list[tuple[str, int]], _Inode]:
+        """Return a directory's (name, mode) pairs and its inode. Raises ``NodeFileError`` for a loop or a limit."""
+        names = sorted(os.listdir(dir_fd))
+        self._entry_count += len(names)
+        if self._entry_count > self._limits.entries:
+            raise NodeFileError(
+                f"the Hiera directory has more than {self._limits.entries} entries",
+                hint="remove files that do not belong there",
+            )
+        file_stat = os.fstat(dir_fd)
+        inode = (file_stat.st_dev, file_stat.st_ino)
+        if inode in ancestor_inodes:
+            raise NodeFileError("the symlink points to one of its parent directories")
+        if len(ancestor_inodes) > self._limits.depth:
+            raise NodeFileError(f"the directory is nested more than {self._limits.depth} directories deep")
+        return [(name, _get_mode_or_zero(dir_fd, name)) for name in names], inode
+
+    def _is_directory_link(self, path: str) -> bool:
+        """Return whether a symlink points to a directory. Broken links count too, since they may have hidden one."""
+        try:
+            with self._tree.resolve(f"{HIERA_DIR}/{path}") as resolved:
+                return resolved.is_directory or resolved.file_stat is None
+        except OSError:
+            return True
+
+    def _read_files(self, directory: OpenDirectory, relative_dir: str, names: Sequence[str]) -> None:
+        """Read the named files into ``files``, recording an error for each one that cannot be read."""
+        for name in names:
+            path = relative_dir + name
+            try:
+                if not is_printable_name(path):
+                    raise NodeFileError(UNPRINTABLE_NAME_MESSAGE)
+                self.files[path] = self._read_file(directory, path, name)
+            except (NodeFileError, OSError) as error:
+                self.record_error(path, error)
+
+    def _read_file(self, directory: OpenDirectory, path: str, name: str) -> NodeFile:
+        with directory.resolve(name) as resolved:
+            with open_regular_file(resolved) as descriptor:
+                content, file_stat = read_stable_content(descriptor, self._limits.file_bytes)
+            if len(content) > self._remaining_bytes:
+                raise node_files.build_node_too_large_error(self._limits.node_bytes)
+            self._remaining_bytes -= len(content)
+            return node_files.build_node_file(path, resolved.target, content, file_stat)
+
+
+def _get_mode_or_zero(dir_fd: int, name: str) -> int:
+    file_stat = lstat_or_none(dir_fd, name)
+    return 0 if file_stat is None else file_stat.st_mode

@@ -1,0 +1,75 @@
+"""Decides which files on a node may be written, according to the ``writable`` setting. Callers resolve symlinks."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from configdb_sync.basics.settings.loader import DEFAULT_WRITABLE
+from configdb_sync.basics.settings.parsers import ENV_PLACEHOLDER, ROLE_PLACEHOLDER
+from configdb_sync.basics.settings.parsers import parse_writable_paths as checked_places
+from configdb_sync.errors import NodeFileError, SettingsError
+from configdb_sync.fuel.nodes.node_files import escape_name, is_printable_name
+
+ASTUTE_LINK = "/etc/astute.yaml"
+"""Fuel's symlink to the node's main settings file, which may be named after a role."""
+
+
+@dataclass(frozen=True)
+class WritablePaths:
+    """The parsed ``writable`` setting.
+
+    Files at or below ``paths`` may be written. ``role_patterns`` are the (prefix, suffix) pairs around a role name; a
+    matching file may be written only if ``ASTUTE_LINK`` points to it. ``setting`` holds all entries, for display.
+    """
+
+    paths: tuple[str, ...]
+    role_patterns: tuple[tuple[str, str], ...] = ()
+    setting: tuple[str, ...] = ()
+
+    def allows(self, target: str) -> bool:
+        """Return whether the resolved path ``target`` may always be written."""
+        return any(target == path or target.startswith(f"{path}/") for path in self.paths)
+
+    def allows_via_astute_link(self, target: str) -> bool:
+        """Return whether ``target`` may be written provided that ``ASTUTE_LINK`` points to it."""
+        return any(
+            len(target) > len(prefix) + len(suffix)
+            and target.startswith(prefix)
+            and target.endswith(suffix)
+            and "/" not in target[len(prefix) : len(target) - len(suffix)]
+            and is_printable_name(target)
+            for prefix, suffix in self.role_patterns
+        )
+
+    def check(self, target: str) -> None:
+        """Raise ``NodeFileError`` unless ``allows`` is true for ``target``."""
+        if not self.allows(target):
+            raise self.build_error(target)
+
+    def build_error(self, target: str) -> NodeFileError:
+        """Return the error for a file that may not be written."""
+        return NodeFileError(
+            f"the path resolves to {escape_name(target)}, which may not be written",
+            hint=f"the 'writable' setting allows {', '.join(self.setting)}",
+        )
+
+
+def parse_writable_setting(setting: Sequence[str] = DEFAULT_WRITABLE, env: int | None = None) -> WritablePaths:
+    """Parse the ``writable`` setting. Entries that contain the environment ID are dropped if ``env`` is None.
+
+    Raises ``SettingsError`` for an invalid entry.
+    """
+    try:
+        setting = checked_places(list(setting))
+    except ValueError as error:
+        raise SettingsError("the 'writable' setting is invalid", hint=str(error)) from None
+    paths = [
+        path.replace(ENV_PLACEHOLDER, str(env)) for path in setting if env is not None or ENV_PLACEHOLDER not in path
+    ]
+    split_paths = [path.partition(ROLE_PLACEHOLDER) for path in paths]
+    return WritablePaths(
+        paths=tuple(prefix for prefix, role, _ in split_paths if not role),
+        role_patterns=tuple((prefix, suffix) for prefix, role, suffix in split_paths if role),
+        setting=tuple(paths),
+    )

@@ -1,0 +1,68 @@
+"""Create the TLS certificate of the ConfigDB API on a Fuel master (U12).
+
+The Fuel UI's will not do. It lists the master's IP addresses as DNS names, so clients like ``curl`` reject it.
+"""
+
+from __future__ import annotations
+
+import ipaddress
+from contextlib import suppress
+from datetime import datetime, timedelta
+from pathlib import Path
+
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import rsa
+
+from configdb_sync.basics.common.private_files import write_file_atomically
+from configdb_sync.errors import SettingsError
+
+_LIFETIME = timedelta(days=3650)
+_MAX_CLOCK_SKEW = timedelta(days=1)
+
+
+def ensure_certificate(directory: Path, host: str, now: datetime) -> tuple[Path, Path]:
+    """Return the paths of a self-signed certificate for a host name or IP address, and of its key.
+
+    They are created only once, because clients keep a copy of the certificate. Raises ``SettingsError``.
+    """
+    certificate_path, key_path = directory / f"api-{host}.crt", directory / f"api-{host}.key"
+    if certificate_path.exists() and key_path.exists():
+        return certificate_path, key_path
+    key = rsa.generate_private_key(public_exponent=65537, key_size=2048)
+    certificate_pem = _build_certificate(key, host, now).public_bytes(serialization.Encoding.PEM)
+    key_pem = key.private_bytes(
+        serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
+    )
+    try:
+        certificate_path.unlink(missing_ok=True)  # An interruption must not leave it beside another key.
+        write_file_atomically(key_path, key_pem.decode("ascii"))
+        write_file_atomically(certificate_path, certificate_pem.decode("ascii"), mode=0o644)
+    except OSError as error:
+        raise SettingsError(
+            f"cannot write {certificate_path}: {error.strerror}", hint="install the plugin, and run as root"
+        ) from None
+    return certificate_path, key_path
+
+
+def _build_certificate(key: rsa.RSAPrivateKey, host: str, now: datetime) -> x509.Certificate:
+    """Return a certificate like that of ``openssl req -x509``, which old clients accept as their CA too."""
+    # Python 2.7 compares an IP address with the DNS names, so an address is listed in both forms.
+    names: list[x509.GeneralName] = [x509.DNSName(host)]
+    with suppress(ValueError):
+        names.append(x509.IPAddress(ipaddress.ip_address(host)))
+    subject = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "ConfigDB")])
+    return (
+        x509.CertificateBuilder()
+        .subject_name(subject)
+        .issuer_name(subject)
+        .public_key(key.public_key())
+        .serial_number(x509.random_serial_number())
+        .not_valid_before(now - _MAX_CLOCK_SKEW)
+        .not_valid_after(now + _LIFETIME)
+        .add_extension(x509.SubjectAlternativeName(names), critical=False)
+        .add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
+        .add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
+        .add_extension(x509.AuthorityKeyIdentifier.from_issuer_public_key(key.public_key()), critical=False)
+        .sign(key, hashes.SHA256())
+    )

@@ -1,0 +1,62 @@
+"""The link to the status page on an environment's dashboard in the Fuel UI.
+
+Nailgun stores these links under ``/api/clusters/<env>/plugin_links``. Ours is identified by its title, and there is at
+most one.
+"""
+
+from __future__ import annotations
+
+from configdb_sync.basics.settings.loader import ENABLED_KEY, Settings
+from configdb_sync.fuel.nailgun.client import NailgunClient
+from configdb_sync.fuel.nailgun.model import PluginLink
+from configdb_sync.infrastructure.http.urls import get_host, is_loopback
+
+TITLE = "ConfigDB synchronization"
+DESCRIPTION = "Sync status of the nodes and ConfigDB, overrides and recent runs"
+
+
+def get_page_url(settings: Settings) -> str | None:
+    """Return the base URL at which browsers reach the tenant service, or None if they cannot.
+
+    Without the ``page_url`` setting it follows from the service's own address, so the two cannot disagree.
+    """
+    if settings.page_url is not None:
+        return settings.page_url.removesuffix("/status")  # The URL that the browser shows works too.
+    options = settings.services.get("tenants", {})
+    host, _, port = str(options.get("admin")).rpartition(":")
+    if host in {"0.0.0.0", "[::]"}:  # noqa: S104  # nothing is bound here
+        host = get_host(settings.nailgun or "")
+    url = f"https://{host}:{port}"
+    is_served = options.get(ENABLED_KEY) and options.get("tls_cert")
+    return url if is_served and host and port != "0" and not is_loopback(url) else None
+
+
+def build_page_url(base_url: str, env: int) -> str:
+    """Return the URL of an environment's status page, given the base URL of the tenant service."""
+    return f"{base_url.rstrip('/')}/status/environments/{env}"
+
+
+def update_link(client: NailgunClient, env: int, base_url: str | None, finding_count: int | None = None) -> bool:
+    """Point the dashboard link at the service at ``base_url``, or remove the link if ``base_url`` is None.
+
+    ``finding_count`` is the number of open findings to mention in the description; None keeps the description. Returns
+    whether anything changed. Raises ``NailgunError``, ``AccessError`` or ``EnvironmentMismatchError``.
+    """
+    links = [link for link in client.list_links(env) if link.title == TITLE]
+    current_link = None
+    is_updated = False
+    if base_url is not None:
+        url = build_page_url(base_url, env)
+        current_link = next((link for link in links if link.url == url), links[0] if links else None)
+        description = DESCRIPTION if current_link is None or finding_count == 0 else current_link.description
+        if finding_count:
+            description = f"{DESCRIPTION}. {finding_count} open finding{'s' if finding_count > 1 else ''}"
+        desired_link = PluginLink(TITLE, url, description, None if current_link is None else current_link.id)
+        if desired_link != current_link:
+            client.put_link(env, desired_link)
+            is_updated = True
+    stale_links = [link for link in links if link is not current_link]
+    for link in stale_links:
+        if link.id is not None:
+            client.delete_link(env, link.id)
+    return is_updated or bool(stale_links)

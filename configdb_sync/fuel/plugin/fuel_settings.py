@@ -1,0 +1,483 @@
+"""Read the plugin's settings on a Fuel master and convert them to settings layers (U3, F3).
+
+In an environment's file, the plugin's attributes are flattened under the plugin's name. Their ``metadata`` is copied
+verbatim and holds Nailgun's own keys and the plugin's constants.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import logging
+import re
+from collections.abc import Callable, Collection, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from configdb_sync.basics.common.yaml_input import InvalidYamlError, decode_yaml, load_yaml
+from configdb_sync.basics.settings import parsers
+from configdb_sync.basics.settings.loader import PARSERS, Settings, SettingsLayer
+from configdb_sync.basics.settings.parsers import (
+    is_empty,
+    parse_bool,
+    parse_optional_setting,
+    parse_setting,
+    parse_string,
+)
+from configdb_sync.errors import SettingsError
+from configdb_sync.infrastructure.http.urls import get_host
+from configdb_sync.infrastructure.keystone.clouds import FUEL_CLIENT_FILE, get_master_defaults
+
+PLUGIN_NAME = "configdb-sync"
+"""The plugin's name, which is also the key of its settings."""
+
+_MASTER_CONFIG = "etc/fuel/astute.yaml"
+_PLUGINS_DIRECTORY = "var/www/nailgun/plugins"
+_ENVIRONMENT_KEYS = (PLUGIN_NAME, "master_ip", "plugins")
+
+_NO_LOGIN_ORIGIN = "not used: no user to log in as"
+_MASTER_ORIGIN = "default on a Fuel master"
+_KEYSTONE_PORT, _NAILGUN_PORT = 5000, 8443
+_LOG = logging.getLogger(__name__)
+
+
+@dataclass(frozen=True)
+class PluginSection:
+    """The plugin's attributes and metadata as read from ``origin``. The attributes include a password."""
+
+    origin: str
+    attributes: Mapping[str, Any] = field(repr=False)
+    metadata: Mapping[str, Any] = field(repr=False)
+    master_ip: str | None = None
+
+
+@dataclass(frozen=True)
+class Master:
+    """The files of a Fuel master under ``root``. They do not exist on other machines."""
+
+    root: Path = Path("/")
+
+    def find_environment_file(self, env: int) -> Path | None:
+        """Return the file with an environment's settings, None if the master has none.
+
+        Fuel 10 and later have ``cluster.yaml`` in one of two places, 9 has ``astute.yaml``.
+        """
+        candidates = (
+            f"etc/fuel/cluster/{env}/cluster.yaml",
+            f"var/lib/fuel/configs/{env}/cluster.yaml",
+            f"etc/fuel/cluster/{env}/astute.yaml",
+        )
+        return next((self.root / candidate for candidate in candidates if (self.root / candidate).is_file()), None)
+
+    def read_environment(self, env: int) -> tuple[PluginSection | None, str | None]:
+        """Return the plugin's settings for an environment (None if it is disabled) and the master's address.
+
+        Raises ``SettingsError`` if the file cannot be read.
+        """
+        path = self.find_environment_file(env)
+        if path is None:
+            return None, None
+        deployment_data = _read_yaml_keys(path, _ENVIRONMENT_KEYS)
+        master_ip = parse_optional_setting(str(path), deployment_data, "master_ip", parse_string)
+        section = _get_mapping(path, deployment_data, PLUGIN_NAME)
+        if not _is_plugin_enabled(path, deployment_data):
+            return None, master_ip
+        metadata = _get_mapping(path, section, "metadata")
+        return PluginSection(f"{path} ({PLUGIN_NAME})", section, metadata, master_ip), master_ip
+
+    def list_node_ids(self, env: int) -> frozenset[str] | None:
+        """Return the IDs of an environment's nodes as of its latest deployment, or None if they are not on file.
+
+        Raises ``SettingsError`` if the environment's file cannot be read.
+        """
+        path = self.find_environment_file(env)
+        if path is None or "nodes" not in (data := _read_yaml_keys(path, ("nodes",))):
+            return None
+        # A node has one row for each of its roles.
+        return frozenset(str(row["uid"]) for row in _get_list_of_mappings(path, data, "nodes") if "uid" in row)
+
+    def find_hosts(self, nailgun_url: str | None) -> frozenset[str]:
+        """Return the Fuel master's host names and addresses, from ``nailgun_url`` and its own configuration."""
+        hosts = [get_host(nailgun_url or "")]
+        with suppress(SettingsError):
+            if admin_ip := self.read_admin_address():
+                config = _read_yaml_keys(self.root / _MASTER_CONFIG, ("HOSTNAME", "DNS_DOMAIN"))
+                hostname = config.get("HOSTNAME", "")
+                hosts += [admin_ip, hostname, f"{hostname}.{config.get('DNS_DOMAIN')}", "localhost", "127.0.0.1", "::1"]
+        return frozenset(str(host).lower() for host in hosts if host)
+
+    def read_admin_address(self) -> str | None:
+        """Return the master's address on the admin network, or None if this is no master or the user is not root."""
+        path = self.root / _MASTER_CONFIG
+        try:
+            network = _get_mapping(path, _read_yaml_keys(path, ("ADMIN_NETWORK",)), "ADMIN_NETWORK")
+            return parse_optional_setting(str(path), network, "ipaddress", parsers.parse_host)
+        except SettingsError:
+            return None
+
+    def read_client_login(self) -> dict[str, str]:
+        """Return the login of root's ``fuel`` client as ``OS_*`` variables, or nothing if it has no usable one (F7)."""
+        path = self.root / FUEL_CLIENT_FILE.removeprefix("~")
+        try:
+            config = _read_yaml_keys(path, ("OS_USERNAME", "OS_PASSWORD", "OS_TENANT_NAME"))
+            return {
+                "OS_USERNAME": parse_string(config.get("OS_USERNAME")),
+                "OS_PASSWORD": parsers.parse_secret(config.get("OS_PASSWORD")),
+                "OS_PROJECT_NAME": parse_string(config.get("OS_TENANT_NAME", "admin")),
+            }
+        except (SettingsError, ValueError):
+            return {}
+
+    def read_fuel_release(self) -> str | None:
+        """Return the master's own release, such as ``9.2``, as Nailgun reads it. Return None if it is unknown."""
+        try:
+            return (self.root / "etc/fuel_release").read_text(encoding="ascii").strip()
+        except (OSError, UnicodeError):
+            return None
+
+    def list_release_modules(self) -> dict[str, Path]:
+        """Return the modules directory of each installed release by its version, such as ``mitaka-9.0``."""
+        return {path.parent.name: path for path in (self.root / "etc/puppet").glob("*[0-9]*/modules")}
+
+    def read_release_version(self, env: int) -> str | None:
+        """Return the version of an environment's release, or None if it is not on file. Raises ``SettingsError``."""
+        path = self.find_environment_file(env)
+        if path is None:
+            return None
+        deployment_data = _read_yaml_keys(path, ("openstack_version",))
+        return parse_optional_setting(str(path), deployment_data, "openstack_version", parse_string)
+
+    def list_plugin_scripts(self) -> dict[str, Path]:
+        """Return the scripts directory of each installed plugin by the path that Fuel copies it to on the nodes."""
+        paths = (self.root / _PLUGINS_DIRECTORY).glob("*/deployment_scripts")
+        return {f"/etc/fuel/plugins/{path.parent.name}": path for path in paths}
+
+    def find_plugin_directory(self, package_dir: Path) -> Path | None:
+        """Return the directory of the installed plugin that contains ``package_dir``, or else of the newest version."""
+        plugins_dir = self.root / _PLUGINS_DIRECTORY
+        if package_dir.parent.parent == plugins_dir:
+            return package_dir.parent
+        return max(plugins_dir.glob(f"{PLUGIN_NAME}-*"), key=_parse_version, default=None)
+
+    def read_defaults(self, directory: Path) -> PluginSection:
+        """Return the defaults in a plugin directory's ``environment_config.yaml``. Raises ``SettingsError``."""
+        path = directory / "environment_config.yaml"
+        attributes = _get_mapping(path, _read_yaml_keys(path, ("attributes",)), "attributes")
+        if not attributes:
+            raise SettingsError(f"{path} has no 'attributes' section", hint="reinstall the plugin")
+        values = {name: _get_mapping(path, attributes, name).get("value") for name in attributes if name != "metadata"}
+        return PluginSection(str(path), values, _get_mapping(path, attributes, "metadata"))
+
+
+def _is_plugin_enabled(path: Path, data: Mapping[str, Any]) -> bool:
+    """Return whether an environment's deployment data has the plugin enabled.
+
+    Nailgun lists the enabled plugins in ``plugins``. The ``metadata.enabled`` flag is unreliable, because
+    ``environment_config.yaml`` can overwrite it, so the flag is used only for hand-edited data without that list.
+    """
+    if data.get(PLUGIN_NAME) is None:
+        return False
+    if "plugins" in data:
+        return any(plugin.get("name") == PLUGIN_NAME for plugin in _get_list_of_mappings(path, data, "plugins"))
+    metadata = _get_mapping(path, data[PLUGIN_NAME], "metadata")
+    return parse_optional_setting(str(path), metadata, "enabled", parse_bool) is not False
+
+
+def _get_list_of_mappings(path: Path, data: Mapping[str, Any], key: str) -> list[Mapping[str, Any]]:
+    """Return ``data[key]``. Raises ``SettingsError``, naming the file ``path``, unless it is a list of mappings."""
+    rows = data[key]
+    if not isinstance(rows, list) or not all(isinstance(row, dict) for row in rows):
+        raise SettingsError(
+            f"{path}: '{key}' is not a list of mappings", hint="redeploy the environment so that Fuel rewrites the file"
+        )
+    return rows
+
+
+def _read_yaml_keys(path: Path, keys: tuple[str, ...]) -> Mapping[str, Any]:
+    """Parse a YAML file and return a mapping that includes the given top-level keys, if present."""
+    try:
+        content = decode_yaml(path.read_bytes())
+        # The file describes every node, so try to parse only the few blocks that are needed.
+        with suppress(InvalidYamlError):
+            blocks = "".join(_extract_top_level_blocks(re.sub(r"\r\n?", "\n", content), keys))
+            return _as_mapping_or_empty(load_yaml(blocks, unique_keys=False))
+        return _as_mapping_or_empty(load_yaml(content, unique_keys=False))
+    except OSError as error:
+        raise SettingsError(f"{path} cannot be read: {error.strerror}", hint="run as root") from None
+    except InvalidYamlError as error:
+        raise SettingsError(
+            f"{path} has invalid YAML at {error}", hint="redeploy the environment so that Fuel rewrites the file"
+        ) from None
+
+
+def _get_mapping(path: Path, parent: Mapping[str, Any], key: str) -> Mapping[str, Any]:
+    """Return the mapping stored under ``key``, or an empty one if the key is missing."""
+    mapping = parent.get(key)
+    if mapping is not None and not isinstance(mapping, dict):
+        raise SettingsError(
+            f"{path}: '{key}' is not a mapping", hint=f"write indented `name: value` lines below '{key}'"
+        )
+    return mapping or {}
+
+
+def _extract_top_level_blocks(text: str, keys: tuple[str, ...]) -> list[str]:
+    """Return the YAML text of the given top-level keys, each with its nested lines, without parsing the rest."""
+    return [
+        match[0]
+        for name in keys
+        for match in re.finditer(
+            rf"^['\"]?{re.escape(name)}['\"]?:.*\n?(?:(?:[ \t#-].*)?\n|[ \t#-].*\Z)*", text, flags=re.MULTILINE
+        )
+    ]
+
+
+def _as_mapping_or_empty(value: Any) -> Mapping[str, Any]:
+    return value if isinstance(value, dict) else {}
+
+
+def _parse_version(directory: Path) -> list[int]:
+    """Return the numbers in a plugin directory's name, such as ``[0, 10]`` for ``configdb-sync-0.10``."""
+    return [int(number) for number in re.findall(r"\d+", directory.name)]
+
+
+_FAILURE_POLICY_ATTRIBUTES = {
+    "stop_deploying": "deploying",
+    "stop_ready": "ready",
+    "stop_configdb": "configdb",
+    "stop_post": "post",
+}
+_LOGIN_VARIABLES = {
+    "auth_url": "OS_AUTH_URL",
+    "username": "OS_USERNAME",
+    "password": "OS_PASSWORD",
+    "project": "OS_PROJECT_NAME",
+    "domain": "OS_DEFAULT_DOMAIN_NAME",
+    "region": "OS_REGION_NAME",
+    "ca_file": "OS_CACERT",
+}
+_SETTING_ATTRIBUTES = ("tenant", "parallel", "unsafe_share")
+"""The attributes that have the name and the format of a setting."""
+_OPTIONAL_ATTRIBUTE_PARSERS = {
+    **{name: PARSERS[name] for name in _SETTING_ATTRIBUTES},
+    **{name: parsers.get_login_parser(name) for name in _LOGIN_VARIABLES},
+}
+
+
+def select_attributes(section: PluginSection) -> tuple[dict[str, Any], list[SettingsError]]:
+    """Return the attributes that apply, and an error for each optional one that was left out as invalid (F7).
+
+    Fuel saves what a field held when the form hid it, and nothing validates that.
+    """
+    unused_names = set()
+    if section.attributes.get("configdb") == "embedded":
+        unused_names = {*_LOGIN_VARIABLES, "verify_tls"}
+    elif section.attributes.get("verify_tls") is False:
+        unused_names = {"ca_file"}
+    attributes = {name: value for name, value in section.attributes.items() if name not in unused_names}
+    errors = []
+    for name, parser in _OPTIONAL_ATTRIBUTE_PARSERS.items():
+        try:
+            parse_optional_setting(section.origin, attributes, name, parser)
+        except SettingsError as error:
+            errors.append(error)
+            del attributes[name]
+    return attributes, errors
+
+
+def build_layer(
+    origin: str, attributes: Mapping[str, Any], metadata: Mapping[str, Any], master_ip: Any
+) -> SettingsLayer:
+    """Convert the plugin's attributes to a settings layer. Empty attributes fall through to the next layer.
+
+    ``origin`` names the layer in errors. ``master_ip`` is the default host of Keystone and Nailgun. Raises
+    ``SettingsError`` for an invalid attribute; the settings themselves are validated when the layers are read.
+    """
+    parse_optional = partial(parse_optional_setting, origin)
+    verify_tls = parse_optional(attributes, "verify_tls", parsers.parse_bool)
+    fields: dict[str, Any] = {
+        "configdb": _parse_configdb(origin, attributes),
+        "configdb_ca": parse_optional(attributes, "ca_file", parsers.parse_string),
+        "failure_policy": _parse_failure_policy(origin, attributes),
+        **{name: attributes.get(name) for name in _SETTING_ATTRIBUTES},
+        "data_sources": _parse_metadata_list(origin, metadata, "data_sources", parsers.parse_name_list),
+        "writable": _parse_metadata_list(origin, metadata, "writable", parsers.parse_writable_paths),
+    }
+    login = {
+        variable: parse_optional(attributes, name, _OPTIONAL_ATTRIBUTE_PARSERS[name])
+        for name, variable in _LOGIN_VARIABLES.items()
+    }
+    login["OS_INTERFACE"] = parse_optional(metadata, "interface", parsers.parse_string)
+    if verify_tls is False:
+        fields["configdb_insecure"] = True
+        login["OS_INSECURE"] = "true"
+    ports = {
+        name: parse_optional(metadata, f"{name}_port", parsers.create_int_parser(1, 65535))
+        for name in ("nailgun", "keystone")
+    }
+    if master_ip is not None:
+        host = parse_setting(origin, "master_ip", master_ip, parsers.parse_host)
+        fields["nailgun"] = f"https://{host}:{ports['nailgun'] or _NAILGUN_PORT}"
+        login["OS_AUTH_URL"] = login["OS_AUTH_URL"] or f"http://{host}:{ports['keystone'] or _KEYSTONE_PORT}"
+    return SettingsLayer(
+        origin,
+        {name: value for name, value in fields.items() if not is_empty(value)},
+        {name: value for name, value in login.items() if value is not None},
+    )
+
+
+def _parse_configdb(origin: str, attributes: Mapping[str, Any]) -> str | None:
+    """Return the value of the ``configdb`` setting: the choice in the Fuel UI, or the URL if that choice is ``url``."""
+    choice = parse_optional_setting(origin, attributes, "configdb", parsers.parse_string)
+    if choice != "url":
+        return choice
+    url = parse_optional_setting(origin, attributes, "configdb_url", parsers.parse_url)
+    if url is None:
+        raise SettingsError(
+            f"{origin}: 'configdb' is set to 'url', but 'configdb_url' is empty", hint="enter ConfigDB's address"
+        )
+    return url
+
+
+def _parse_failure_policy(origin: str, attributes: Mapping[str, Any]) -> tuple[str, ...] | None:
+    """Return the kinds of failure that stop a deployment, or None if the attributes have no such checkboxes."""
+    if _FAILURE_POLICY_ATTRIBUTES.keys().isdisjoint(attributes):
+        return None
+    failure_kinds = [
+        failure_kind
+        for attribute, failure_kind in _FAILURE_POLICY_ATTRIBUTES.items()
+        if parse_optional_setting(origin, attributes, attribute, parsers.parse_bool)
+    ]
+    return tuple(failure_kinds) or ("none",)
+
+
+def _parse_metadata_list(
+    origin: str, metadata: Mapping[str, Any], name: str, parse: Callable[[Any], tuple[str, ...]]
+) -> tuple[str, ...]:
+    value = metadata.get(name)
+    if value is None or value == []:
+        return ()
+    if not isinstance(value, list):
+        raise SettingsError(f"{origin}: 'metadata.{name}' is not a list", hint=f"write `{name}: [..., ...]`")
+    return parse_setting(origin, f"metadata.{name}", value, parse)
+
+
+NailgunSectionFetcher = Callable[[Sequence[SettingsLayer]], "PluginSection | None"]
+"""Fetches the plugin's settings from Nailgun, using the layers known so far. Returns None if they are unavailable."""
+
+
+def load_plugin_layers(
+    master: Master,
+    package_dir: Path,
+    env: int,
+    *,
+    staged: bool,
+    fetch_from_nailgun: NailgunSectionFetcher | None = None,
+) -> tuple[SettingsLayer, ...]:
+    """Return the plugin's settings layers for an environment, highest priority first. Empty if the plugin is disabled.
+
+    During a deployment (``staged``) the environment's file wins, because the deployment uses it. Otherwise Nailgun's
+    newer settings win if Nailgun is reachable. The plugin's defaults come last. Raises ``SettingsError``.
+    """
+    section, master_ip = master.read_environment(env)
+    if section is None and not staged:
+        return ()
+    file_layers = [] if section is None else [_build_section_layer(section, master_ip, warn=staged)]
+    plugin_dir = master.find_plugin_directory(package_dir)
+    default_layers = [] if plugin_dir is None else [_build_section_layer(master.read_defaults(plugin_dir), master_ip)]
+    nailgun_layers = []
+    if fetch_from_nailgun is not None and not (staged and file_layers):
+        fetched_section = fetch_from_nailgun([*file_layers, *default_layers])
+        nailgun_layers = [] if fetched_section is None else [_build_section_layer(fetched_section, master_ip)]
+    return (
+        (*file_layers, *nailgun_layers, *default_layers) if staged else (*nailgun_layers, *file_layers, *default_layers)
+    )
+
+
+def add_client_login(settings: Settings, master: Master, plugin_layers: Sequence[SettingsLayer]) -> Settings:
+    """Return the settings with the master's Keystone and Nailgun, and the ``fuel`` client's login, as defaults (F7).
+
+    Nothing is added if the settings name the Keystone or Nailgun of another machine, which must not get that login.
+    """
+    settings = _drop_incomplete_login(settings, {layer.origin for layer in plugin_layers})
+    address = master.read_admin_address()
+    hosts = {get_host(url) for url in (settings.login.get("OS_AUTH_URL"), settings.nailgun) if url}
+    if address is None or "OS_CLOUD" in settings.login or not hosts <= master.find_hosts(None):
+        return settings
+    client_login = master.read_client_login()
+    if settings.has_credentials:
+        # Like the client, use its project for another user too. Tokens and application credentials bring their own.
+        needs_project = "OS_PASSWORD" in settings.login
+        client_login = {name: value for name, value in client_login.items() if needs_project and "PROJECT" in name}
+    elif not client_login:
+        return settings
+    if not {"OS_PROJECT_ID", "OS_TENANT_NAME"}.isdisjoint(settings.login):
+        client_login.pop("OS_PROJECT_NAME", None)
+    client_origins = dict.fromkeys(client_login, FUEL_CLIENT_FILE)
+    return dataclasses.replace(
+        settings,
+        login={"OS_AUTH_URL": f"http://{address}:{_KEYSTONE_PORT}", **client_login, **settings.login},
+        login_origins={"OS_AUTH_URL": _MASTER_ORIGIN, **client_origins, **settings.login_origins},
+        nailgun=settings.nailgun or f"https://{address}:{_NAILGUN_PORT}",
+        origins=settings.origins if settings.nailgun else {**settings.origins, "nailgun": _MASTER_ORIGIN},
+    )
+
+
+def _drop_incomplete_login(settings: Settings, plugin_origins: Collection[str]) -> Settings:
+    """Remove what the form says about the user, unless the sources together have all that a login needs."""
+    has_form_user = settings.login_origins.get("OS_USERNAME") in plugin_origins
+    is_complete = "OS_PASSWORD" in settings.login if has_form_user else settings.has_credentials
+    if is_complete:
+        return settings
+    user_variables = {_LOGIN_VARIABLES[name] for name in ("username", "password", "project", "domain")}
+    origins = {
+        name: origin
+        for name, origin in settings.login_origins.items()
+        if name not in user_variables or origin not in plugin_origins
+    }
+    return dataclasses.replace(settings, login={name: settings.login[name] for name in origins}, login_origins=origins)
+
+
+def add_master_defaults(settings: Settings, master: Master, environ: Mapping[str, str]) -> Settings:
+    """Return the settings with the defaults that a login to the master's Keystone needs (F6).
+
+    ``environ`` is the process environment, which locates ``clouds.yaml``.
+    """
+    defaults = get_master_defaults({**environ, **settings.login}, master.find_hosts(settings.nailgun))
+    origins = {**settings.login_origins, **dict.fromkeys(defaults, _MASTER_ORIGIN)}
+    return dataclasses.replace(settings, login={**settings.login, **defaults}, login_origins=origins)
+
+
+def drop_nailgun_without_login(settings: Settings, layers: Sequence[SettingsLayer]) -> Settings:
+    """Unset the Nailgun URL if it only comes from the plugin and there are no credentials.
+
+    Nailgun on a master always requires a login, while the embedded ConfigDB works without one.
+    """
+    is_from_plugin = settings.origins.get("nailgun") in {layer.origin for layer in layers}
+    if not is_from_plugin or settings.has_credentials:
+        return settings
+    origins = {**settings.origins, "nailgun": _NO_LOGIN_ORIGIN}
+    return dataclasses.replace(settings, nailgun=None, origins=origins)
+
+
+def build_no_nailgun_error(settings: Settings) -> SettingsError:
+    """Return the error that says why the settings have no Nailgun: its address is missing, or a valid login."""
+    if settings.origins.get("nailgun") == _NO_LOGIN_ORIGIN:
+        return build_no_login_error()
+    return SettingsError("Nailgun is not configured", hint="set `nailgun` to https://<master>:8443")
+
+
+def build_no_login_error() -> SettingsError:
+    """Return the error for a master on which neither the ``fuel`` client nor the settings have a login."""
+    return SettingsError(
+        "there is no user to log in to Nailgun as",
+        hint=f"put a Fuel user's OS_USERNAME and OS_PASSWORD into {FUEL_CLIENT_FILE}, as for the fuel client",
+    )
+
+
+def _build_section_layer(section: PluginSection, master_ip: str | None, *, warn: bool = False) -> SettingsLayer:
+    attributes, errors = select_attributes(section)
+    for error in errors:
+        _LOG.log(logging.WARNING if warn else logging.INFO, "a field of the Fuel UI is ignored: %s", error)
+    return build_layer(section.origin, attributes, section.metadata, section.master_ip or master_ip)

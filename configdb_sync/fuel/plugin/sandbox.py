@@ -1,0 +1,69 @@
+"""Predict whether a service can use a file or an address from inside its systemd unit (U3).
+
+The units run as root without capabilities, with a private ``/tmp`` and a read-only system. What root can do in a shell
+therefore proves nothing, and systemd 219 cannot run a single command with a unit's restrictions.
+"""
+
+from __future__ import annotations
+
+import errno
+import os
+from contextlib import suppress
+from pathlib import Path
+
+import psutil
+
+from configdb_sync.errors import SettingsError
+from configdb_sync.infrastructure.web.service import ListenAddress, bind
+
+_PRIVATE_DIRECTORIES = ("tmp", "var/tmp")
+"""What ``PrivateTmp`` replaces."""
+_READ_ONLY_DIRECTORIES = ("usr", "boot", "etc", "home", "root", "run/user")
+"""What ``ProtectSystem=full`` and ``ProtectHome=read-only`` protect."""
+_PRIVILEGED_PORTS = range(1, 1024)
+
+
+def check_path(setting: str, path: Path, *, writable: bool, root: Path = Path("/")) -> None:
+    """Raise ``SettingsError`` unless a service can read a file or, with ``writable``, create files in a directory.
+
+    ``setting`` names the path in the error. ``root`` is the machine's root directory.
+    """
+    if not path.is_absolute():
+        raise SettingsError(f"{setting} is a relative path", hint="use an absolute path")
+    problem = f"{setting}: the service cannot {'write to' if writable else 'read'} {path}"
+    real_path = path.resolve()
+    for directory in (*_PRIVATE_DIRECTORIES, *(_READ_ONLY_DIRECTORIES if writable else ())):
+        if real_path.is_relative_to(root / directory):
+            raise SettingsError(f"{problem}, because its unit protects /{directory}", hint="use a path in /var/lib")
+    if not (real_path.is_dir() if writable else real_path.exists()):
+        hint = f"run `mkdir -p {path}`" if writable else "correct the path"
+        raise SettingsError(f"{problem}, which does not exist", hint=hint)
+    modes = dict.fromkeys(real_path.parents, os.X_OK) | {real_path: os.W_OK | os.X_OK if writable else os.R_OK}
+    for needed_path, mode in modes.items():
+        if not _has_permission(needed_path.stat(), mode):
+            raise SettingsError(
+                f"{problem}, because it runs without root's privileges",
+                hint=f"give the user root or the group root access to {needed_path}",
+            )
+
+
+def _has_permission(status: os.stat_result, mode: int) -> bool:
+    """Like ``os.access``, but only the permission bits count, even for root."""
+    bit_offset = 6 if status.st_uid == os.geteuid() else 3 if status.st_gid == os.getegid() else 0
+    return (status.st_mode >> bit_offset) & mode == mode
+
+
+def check_address(setting: str, address: ListenAddress, running_pid: int | None) -> None:
+    """Raise ``SettingsError`` unless a service can listen on an address once its process ``running_pid`` has ended."""
+    if address.port in _PRIVILEGED_PORTS:
+        raise SettingsError(f"{setting}: the service may not use port {address.port}", hint="use a port above 1023")
+    own_ports = set()
+    if running_pid is not None:
+        with suppress(psutil.Error):
+            own_ports = {connection.laddr.port for connection in psutil.Process(running_pid).net_connections("tcp")}
+    try:
+        bind(address, setting).close()
+    except SettingsError as error:
+        is_in_use = isinstance(error.__cause__, OSError) and error.__cause__.errno == errno.EADDRINUSE
+        if not (is_in_use and address.port in own_ports):
+            raise

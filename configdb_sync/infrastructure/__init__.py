@@ -1,0 +1,1 @@
+"""The state database, HTTP servers and clients, and access control."""

@@ -1,0 +1,117 @@
+"""Encoding of JSON request bodies, and decoding of responses and their error messages.
+
+Responses are untrusted. Invalid content raises a ``ValueError`` whose message never includes the content.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Callable, Iterator
+from typing import TypeVar
+
+import msgspec
+
+from configdb_sync.basics.common import jsonvalues
+from configdb_sync.basics.common.jsonvalues import Json
+from configdb_sync.basics.common.redaction import describe_validation_error
+from configdb_sync.errors import DocumentError
+from configdb_sync.infrastructure.http.transport import HttpResponse
+
+T = TypeVar("T")
+
+MAX_MESSAGE_LENGTH = 200
+_WORD = re.compile(r"""[^\s'"\\(),:=\[\]{}<>]{3,}""")
+
+
+def encode(document: dict[str, Json]) -> bytes:
+    """Return an object as JSON text. Raises ``DocumentError`` if it is not a mapping or cannot be serialized."""
+    if not isinstance(document, dict):
+        raise DocumentError("a ConfigDB document must be a mapping")
+    try:
+        return jsonvalues.dumps(document).encode("ascii")
+    except (ValueError, TypeError, RecursionError) as error:
+        raise DocumentError(
+            f"the document cannot be serialized as JSON: {type(error).__name__}",
+            hint="JSON does not support NaN, infinity or dates",
+        ) from None
+
+
+def is_json(response: HttpResponse) -> bool:
+    """Return whether a response has a JSON content type."""
+    media_type = response.headers.get("content-type", "").partition(";")[0].strip().lower()
+    return media_type == "application/json" or (media_type.startswith("application/") and media_type.endswith("+json"))
+
+
+def decode(response: HttpResponse, loads: Callable[[bytes], Json] = jsonvalues.loads) -> Json:
+    """Parse a response's body with ``loads``. Raises ``ValueError`` if it is not JSON."""
+    if not is_json(response):
+        content_type = re.sub(r"[^\w/+.; =-]", "?", response.headers.get("content-type", "") or "no type")[:60]
+        raise ValueError(f"the body is {content_type}, not JSON")
+    try:
+        return loads(response.body)
+    except UnicodeDecodeError:
+        raise ValueError("the body is not valid UTF-8") from None
+    except json.JSONDecodeError as error:
+        raise ValueError(
+            f"the body is not valid JSON: {error.msg} at character {error.pos} of {len(error.doc)}"
+        ) from None
+
+
+def convert(body: Json, target_type: type[T]) -> T:
+    """Convert parsed JSON to a msgspec type. Raises a ``ValueError`` that names the expected type and the field."""
+    try:
+        return msgspec.convert(body, target_type, str_keys=True)
+    except msgspec.ValidationError as error:
+        raise ValueError(f"the body has the wrong structure: {describe_validation_error(error)}") from None
+    except UnicodeError:
+        raise ValueError("the body contains invalid Unicode") from None
+
+
+def extract_error_message(response: HttpResponse, *, secrets: bytes | None = None, token: str | None = None) -> str:
+    """Return the server's error message in shortened form, or an empty string if it has no useful one.
+
+    The server may echo the request, so words that occur in ``secrets`` (the request body) or in ``token`` are masked.
+    """
+    try:
+        # The content type is ignored, because Nailgun labels its JSON errors as HTML.
+        text = _find_error_message(jsonvalues.loads(response.body))
+    except ValueError:
+        return ""
+    text, *_ = re.split(r"\[(?:SQL|parameters)\b", text)  # SQLAlchemy appends the statement and its secret values
+    text = " ".join(text.split())
+    text = "".join(character if character.isprintable() else "?" for character in text)
+    if text.rstrip(".").lower() == "internal server error":
+        return ""
+    if secrets or token:
+        secret_text = _join_leaf_values(secrets or b"") + (token or "")
+        text = _WORD.sub(lambda word: "***" if word.group() in secret_text else word.group(), text)
+    return text if len(text) <= MAX_MESSAGE_LENGTH else f"{text[: MAX_MESSAGE_LENGTH - 3]}..."
+
+
+def _find_error_message(body: Json) -> str:
+    if not isinstance(body, dict):
+        return ""
+    error = body.get("error")
+    for container in (body, error if isinstance(error, dict) else {}):
+        for name in ("msg", "message"):
+            if isinstance(container.get(name), str):
+                return str(container[name])
+    return ""
+
+
+def _join_leaf_values(body: bytes) -> str:
+    """Return the leaves of a JSON body, one per line. Keys are left out, because they are not secret."""
+    text = body.decode("utf-8", "replace")
+    try:
+        return "\n".join(str(leaf) for leaf in _iter_leaf_values(json.loads(text)))
+    except (ValueError, RecursionError):
+        return text
+
+
+def _iter_leaf_values(value: Json) -> Iterator[Json]:
+    if isinstance(value, (dict, list)):
+        for child in value.values() if isinstance(value, dict) else value:
+            yield from _iter_leaf_values(child)
+    else:
+        yield value

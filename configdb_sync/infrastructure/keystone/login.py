@@ -1,0 +1,373 @@
+"""Log in to Keystone v3 or v2.0 and read its service catalog (U5, U12, S06)."""
+
+from __future__ import annotations
+
+import dataclasses
+import logging
+import re
+import threading
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any, TypeVar
+from urllib.parse import urlsplit, urlunsplit
+
+import requests
+import urllib3
+from keystoneauth1 import discover, exceptions, loading, session
+from keystoneauth1.identity import generic
+from keystoneauth1.identity.base import BaseIdentityPlugin
+
+from configdb_sync.basics.common import tls_errors
+from configdb_sync.basics.common.secret_patterns import is_secret_name
+from configdb_sync.errors import (
+    AccessError,
+    ConfigDBError,
+    SettingsError,
+    UnavailableError,
+    UnexpectedResponseError,
+)
+from configdb_sync.infrastructure.http import urls
+from configdb_sync.infrastructure.http.adapters import TlsRedirectAdapter, UnsafeRedirectError
+from configdb_sync.infrastructure.http.transport import TransferLimits
+from configdb_sync.infrastructure.keystone import clouds
+
+T = TypeVar("T")
+
+_LOG = logging.getLogger(__name__)
+_LOGIN_HINT = "set credentials in OS_* variables, clouds.yaml, the settings file or the plugin's settings"
+_AUTH_URL_HINT = "check OS_AUTH_URL; it should look like http://<master>:5000/v3 or https://<master>:8443/keystone/v3"
+_DOMAIN_HINT = f"on a Fuel master, set the domain field or OS_DEFAULT_DOMAIN_NAME to {clouds.MASTER_DOMAIN!r}"
+_CLIENT_HINT = f"unless you have configured a login, they come from {clouds.FUEL_CLIENT_FILE}"
+_DEFAULT_LIMITS = TransferLimits(connect=5.0, read=20.0, total=30.0)
+_SCOPE_OPTIONS = frozenset({"project_id", "project_name", "tenant_id"})
+_VERSION_SUFFIX = re.compile(r"/v\d+(\.\d+)?\Z")
+_GENERIC_401_MESSAGE = "the request you have made requires authentication"
+_UNAVAILABLE_ERRORS = (
+    exceptions.ConnectFailure,
+    exceptions.ConnectTimeout,
+    exceptions.HttpServerError,
+    exceptions.RetriableConnectionFailure,
+)
+
+
+@dataclass(frozen=True)
+class Login:
+    """A Keystone login that provides tokens.
+
+    keystoneauth1 renews tokens that are about to expire; ``renew`` replaces one that a server rejected (S06).
+    ``display_url`` is the auth URL without credentials. ``unscoped`` is the same login without its project, if it has
+    one.
+    """
+
+    cloud: clouds.Cloud
+    plugin: BaseIdentityPlugin
+    connection: session.Session
+    insecure: bool
+    display_url: str
+    unscoped: BaseIdentityPlugin | None = field(default=None, repr=False)
+    _lock: threading.Lock = field(default_factory=threading.Lock, repr=False)
+
+    def get_token(self) -> str:
+        """Return the cached token or fetch a new one. Raises ``AccessError`` or ``UnavailableError``."""
+        return self.call_translating_errors(lambda: str(self.plugin.get_token(self.connection)))
+
+    def renew(self, rejected_token: str) -> str | None:
+        """Return a replacement for a rejected token, or None. Concurrent callers share one new login."""
+        with self._lock:
+            if self.get_token() == rejected_token:
+                self.plugin.invalidate()
+            token = self.get_token()
+        return token if token != rejected_token else None
+
+    def revoke(self, token: str) -> None:
+        """Revoke a token through the v3 API, authenticating with that token.
+
+        Raises ``UnavailableError`` or ``ConfigDBError``, also if the token is no longer valid.
+        """
+        url = f"{_VERSION_SUFFIX.sub('', self.cloud.auth['auth_url'].rstrip('/'))}/v3/auth/tokens"
+        headers = {"X-Auth-Token": token, "X-Subject-Token": token}
+        self.call_translating_errors(lambda: self.connection.delete(url, headers=headers, authenticated=False))
+
+    def find_endpoint(self, service_type: str, interface: str, region: str | None) -> str | None:
+        """Return a service's URL from the catalog, or None. Raises ``ConfigDBError`` if several match (R7)."""
+        endpoints = self.call_translating_errors(lambda: self._list_endpoints(service_type, interface, region))
+        if len(endpoints) > 1:
+            raise ConfigDBError(
+                f"the catalog of Keystone {self.display_url} has several {interface} endpoints of type {service_type}"
+                f"{f' in region {region}' if region else ''}: {', '.join(endpoints.values())}",
+                hint="choose the region (OS_REGION_NAME, Region in the plugin's settings),"
+                " or give ConfigDB's address (--configdb URL)",
+            )
+        return next(iter(endpoints), None)
+
+    def _list_endpoints(self, service_type: str, interface: str, region: str | None) -> dict[str, str]:
+        """Return a description of each matching endpoint, keyed by URL."""
+        try:
+            catalog = self.plugin.get_access(self.connection).service_catalog
+            endpoints_by_type = catalog.get_endpoints_data(
+                service_type=service_type, interface=interface, region_name=region
+            )
+        except exceptions.CatalogException:
+            return {}
+        descriptions = {}
+        for endpoints in endpoints_by_type.values():
+            for endpoint in endpoints:
+                if url := str(endpoint.url or ""):
+                    details = f"service {str(endpoint.service_name)[:80]!r}, region {str(endpoint.region_name)[:80]!r}"
+                    descriptions[url.rstrip("/")] = f"{urls.redact_url(url)} ({details})"
+        return descriptions
+
+    def call_translating_errors(self, request: Callable[[], T]) -> T:
+        """Call ``request`` and translate keystoneauth's exceptions to ours."""
+        try:
+            return request()
+        except (exceptions.Unauthorized, exceptions.Forbidden) as error:
+            raise self._build_rejected_login_error(error) from None
+        except exceptions.ClientException as error:
+            raise _translate_error(self.display_url, error) from None
+        except (TypeError, ValueError, KeyError, AttributeError, IndexError):
+            # keystoneauth raises these when it gets JSON that did not come from Keystone.
+            raise _build_not_keystone_error(self.display_url, "the response has an unexpected format") from None
+
+    def _build_rejected_login_error(self, error: exceptions.HttpError) -> AccessError:
+        """Return an error that explains a rejected login as precisely as possible.
+
+        Keystone does not reveal whether the user, password or project is wrong. If a login without the project
+        succeeds, the project is at fault.
+        """
+        auth = self.cloud.auth
+        user = auth.get("username") or auth.get("user_id") or auth.get("application_credential_id")
+        project = auth.get("project_name") or auth.get("project_id") or auth.get("tenant_id")
+        message = f"Keystone {self.display_url} refused the login{f' of user {user}' if user else ''}"
+        if "username" in auth:
+            message += f" in {self.cloud.user_domain}"
+        if "project_name" in auth:
+            project = f"{project} in {self.cloud.project_domain}"
+        detail = _format_server_detail(error, auth)
+        if not self.cloud.auth_type.endswith("password"):
+            return AccessError(f"{message}{detail}", hint=_LOGIN_HINT)
+        if not self._can_log_in_unscoped():
+            is_master = self.cloud.user_domain.value == clouds.MASTER_DOMAIN
+            return AccessError(
+                f"{message}: the user or the password is wrong, or the user is in another domain{detail}",
+                hint=f"check the user name, password and domain; {_CLIENT_HINT if is_master else _DOMAIN_HINT}",
+            )
+        return AccessError(
+            f"{message} to project {project}: the password is correct, but there is no such project, or the user has"
+            f" no role in it{detail}",
+            hint="check the project and its domain",
+        )
+
+    def _can_log_in_unscoped(self) -> bool:
+        if self.unscoped is None:
+            return False
+        try:
+            return bool(self.unscoped.get_token(self.connection))
+        except (exceptions.ClientException, TypeError, ValueError, KeyError, AttributeError, IndexError):
+            return False
+
+
+def read_login(
+    environ: Mapping[str, str],
+    *,
+    limits: TransferLimits = _DEFAULT_LIMITS,
+    ca_file: Path | None = None,
+    default_ca: Path | None = None,
+    ignore_hostname: bool = False,
+    insecure: bool = False,
+) -> Login:
+    """Return the login described by ``OS_*`` variables or ``clouds.yaml``, without contacting Keystone.
+
+    ``ca_file`` overrides their CA file, and ``default_ca`` applies if they have none. ``ignore_hostname`` means that
+    ``default_ca`` is the server's own certificate, so the host name is not checked. Raises ``SettingsError``.
+    """
+    cloud = clouds.read(environ)
+    ca_path = ca_file or cloud.ca_file
+    insecure = ca_path is None and (insecure or cloud.insecure)
+    ignore_hostname = ignore_hostname and ca_path is None and default_ca is not None
+    ca_path = ca_path or (None if insecure else default_ca)
+    if ca_path is not None and not ca_path.is_file():
+        raise SettingsError(f"the CA file {ca_path} does not exist", hint="check OS_CACERT and --configdb-ca")
+    if insecure:
+        urllib3.disable_warnings(urllib3.exceptions.InsecureRequestWarning)
+    # keystoneauth's warnings are either irrelevant or followed by one of our errors.
+    logging.getLogger("keystoneauth").setLevel(logging.ERROR)
+    http_session = requests.Session()
+    for scheme in ("http://", "https://"):
+        http_session.mount(
+            scheme, TlsRedirectAdapter(limits.total, 2, ignore_hostname=ignore_hostname and not insecure)
+        )
+    http_session.hooks["response"].append(_log_response)
+    connection = session.Session(
+        session=http_session,
+        verify=str(ca_path) if ca_path else not insecure,
+        timeout=limits.read,
+        redirect=False,
+    )
+    unscoped_auth = {name: value for name, value in cloud.auth.items() if name not in _SCOPE_OPTIONS}
+    return Login(
+        cloud,
+        _load_plugin(cloud),
+        connection,
+        insecure,
+        urls.redact_url(cloud.auth["auth_url"]),
+        _load_plugin(dataclasses.replace(cloud, auth=unscoped_auth)) if len(unscoped_auth) < len(cloud.auth) else None,
+    )
+
+
+def _log_response(response: requests.Response, **_: object) -> None:
+    """Log a request at debug level. Headers and bodies are omitted because they hold passwords and tokens."""
+    url, seconds = urls.redact_url(response.request.url or ""), response.elapsed.total_seconds()
+    _LOG.debug("%s %s: %d, %.3f s", response.request.method, url, response.status_code, seconds)
+
+
+def _load_plugin(cloud: clouds.Cloud) -> BaseIdentityPlugin:
+    try:
+        loader: Any = _pin_loader_to_auth_url(loading.get_plugin_loader(cloud.auth_type))
+        supported_options = {option.dest for option in loader.get_options()}
+        options = {name: value for name, value in cloud.build_auth_options().items() if name in supported_options}
+        if "auth_url" in options:
+            options["auth_url"] = build_discovery_url(options["auth_url"])
+        if cloud.auth_type.endswith("password"):
+            # keystoneauth treats these as optional, and fails without them later.
+            missing_options = [] if options.get("username") or options.get("user_id") else ["username"]
+            missing_options += [] if options.get("password") else ["password"]
+            if missing_options:
+                raise SettingsError(f"the Keystone login is missing {' and '.join(missing_options)}", hint=_LOGIN_HINT)
+        plugin = loader.load_from_options(**options)
+    except exceptions.NoMatchingPlugin:
+        raise SettingsError(f"unknown auth type {cloud.auth_type!r}", hint="set OS_AUTH_TYPE=password") from None
+    except exceptions.MissingRequiredOptions as error:
+        names = ", ".join(option.dest for option in error.options)
+        raise SettingsError(f"the Keystone login is missing {names}", hint=_LOGIN_HINT) from None
+    if not isinstance(plugin, BaseIdentityPlugin):
+        raise SettingsError(
+            f"auth type {cloud.auth_type!r} has no catalog", hint="use --configdb URL with a token file"
+        )
+    return plugin
+
+
+def build_discovery_url(url: str) -> str:
+    """Return the URL for version discovery, with a trailing slash unless it includes a version.
+
+    Fuel's web server serves ``/keystone/`` but not ``/keystone``.
+    """
+    return url if _VERSION_SUFFIX.search(url.rstrip("/")) else f"{url.rstrip('/')}/"
+
+
+def choose_version_url(configured_url: str, reported_url: str, version: tuple[int, ...]) -> str:
+    """Return the URL of an API version, given the configured URL and the one that Keystone reports.
+
+    The reported URL is only trusted if it stays on the same server and path, or upgrades to HTTPS on the same host.
+    Behind a proxy, Keystone reports its internal address: on a Fuel master, ``https://<master>:8443/keystone`` reports
+    ``http://<master>:5000``. Following that would bypass TLS and send the password in clear text.
+    """
+    configured_parts = urlsplit(configured_url)
+    try:
+        reported_parts = urlsplit(reported_url)
+        is_same_server = (
+            configured_parts.scheme == reported_parts.scheme
+            and configured_parts.netloc.lower() == reported_parts.netloc.lower()
+        )
+        is_tls_upgrade = (
+            configured_parts.scheme == "http"
+            and reported_parts.scheme == "https"
+            and configured_parts.hostname == reported_parts.hostname
+        )
+        _ = reported_parts.port  # Raises ValueError if the port is invalid.
+    except ValueError:
+        is_same_server = is_tls_upgrade = False
+    base_path = _VERSION_SUFFIX.sub("", configured_parts.path.rstrip("/"))
+    if is_tls_upgrade or (is_same_server and reported_parts.path.startswith(f"{base_path}/")):
+        return reported_url
+    version_segment = "v2.0" if version[0] == 2 else f"v{version[0]}"
+    return urlunsplit((configured_parts.scheme, configured_parts.netloc, f"{base_path}/{version_segment}", "", ""))
+
+
+class _PinnedUrlMixin:
+    """Makes keystoneauth's generic plugins send their requests to the configured URL."""
+
+    auth_url: Any
+
+    def create_plugin(self, session: Any, version: Any, url: str, raw_status: str | None = None) -> Any:
+        """Return the plugin for an API version, or None if it is unsupported. Overrides keystoneauth's hook."""
+        if discover.version_match((2,), version) or discover.version_match((3,), version):
+            url = choose_version_url(self.auth_url, url, version)
+        return super().create_plugin(session, version, url, raw_status)  # type: ignore[misc]
+
+
+class _Password(_PinnedUrlMixin, generic.Password):
+    pass
+
+
+class _Token(_PinnedUrlMixin, generic.Token):
+    pass
+
+
+_PINNED_PLUGINS: dict[type[Any], type[BaseIdentityPlugin]] = {generic.Password: _Password, generic.Token: _Token}
+
+
+def _pin_loader_to_auth_url(loader: Any) -> Any:
+    """Return a plugin loader whose plugin stays on the configured URL, instead of the one that Keystone reports."""
+    pinned_class = _PINNED_PLUGINS.get(loader.plugin_class)
+    return loader if pinned_class is None else type("Loader", (type(loader),), {"plugin_class": pinned_class})()
+
+
+def _format_server_detail(error: exceptions.HttpError, auth: Mapping[str, str]) -> str:
+    """Return Keystone's error message as a suffix, unless it is generic or contains a secret."""
+    text = " ".join(str(error.message or "").split())
+    text = "".join(character for character in text if character.isprintable())
+    secrets = [value for name, value in auth.items() if is_secret_name(name) and value]
+    if not text or text.lower().startswith(_GENERIC_401_MESSAGE) or any(secret in text for secret in secrets):
+        return ""
+    return f"; Keystone reported: {text[:200]}"
+
+
+def _translate_error(url: str, error: exceptions.ClientException) -> UnavailableError | UnexpectedResponseError:
+    """Translate a keystoneauth exception other than an authentication failure."""
+    if isinstance(error, exceptions.DiscoveryFailure) and isinstance(error.__context__, exceptions.ClientException):
+        # keystoneauth discovers the versions first. The cause of that failure is the real error.
+        cause = error.__context__
+        return (
+            _build_not_keystone_error(url, "the response does not list any API versions")
+            if _is_non_keystone_response(cause)
+            else _translate_error(url, cause)
+        )
+    if isinstance(error, exceptions.SSLError):
+        message, hint = tls_errors.explain(error, "OS_CACERT")
+        return UnavailableError(f"Keystone {url}: {message}; nothing was sent", hint=hint)
+    if isinstance(error, _UNAVAILABLE_ERRORS):
+        return UnavailableError(
+            f"Keystone {url} cannot be reached or returned a server error", hint="check OS_AUTH_URL"
+        )
+    message, hint = f"Keystone {url} cannot be used: {type(error).__name__}", "check OS_AUTH_URL"
+    if isinstance(error, exceptions.DiscoveryFailure):
+        message = f"Keystone {url} offers no version of the API that supports this login"
+        hint = "check OS_AUTH_URL; with v2.0, the only domain variables allowed are OS_DEFAULT_DOMAIN_*"
+    elif isinstance(original_error := getattr(error, "original", None), UnsafeRedirectError):
+        message, hint = f"Keystone {url}: {original_error}", "use Keystone's direct https URL"
+    elif _is_non_keystone_response(error):
+        status = getattr(error, "http_status", None)
+        return _build_not_keystone_error(
+            url, f"the request returned HTTP {status}" if status else "the response has an unexpected format"
+        )
+    return UnexpectedResponseError(message, hint=hint)
+
+
+def _is_non_keystone_response(error: exceptions.ClientException) -> bool:
+    """Return whether the response came from a server that is not Keystone.
+
+    keystoneauth raises ``MissingAuthPlugin`` if a server requires a login to list its versions.
+    """
+    error_types = (
+        exceptions.DiscoveryFailure,
+        exceptions.HTTPClientError,
+        exceptions.InvalidResponse,
+        exceptions.MissingAuthPlugin,
+    )
+    return isinstance(error, error_types)
+
+
+def _build_not_keystone_error(url: str, reason: str) -> UnexpectedResponseError:
+    return UnexpectedResponseError(f"{url} is not a Keystone server: {reason}", hint=_AUTH_URL_HINT)

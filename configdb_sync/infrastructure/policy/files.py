@@ -1,0 +1,198 @@
+"""Read and validate an operator's policy file, and generate a sample."""
+
+from __future__ import annotations
+
+import contextlib
+import io
+import logging
+import os
+import re
+import stat
+from collections.abc import Iterable, Mapping
+from pathlib import Path
+
+import yaml
+from oslo_config import cfg
+from oslo_policy import generator, policy
+
+from configdb_sync.basics.common.private_files import has_trusted_owner
+from configdb_sync.basics.common.yaml_input import InvalidYamlError, Position, compose_yaml, decode_yaml
+from configdb_sync.errors import SettingsError
+from configdb_sync.infrastructure.policy.rules import OWN_TENANT_RULE, ConfigDBRule, DefaultRule
+
+_MAX_FILE_BYTES = 1024 * 1024
+_FILE_HINT = f"use a readable file of at most {_MAX_FILE_BYTES} bytes"
+_RULE_REFERENCE = re.compile(r"rule:([^\s()]+)")
+_REMOTE_CHECK = re.compile(r"\bhttps?:", re.IGNORECASE)
+_TARGET_ATTRIBUTE = re.compile(r"%\(([^)]*)\)")
+_ATTRIBUTES = ("own", "environment")
+_VALID_PLACEHOLDER = re.compile(rf"%\((?:{'|'.join(_ATTRIBUTES)})\)s|%%")
+_MAX_DEPTH = 50
+"""The limit on a rule's parentheses and references, each of which is a level of recursion in oslo.policy."""
+
+
+def render_sample(namespace: str) -> str:
+    """Return a policy file with all default rules commented out.
+
+    ``namespace`` names an ``oslo.policy.policies`` entry point, which adds the services' routes to the rules.
+    """
+    with contextlib.redirect_stdout(io.StringIO()) as sample:
+        generator.generate_sample(["--namespace", namespace], cfg.ConfigOpts())
+    return sample.getvalue()
+
+
+def get_file_stamp(file_stat: os.stat_result) -> tuple[int, ...]:
+    """Return a value that changes whenever the file does."""
+    return (file_stat.st_mtime_ns, file_stat.st_size, file_stat.st_ino, file_stat.st_mode, file_stat.st_uid)
+
+
+def read_policy_file(path: Path, defaults: Iterable[DefaultRule]) -> tuple[dict[str, str], tuple[int, ...]]:
+    """Return the rules of a YAML policy file, and the file's stamp.
+
+    Raises ``SettingsError``, with a line number, for anything that oslo.policy would misread or fail on later.
+    """
+    try:
+        with path.open("rb") as file:
+            file_stat = os.fstat(file.fileno())
+            _check_file_safety(path, file_stat)
+            content = file.read(_MAX_FILE_BYTES + 1)
+    except OSError as error:
+        raise SettingsError(f"cannot read the policy file {path}: {error.strerror}", hint=_FILE_HINT) from None
+    if len(content) > _MAX_FILE_BYTES:
+        raise SettingsError(f"the policy file {path} is larger than {_MAX_FILE_BYTES} bytes", hint=_FILE_HINT)
+    try:
+        text = decode_yaml(content)
+        root_node = compose_yaml(text)
+    except InvalidYamlError as error:
+        raise SettingsError(f"the policy file {path} has invalid YAML at {error}", hint=error.hint) from None
+    default_checks = {rule.name: rule.check for rule in defaults}
+    return _parse_rules(path, text, root_node, default_checks), get_file_stamp(file_stat)
+
+
+def _check_file_safety(path: Path, file_stat: os.stat_result) -> None:
+    """Raise ``SettingsError`` unless the file is a regular file that no other user can change."""
+    if not stat.S_ISREG(file_stat.st_mode):
+        raise SettingsError(f"the policy file {path} is not a regular file", hint=_FILE_HINT)
+    if file_stat.st_mode & (stat.S_IWGRP | stat.S_IWOTH):
+        raise SettingsError(f"the policy file {path} is writable by other users", hint=f"chmod go-w {path}")
+    if not has_trusted_owner(file_stat):
+        raise SettingsError(
+            f"the policy file {path} belongs to user {file_stat.st_uid}",
+            hint="make root or the service's user the owner of the file",
+        )
+
+
+def _parse_rules(
+    path: Path, text: str, root_node: yaml.Node | None, default_checks: Mapping[str, str]
+) -> dict[str, str]:
+    """Return the check string of each rule in the root node of ``text``, by rule name. Raises ``SettingsError``."""
+    if root_node is None:
+        return {}
+    if not isinstance(root_node, yaml.MappingNode):
+        raise _build_file_error(
+            path, Position.from_mark(root_node.start_mark, text).line, "expected a mapping of rule names to rules"
+        )
+    checks: dict[str, str] = {}
+    line_numbers: dict[str, int] = {}
+    for name_node, check_node in root_node.value:
+        line_number = Position.from_mark(name_node.start_mark, text).line
+        if name_node.tag != "tag:yaml.org,2002:str" or check_node.tag != "tag:yaml.org,2002:str":
+            raise _build_file_error(path, line_number, "rule names and rules must be strings")
+        name, check = str(name_node.value), str(check_node.value)
+        if name in checks:
+            raise _build_file_error(path, line_number, f"rule {name!r} is already defined on line {line_numbers[name]}")
+        problem = _find_rule_problem(name, check, default_checks)
+        if problem is not None:
+            raise _build_file_error(path, line_number, problem)
+        checks[name], line_numbers[name] = check, line_number
+    all_checks = {**default_checks, **checks}
+    for name, check in checks.items():
+        for reference in _RULE_REFERENCE.findall(check):
+            if reference not in all_checks:
+                raise _build_file_error(
+                    path, line_numbers[name], f"rule {name!r} refers to {reference!r}, which does not exist"
+                )
+        references = find_referenced_rules(all_checks, name)
+        if name in references:
+            raise _build_file_error(path, line_numbers[name], f"rule {name!r} refers to itself")
+        if len(references) > _MAX_DEPTH:
+            raise _build_file_error(
+                path, line_numbers[name], f"rule {name!r} depends on more than {_MAX_DEPTH} other rules"
+            )
+    _reject_tenants_in_configdb_rules(path, all_checks, line_numbers)
+    return checks
+
+
+def _reject_tenants_in_configdb_rules(
+    path: Path, checks_by_rule: Mapping[str, str], line_numbers: Mapping[str, int]
+) -> None:
+    """Raise ``SettingsError`` if a rule of the ConfigDB API tries to admit a tenant's users, which it cannot (T16)."""
+    ownership_rules = find_ownership_rules(checks_by_rule)
+    for rule in map(str, ConfigDBRule):
+        if rule in ownership_rules:
+            culprits = {rule, *find_referenced_rules(checks_by_rule, rule)} & ownership_rules & line_numbers.keys()
+            raise _build_file_error(
+                path,
+                min(line_numbers[name] for name in culprits),
+                f"rule {rule!r} depends on {OWN_TENANT_RULE!r}, but the ConfigDB API cannot limit a request to one"
+                " tenant; send tenants' users to the tenant API",
+            )
+
+
+def find_ownership_rules(checks_by_rule: Mapping[str, str]) -> frozenset[str]:
+    """Return the rules that depend, directly or indirectly, on the caller being a user of the tenant."""
+    direct_rules = {OWN_TENANT_RULE, *(name for name, check in checks_by_rule.items() if "%(own)s" in check)}
+    return frozenset(
+        name for name in checks_by_rule if direct_rules & {name, *find_referenced_rules(checks_by_rule, name)}
+    )
+
+
+def _find_rule_problem(rule_name: str, check_string: str, default_checks: Mapping[str, str]) -> str | None:
+    """Return why an entry of the policy file is invalid, or None if it is valid."""
+    if ":" in rule_name and rule_name not in default_checks:
+        return f"unknown rule {rule_name!r}; the names of custom rules must not contain a colon"
+    if not check_string.strip():
+        return f"rule {rule_name!r} is empty; use '@' to allow everyone or '!' to allow no one"
+    problem = _find_evaluation_problem(check_string)
+    if problem is not None:
+        return f"rule {rule_name!r} {problem}"
+    # oslo.policy turns what it cannot parse into "!" (deny), and only reports that in its log.
+    logging.getLogger("oslo_policy").setLevel(logging.CRITICAL)
+    if str(policy.Rules.from_dict({"rule": check_string})["rule"]).count("!") != check_string.count("!"):
+        return f"rule {rule_name!r} cannot be parsed: {check_string[:80]!r}"
+    return None
+
+
+def _find_evaluation_problem(check_string: str) -> str | None:
+    """Return why a rule would fail or misbehave when it is evaluated, or None."""
+    if _REMOTE_CHECK.search(check_string):
+        return "is an HTTP check, which is not supported"
+    unknown_attributes = [
+        attribute for attribute in _TARGET_ATTRIBUTE.findall(check_string) if attribute not in _ATTRIBUTES
+    ]
+    if unknown_attributes:
+        return f"uses the attribute {unknown_attributes[0]!r}, but only '%(own)s' and '%(environment)s' are available"
+    literal_text = _VALID_PLACEHOLDER.sub("", check_string)
+    if "%" in literal_text:
+        return "has a '%' that is not part of an attribute; write '%%' for a literal percent sign"
+    if literal_text.count("(") > _MAX_DEPTH:
+        return f"has more than {_MAX_DEPTH} parentheses; split it into several rules"
+    return None
+
+
+def find_referenced_rules(checks_by_rule: Mapping[str, str], rule_name: str) -> set[str]:
+    """Return the rules that a rule refers to, directly or indirectly."""
+    references, pending_names = set[str](), [rule_name]
+    while pending_names:
+        for reference in _RULE_REFERENCE.findall(checks_by_rule.get(pending_names.pop(), "")):
+            if reference not in references:
+                references.add(reference)
+                pending_names.append(reference)
+    return references
+
+
+def _build_file_error(path: Path, line_number: int, problem: str) -> SettingsError:
+    return SettingsError(
+        f"the policy file {path}, line {line_number}: {problem}",
+        hint="run `configdb-sync tenant policy` to see the default rules",
+    )

@@ -1,0 +1,137 @@
+"""The default rules of both services (T12, T16). This module is cheap to import: it does not load oslo.policy."""
+
+from __future__ import annotations
+
+import re
+from enum import StrEnum
+from typing import NamedTuple
+
+from configdb_sync.errors import SettingsError
+from configdb_sync.infrastructure.web.access import METRICS_ROLE
+
+NAMESPACE = "configdb_sync"
+"""The name of the entry point through which oslo.policy's tools find the rules."""
+OPERATOR_RULE = "operator"
+OWN_TENANT_RULE = "own_tenant"
+NODE_ROLE_PREFIX = "configdb-node-"
+"""Followed by an environment's ID, the role with which the Hiera backend reads that environment."""
+
+_ROLE_NAME = re.compile(r"[^\s()%]+")
+
+
+class ConfigDBRule(StrEnum):
+    """The rules that guard the ConfigDB API. None of them may depend on a tenant, because that API has no tenants."""
+
+    LIST_COMPONENTS = "configdb:list_components"
+    GET_CATALOG = "configdb:get_catalog"
+    GET = "configdb:get"
+    GET_EFFECTIVE = "configdb:get_effective"
+    GET_HISTORY = "configdb:get_history"
+    BOOKKEEPING = "configdb:bookkeeping"
+    CHANGE_DOCUMENT = "configdb:change_document"
+    CHANGE_STRUCTURE = "configdb:change_structure"
+    METRICS = "configdb:metrics"
+
+
+class DefaultRule(NamedTuple):
+    """A rule's name, its check in oslo.policy's language, and its description for the sample file."""
+
+    name: str
+    check: str
+    description: str
+
+
+_OPERATOR = f"rule:{OPERATOR_RULE}"
+_OWN_TENANT = f"rule:{OWN_TENANT_RULE}"
+_READER = "rule:reader"
+_READER_OR_NODE = "rule:reader or rule:node"
+_VALUES_DESCRIPTION = "Read the values of a data source, including passwords."
+
+_ROUTE_RULES = (
+    ("admin:list_tenants", _OPERATOR, "List the tenants, including those that can be recovered."),
+    ("admin:get", _OPERATOR, "Read any tenant, its environments and its data sources."),
+    ("admin:get_values", _OPERATOR, f"{_VALUES_DESCRIPTION} This includes the status of a node, and the search."),
+    (
+        "admin:get_status",
+        _OPERATOR,
+        "Read the nodes, runs, overrides and findings of any environment, and the status page.",
+    ),
+    ("admin:put_tenant", _OPERATOR, "Create a tenant, or change its metadata."),
+    ("admin:delete_tenant", _OPERATOR, "Mark a tenant for deletion."),
+    ("admin:recover_tenant", _OPERATOR, "Recover a tenant that is marked for deletion."),
+    ("admin:override", _OPERATOR, "Override the values of a data source."),
+    ("admin:get_move", _OPERATOR, "Preview a move."),
+    ("admin:move", _OPERATOR, "Move a data source, an environment, or everything a tenant owns."),
+    ("admin:audit", _OPERATOR, "Read the audit trail of one tenant or of all."),
+    ("admin:metrics", f"{_OPERATOR} or rule:monitor", "Read the metrics, which contain tenant IDs."),
+    ("public:get", _OWN_TENANT, "Read a tenant, its environments and its data sources."),
+    ("public:get_values", _OWN_TENANT, _VALUES_DESCRIPTION),
+    (
+        ConfigDBRule.LIST_COMPONENTS,
+        _READER_OR_NODE,
+        "List the components. A caller who is only allowed some environments gets the components of those.",
+    ),
+    (ConfigDBRule.GET_CATALOG, _READER, "List all environments, and read any component or resource definition."),
+    (ConfigDBRule.GET, _READER, "Read an environment, its levels, and its values and overrides, including passwords."),
+    (ConfigDBRule.GET_EFFECTIVE, _READER_OR_NODE, "Read an environment's digests and effective data, as Puppet does."),
+    (ConfigDBRule.GET_HISTORY, _READER, "Read the earlier versions of an environment's documents."),
+    (
+        ConfigDBRule.BOOKKEEPING,
+        _READER,
+        "Use the data source 'bookkeeping', which holds the sync records and every tenant's override rules."
+        " This is required in addition to the rule of the route.",
+    ),
+    (
+        ConfigDBRule.CHANGE_DOCUMENT,
+        _OPERATOR,
+        "Change or revert values and overrides. Puppet applies them as root on the environment's nodes.",
+    ),
+    (
+        ConfigDBRule.CHANGE_STRUCTURE,
+        _OPERATOR,
+        "Create, change and delete environments, levels, components and resource definitions.",
+    ),
+    (ConfigDBRule.METRICS, f"{_READER} or rule:monitor", "Read the metrics, which contain tenant IDs."),
+)
+
+
+def build_default_rules(admin_role: str = "admin", read_role: str | None = None) -> list[DefaultRule]:
+    """Return the default rules, in which a role counts only on an operators' project (T16).
+
+    Raises ``SettingsError`` if a role's name cannot be written in a rule.
+    """
+    base_rules = (
+        (
+            "operator_project",
+            "is_operator_project:True",
+            "The token is scoped to the service's own project or one of --operator-projects, or it is one of the"
+            " service's token files. Combine every role with this rule, or the role also counts on tenants' projects.",
+        ),
+        (OPERATOR_RULE, _build_role_check(admin_role), "An operator of all tenants (--admin-role, --write-role)."),
+        (
+            "reader",
+            _OPERATOR if read_role is None else f"{_OPERATOR} or ({_build_role_check(read_role)})",
+            "An operator, or a user with --read-role, who may read the data of all tenants in ConfigDB.",
+        ),
+        (
+            "node",
+            f"rule:operator_project and role:{NODE_ROLE_PREFIX}%(environment)s",
+            "The user of the Hiera backend on the nodes of the environment in the request.",
+        ),
+        ("monitor", _build_role_check(METRICS_ROLE), "A monitoring system, such as one with the metrics token."),
+        (
+            OWN_TENANT_RULE,
+            "True:%(own)s",
+            "A user of the tenant: the token is the tenant's token, or its project matches the tenant's"
+            " project_id metadata, which defaults to the tenant ID. The configdb rules cannot use it.",
+        ),
+    )
+    return [DefaultRule(str(name), check, description) for name, check, description in (*base_rules, *_ROUTE_RULES)]
+
+
+def _build_role_check(role: str) -> str:
+    if not _ROLE_NAME.fullmatch(role):
+        raise SettingsError(
+            f"the role {role!r} cannot be used in a policy", hint="use a role without spaces, parentheses or '%'"
+        )
+    return f"rule:operator_project and role:{role}"

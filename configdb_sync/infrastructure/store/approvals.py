@@ -1,0 +1,229 @@
+"""Unsafe changes that runs have withheld, and approvals that allow exactly those changes once (F5).
+
+The digest that a run prints identifies a set of changes, including their content before and after. An approval is
+consumed change by change as they are applied, and completely when a run that saw all of them ends. It expires after a
+number of runs instead of a time, because clocks can be wrong.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import zlib
+from collections.abc import Iterable, Sequence
+from dataclasses import astuple, dataclass
+from typing import NamedTuple
+
+import msgspec
+import sqlalchemy as sa
+from sqlalchemy import Connection
+
+from configdb_sync.basics.common.clock import Clock
+from configdb_sync.basics.common.jsonvalues import combine_digests, decompress
+from configdb_sync.errors import SettingsError
+from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.schema import WITHHELD
+
+APPROVAL_LIFETIME_RUNS = 50
+_DIGEST_LENGTH = 12
+_LOCK_KEY = 0x61707072  # arbitrary, but the same in all processes
+
+_ChangeRow = tuple[str, str, str, tuple[str, ...], int, str, str]
+"""The stored form of an ``UnsafeChange``: its fields in order."""
+
+
+@dataclass(frozen=True)
+class UnsafeChange:
+    """A withheld change to one document. ``before`` and ``after`` are digests of the document."""
+
+    node: str
+    data_source: str
+    path: str
+    removed_keys: tuple[str, ...]
+    total_keys: int
+    before: str
+    after: str
+
+    @property
+    def reason(self) -> str:
+        """The reason why the change was withheld."""
+        return f"would remove {len(self.removed_keys)} of {self.total_keys} keys"
+
+
+def hash_unsafe_changes(changes: Iterable[UnsafeChange]) -> str:
+    """Return the 12-digit hexadecimal digest that identifies a set of changes."""
+    digest = combine_digests(
+        (
+            f"{change.node}\n{change.data_source}",
+            hashlib.sha256(f"{change.path}\n{change.before}\n{change.after}".encode()).hexdigest(),
+        )
+        for change in changes
+    )
+    return digest[:_DIGEST_LENGTH]
+
+
+def encode_changes(changes: Iterable[UnsafeChange]) -> bytes:
+    """Serialize changes for storage."""
+    return zlib.compress(json.dumps([astuple(change) for change in changes], separators=(",", ":")).encode("ascii"))
+
+
+def decode_changes(body: bytes) -> tuple[UnsafeChange, ...]:
+    """Reverse ``encode_changes``."""
+    rows = msgspec.convert(json.loads(decompress(body)), list[_ChangeRow])
+    return tuple(UnsafeChange(*row) for row in rows)
+
+
+class ApprovedChanges(NamedTuple):
+    """The approved changes, and the approved digests whose changes no run has reported yet."""
+
+    changes: frozenset[UnsafeChange] = frozenset()
+    unmatched_digests: frozenset[str] = frozenset()
+
+
+def _build_digest_filter(connection: Connection, digest: str | None) -> sa.ColumnElement[bool]:
+    """Return the condition for the rows that have a digest now. The column is encrypted, so SQL cannot compare it."""
+    if connection.dialect.name == "postgresql":
+        # No constraint keeps the digests unique, so writers take turns, as they do in SQLite.
+        connection.execute(sa.select(sa.func.pg_advisory_xact_lock(_LOCK_KEY)))
+    rows = connection.execute(sa.select(WITHHELD.c.id, WITHHELD.c.digest))
+    return WITHHELD.c.id.in_([row.id for row in rows if row.digest == digest])
+
+
+class Approvals:
+    """Stores the withheld changes of all environments and their approvals."""
+
+    def __init__(self, database: Database, clock: Clock) -> None:
+        self._database = database
+        self._clock = clock
+
+    def record_withheld(self, environment_id: int, run_id: str, changes: Sequence[UnsafeChange]) -> None:
+        """Record the changes that a finished run withheld, and delete expired entries."""
+        in_environment = sa.or_(WITHHELD.c.environment == environment_id, WITHHELD.c.environment.is_(None))
+        digest = hash_unsafe_changes(changes) if changes else None
+        if digest is None and not self._has_rows(in_environment):
+            return
+
+        def record_and_expire(connection: Connection) -> None:
+            has_digest = _build_digest_filter(connection, digest)
+            connection.execute(sa.update(WITHHELD).where(in_environment).values(runs=WITHHELD.c.runs + 1))
+            connection.execute(sa.delete(WITHHELD).where(in_environment, WITHHELD.c.runs >= APPROVAL_LIFETIME_RUNS))
+            if digest is not None:
+                self._store_changes(connection, has_digest, environment_id, run_id, changes)
+
+        self._database.write(record_and_expire)
+
+    def record_planned(self, environment_id: int, changes: Sequence[UnsafeChange]) -> None:
+        """Record the changes behind a digest that the watch prints, so that its approval also covers a part of them.
+
+        They replace those of the previous round, unless these were approved. This does not count as a run.
+        """
+        is_from_previous_round = sa.and_(
+            WITHHELD.c.environment == environment_id, WITHHELD.c.run.is_(None), WITHHELD.c.approved_at.is_(None)
+        )
+
+        def replace_changes(connection: Connection) -> None:
+            has_digest = _build_digest_filter(connection, hash_unsafe_changes(changes))
+            connection.execute(sa.delete(WITHHELD).where(is_from_previous_round))
+            self._store_changes(connection, has_digest, environment_id, None, changes)
+
+        if changes:
+            self._database.write(replace_changes)
+
+    def _store_changes(
+        self,
+        connection: Connection,
+        has_digest: sa.ColumnElement[bool],
+        environment_id: int,
+        run_id: str | None,
+        changes: Sequence[UnsafeChange],
+    ) -> None:
+        """Store changes under their digest. An unused approval stays, and so does a run's entry if the watch calls."""
+        is_replaceable: sa.ColumnElement[bool] = WITHHELD.c.consumed_by.is_not(None)
+        if run_id is not None:
+            is_replaceable |= WITHHELD.c.approved_at.is_(None)
+        connection.execute(sa.delete(WITHHELD).where(has_digest, is_replaceable))
+        if not connection.execute(sa.select(WITHHELD.c.id).where(has_digest)).first():
+            row = {
+                "digest": hash_unsafe_changes(changes),
+                "environment": environment_id,
+                "run": run_id,
+                "recorded_at": self._clock.now().timestamp(),
+                "runs": 0,
+            }
+            connection.execute(sa.insert(WITHHELD).values(**row, changes=encode_changes(changes)))
+
+    def _has_rows(self, condition: sa.ColumnElement[bool]) -> bool:
+        """Return whether any row matches. This check lets most runs skip the write."""
+        query = sa.select(WITHHELD.c.id).where(condition).limit(1)
+        return self._database.read(lambda connection: connection.execute(query).first()) is not None
+
+    def approve(self, digest: str, author: str) -> int | None:
+        """Approve the changes with this digest once. Return their number, or None if no run has reported them yet.
+
+        Raises ``SettingsError`` if the digest is malformed.
+        """
+        if len(digest) != _DIGEST_LENGTH or not set(digest) <= set("0123456789abcdef"):
+            raise SettingsError(
+                f"{digest[:40]!r} is not a valid digest",
+                hint="use the 12 hexadecimal digits printed for the withheld changes",
+            )
+        now = self._clock.now().timestamp()
+        approval = {"author": author, "approved_at": now, "recorded_at": now, "consumed_by": None, "runs": 0}
+
+        def store_approval(connection: Connection) -> bytes | None:
+            has_digest = _build_digest_filter(connection, digest)
+            connection.execute(sa.delete(WITHHELD).where(has_digest, WITHHELD.c.consumed_by.is_not(None)))
+            if not connection.execute(sa.update(WITHHELD).where(has_digest).values(approval)).rowcount:
+                connection.execute(sa.insert(WITHHELD).values(digest=digest, **approval))
+            return connection.execute(sa.select(WITHHELD.c.changes).where(has_digest)).scalar()
+
+        encoded_changes = self._database.write(store_approval)
+        return None if encoded_changes is None else len(decode_changes(encoded_changes))
+
+    def list_approved(self, environment_id: int) -> ApprovedChanges:
+        """Return the approvals that apply to an environment and have not been consumed."""
+        is_approved = WITHHELD.c.approved_at.is_not(None)
+        in_environment = sa.or_(WITHHELD.c.environment == environment_id, WITHHELD.c.environment.is_(None))
+        query = sa.select(WITHHELD.c.digest, WITHHELD.c.changes).where(
+            is_approved, in_environment, WITHHELD.c.consumed_by.is_(None)
+        )
+        rows = self._database.read(lambda connection: connection.execute(query).all())
+        changes = frozenset(change for row in rows if row.changes is not None for change in decode_changes(row.changes))
+        return ApprovedChanges(changes, frozenset(row.digest for row in rows if row.changes is None))
+
+    def attach_changes(self, environment_id: int, changes: Sequence[UnsafeChange]) -> None:
+        """Record the changes for a digest that was approved before any run reported it."""
+        digest = hash_unsafe_changes(changes)
+        values = {"environment": environment_id, "changes": encode_changes(changes)}
+        self._database.write(
+            lambda connection: connection.execute(
+                sa.update(WITHHELD).where(_build_digest_filter(connection, digest)).values(values)
+            )
+        )
+
+    def consume(self, environment_id: int, run_id: str, applied_documents: frozenset[tuple[str, str]]) -> None:
+        """Remove the applied ``(node, data source)`` pairs from approvals, and mark empty ones as consumed."""
+        is_active = sa.and_(
+            WITHHELD.c.environment == environment_id,
+            WITHHELD.c.approved_at.is_not(None),
+            WITHHELD.c.consumed_by.is_(None),
+        )
+        query = sa.select(WITHHELD.c.id, WITHHELD.c.changes).where(is_active)
+
+        if not applied_documents or not self._has_rows(is_active):
+            return
+
+        def remove_applied_changes(connection: Connection) -> None:
+            for row in connection.execute(query).all():
+                changes = decode_changes(row.changes)
+                remaining_changes = [
+                    change for change in changes if (change.node, change.data_source) not in applied_documents
+                ]
+                if len(remaining_changes) < len(changes):
+                    values = {
+                        "changes": encode_changes(remaining_changes),
+                        "consumed_by": None if remaining_changes else run_id,
+                    }
+                    connection.execute(sa.update(WITHHELD).where(WITHHELD.c.id == row.id).values(values))
+
+        self._database.write(remove_applied_changes)

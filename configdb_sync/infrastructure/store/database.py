@@ -1,0 +1,320 @@
+"""A common interface to SQLite and PostgreSQL databases.
+
+Reads run without a transaction. Each write runs in one transaction (BEGIN IMMEDIATE on SQLite), and is retried from the
+start after a conflict with another writer. Errors never show parameter values, which may be passwords. PostgreSQL
+restarts and failovers are tolerated (R2; ``docs/design/storage.md``). Any operation on a damaged database raises
+``DamagedStateError`` (R8).
+"""
+
+from __future__ import annotations
+
+import atexit
+import contextlib
+import functools
+import itertools
+import weakref
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass, field
+from typing import Any, Generic, TypeVar
+
+import sqlalchemy as sa
+from sqlalchemy import Connection
+from sqlalchemy.dialects import sqlite
+from sqlalchemy.exc import DBAPIError, IntegrityError
+from sqlalchemy.exc import TimeoutError as PoolTimeoutError
+
+from configdb_sync.basics.common.clock import Clock, SystemClock, generate_request_id
+from configdb_sync.errors import StateError
+from configdb_sync.infrastructure.store.encryption import ColumnCipher, is_trigger_error
+from configdb_sync.infrastructure.store.engine import (
+    OutageTracker,
+    create_engine,
+    has_multiple_hosts,
+    is_connection_error,
+    parse_database_url,
+    redact_database_url,
+    split_key_file,
+)
+from configdb_sync.infrastructure.store.keyring import Keyring
+
+Result = TypeVar("Result")
+
+_MAX_ATTEMPTS = 8
+_OUTAGE_TIMEOUT_SECONDS = 20.0
+_PRUNE_INTERVAL_WRITES = 1000
+_CONFLICT_SQLSTATES = frozenset({"40001", "40P01"})  # PostgreSQL: serialization failure, deadlock
+
+COMMITS = sa.Table(
+    "configdb_sync_commits",
+    sa.MetaData(),
+    sa.Column("token", sa.String(40), primary_key=True),
+    sa.Column("attempt", sa.Integer, nullable=False),
+    sa.Column("time", sa.DateTime(timezone=True), nullable=False, server_default=sa.func.now(), index=True),
+)
+"""The tokens of the last day's writes. Every PostgreSQL database has this table."""
+_INSERT_TOKEN = sa.insert(COMMITS).values(token=sa.bindparam("token"), attempt=sa.bindparam("attempt"))
+
+Locks = tuple[sa.Select[Any], Mapping[str, Any]]
+"""A reusable statement that takes PostgreSQL advisory locks, and its parameters."""
+
+
+@functools.cache
+def _build_token_statement(lock_statement: sa.Select[Any] | None) -> sa.Executable:
+    """Return one statement that stores a write's token and takes its locks, to save a round trip."""
+    return _INSERT_TOKEN if lock_statement is None else lock_statement.add_cte(_INSERT_TOKEN.cte("commit_token"))
+
+
+def get_dialect_insert(dialect: str) -> Callable[[sa.Table], Any]:
+    """Return the dialect's ``insert`` function, which supports ``on_conflict_do_nothing``."""
+    if dialect != "postgresql":
+        return sqlite.insert
+    # Imported here because this dialect is slow to load, and most installations use SQLite.
+    from sqlalchemy.dialects import postgresql
+
+    return postgresql.insert
+
+
+class OutcomeUnknownError(Exception):
+    """The connection was lost during COMMIT."""
+
+
+@dataclass
+class _TrackedWrite(Generic[Result]):
+    """A write that stores a token in the same transaction, so that a lost COMMIT can be checked afterward (R2).
+
+    Without the token, we could only report a failure for a write that may have succeeded, or repeat it and risk
+    overwriting a newer change. Transaction IDs do not help, because a promoted standby reuses them. All attempts share
+    one token, so if the first is still running on the server, the second waits for it and then fails.
+    """
+
+    callback: Callable[[Connection], Result]
+    token: str
+    locks: Locks | None
+    results: list[Result] = field(default_factory=list)
+    outcome_unknown: bool = False
+
+    def attempt(self, connection: Connection) -> None:
+        """Store the token and call ``callback``, inside an open transaction."""
+        lock_statement, lock_parameters = self.locks or (None, {})
+        connection.execute(
+            _build_token_statement(lock_statement),
+            {**lock_parameters, "token": self.token, "attempt": len(self.results)},
+        )
+        self.results.append(self.callback(connection))
+
+    def is_committed(self, connection: Connection) -> bool:
+        """Return whether an attempt was committed. If so, its result becomes the last one in ``results``."""
+        query = sa.select(COMMITS.c.attempt).where(COMMITS.c.token == self.token)
+        committed_attempt = connection.execute(query).scalar()
+        if committed_attempt is None:
+            return False
+        del self.results[committed_attempt + 1 :]
+        return True
+
+
+class Database:
+    """A thread-safe wrapper around one SQLAlchemy engine.
+
+    Attributes:
+        description: Names the database in errors.
+        error_factory: Builds the error for an unavailable database. The default builds a ``StateError``.
+        track_commits: Whether a write whose COMMIT was lost is checked in ``COMMITS``, which must exist.
+        refresh_encryption: Reloads the encryption state from the database.
+    """
+
+    track_commits = False
+    refresh_encryption: Callable[[], None] | None = None
+
+    def __init__(
+        self,
+        url: str,
+        *,
+        description: str,
+        connections: int = 8,
+        clock: Clock | None = None,
+    ) -> None:
+        """Create the engine. The URL may include a ``key_file`` parameter.
+
+        Raises ``StateError`` for an unsupported URL or unusable file, and ``SettingsError`` for an unusable key file.
+        """
+        self.description = description
+        self.url, key_file = split_key_file(parse_database_url(url, description))
+        self.cipher = ColumnCipher(description, None if key_file is None else Keyring(key_file))
+        self.error_factory: Callable[[], Exception] = self._build_unavailable_error
+        self.dialect = self.url.get_backend_name()
+        self.is_postgresql = self.dialect == "postgresql"
+        self._engine = create_engine(self.url, description, connections)
+        self.cipher.attach(self._engine.dialect)
+        self._outage = OutageTracker(
+            clock or SystemClock(), _OUTAGE_TIMEOUT_SECONDS, wait_at_startup=has_multiple_hosts(self.url)
+        )
+        self._write_counter = itertools.count(1)
+        self._read_engine = self._snapshot_engine = self._engine
+        if self.is_postgresql:
+            self._read_engine = self._engine.execution_options(isolation_level="AUTOCOMMIT")
+            self._snapshot_engine = self._engine.execution_options(
+                isolation_level="REPEATABLE READ", postgresql_readonly=True
+            )
+        _DATABASES.add(self)
+
+    def close(self) -> None:
+        """Close the idle connections."""
+        self._engine.dispose()
+
+    def insert(self, table: sa.Table) -> Any:
+        """Return a dialect-specific INSERT, which supports ``on_conflict_do_nothing``."""
+        return get_dialect_insert(self.dialect)(table)
+
+    def read(self, callback: Callable[[Connection], Result], *, snapshot: bool = False) -> Result:
+        """Return the result of ``callback(connection)``. With ``snapshot``, all its queries see the same state.
+
+        Raises the error from ``error_factory`` if the database is unavailable.
+        """
+        engine = self._snapshot_engine if snapshot else self._read_engine
+
+        def try_read() -> Result:
+            with engine.connect() as connection:
+                if snapshot and not self.is_postgresql:
+                    connection.exec_driver_sql("BEGIN")
+                result = callback(connection)
+                # On ROLLBACK, psycopg drops its prepared statements, and PostgreSQL has to plan them again.
+                connection.commit()
+                return result
+
+        return self._run_with_retries(try_read, retry_on_conflict=False)
+
+    def write(
+        self, callback: Callable[[Connection], Result], *, retry_on_conflict: bool = False, locks: Locks | None = None
+    ) -> Result:
+        """Call ``callback`` in a transaction, commit and return its result. ``callback`` may be called more than once.
+
+        If the error from ``error_factory`` is raised, the write failed or its outcome is unknown. ``callback`` must not
+        catch a statement's error, because PostgreSQL would then roll back silently at COMMIT.
+
+        Args:
+            retry_on_conflict: Treat a constraint violation as a race with another writer and retry, instead of raising
+                ``IntegrityError``.
+            locks: Taken before ``callback`` runs. SQLite allows only one writer, so it ignores them.
+        """
+        if self.track_commits:
+            return self._write_tracked(
+                _TrackedWrite(callback, generate_request_id(), locks), retry_on_conflict=retry_on_conflict
+            )
+        assert locks is None or not self.is_postgresql  # after migration, PostgreSQL writes are always tracked
+
+        def try_write() -> Result:
+            try:
+                with self.transaction() as connection:
+                    return callback(connection)
+            except OutcomeUnknownError as error:
+                raise self.error_factory() from error.__cause__
+
+        return self._run_with_retries(try_write, retry_on_conflict=retry_on_conflict)
+
+    def _write_tracked(self, tracked_write: _TrackedWrite[Result], *, retry_on_conflict: bool) -> Result:
+        """Run a write exactly once, even if a COMMIT gets no reply. Occasionally also delete old commit tokens."""
+
+        def was_committed() -> bool:
+            if not tracked_write.outcome_unknown:
+                return False
+            with self.connect() as connection:
+                return tracked_write.is_committed(connection)
+
+        def try_write() -> Result:
+            if not was_committed():
+                try:
+                    with self.transaction() as connection:
+                        tracked_write.attempt(connection)
+                except OutcomeUnknownError:
+                    tracked_write.outcome_unknown = True
+                    raise
+                except IntegrityError:
+                    # An earlier attempt may have been running on the server until now.
+                    if not was_committed():
+                        raise
+            return tracked_write.results[-1]
+
+        result = self._run_with_retries(try_write, retry_on_conflict=retry_on_conflict)
+        if not next(self._write_counter) % _PRUNE_INTERVAL_WRITES:
+            # If this fails, the next pruning catches up.
+            transient_errors = (DBAPIError, OutcomeUnknownError, PoolTimeoutError)
+            with contextlib.suppress(*transient_errors), self.transaction() as connection:
+                connection.execute(sa.delete(COMMITS).where(COMMITS.c.time < sa.text("now() - interval '1 day'")))
+        return result
+
+    @contextlib.contextmanager
+    def transaction(self) -> Iterator[Connection]:
+        """Open a write transaction without retries. Raises ``OutcomeUnknownError`` if COMMIT gets no reply."""
+        with self._engine.connect() as connection:
+            transaction = connection.begin()
+            if not self.is_postgresql:
+                connection.exec_driver_sql("BEGIN IMMEDIATE")
+            yield connection
+            try:
+                transaction.commit()
+            except DBAPIError as error:
+                if self.is_postgresql and is_connection_error(error):
+                    raise OutcomeUnknownError from error
+                raise
+
+    @contextlib.contextmanager
+    def connect(self) -> Iterator[Connection]:
+        """Open a connection for reading, without a transaction or retries."""
+        with self._read_engine.connect() as connection:
+            yield connection
+
+    def retry_during_outage(self, operation: Callable[[], Result]) -> Result:
+        """Call ``operation``, retrying while PostgreSQL is temporarily unavailable. Other errors propagate."""
+        for attempt_number in itertools.count():
+            try:
+                result = operation()
+            except OutcomeUnknownError:
+                if not self._outage.wait(attempt_number):
+                    raise
+            except DBAPIError as error:
+                if not (self.is_postgresql and is_connection_error(error) and self._outage.wait(attempt_number)):
+                    raise
+            else:
+                self._outage.reset()
+                return result
+        raise AssertionError  # unreachable
+
+    def _run_with_retries(self, operation: Callable[[], Result], *, retry_on_conflict: bool) -> Result:
+        """Call ``operation``, retrying after outages, write conflicts and changes of the encryption state."""
+        for retries_left in range(_MAX_ATTEMPTS - 1, -1, -1):
+            try:
+                return self.retry_during_outage(operation)
+            except IntegrityError as error:
+                if retries_left and self.refresh_encryption is not None and is_trigger_error(error):
+                    self.refresh_encryption()
+                elif not retry_on_conflict or not retries_left:
+                    raise
+            except OutcomeUnknownError as error:
+                raise self.error_factory() from error.__cause__
+            except DBAPIError as error:
+                if getattr(error.orig, "sqlstate", None) not in _CONFLICT_SQLSTATES or not retries_left:
+                    raise self.error_factory() from error
+            except PoolTimeoutError as error:
+                raise self.error_factory() from error
+        raise AssertionError  # unreachable: the last attempt returns or raises
+
+    def _build_unavailable_error(self) -> StateError:
+        # Do not include the driver's message, which may contain connection parameters.
+        url = redact_database_url(self.url)
+        return StateError(
+            f"{self.description} {url} is unavailable",
+            hint="check that the database is reachable, and is not locked",
+        )
+
+
+_DATABASES: weakref.WeakSet[Database] = weakref.WeakSet()
+
+
+@atexit.register
+def close_all_databases() -> None:
+    """Close all databases, which makes SQLite move its last changes from the log to the main file.
+
+    This happens at exit, but a process from ``multiprocessing`` must call it itself.
+    """
+    for database in list(_DATABASES):
+        database.close()

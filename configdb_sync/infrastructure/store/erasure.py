@@ -1,0 +1,160 @@
+"""Erases what a database's files still hold of the rows that a conversion replaced (U30) or a purge deleted (T5).
+
+Nothing here needs a superuser. See ``docs/design/storage.md``.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+from contextlib import suppress
+from functools import partial
+
+import sqlalchemy as sa
+from sqlalchemy import Connection
+from sqlalchemy.exc import DBAPIError
+
+from configdb_sync.basics.common.clock import Clock
+from configdb_sync.errors import StateError
+from configdb_sync.infrastructure.store import encryption
+from configdb_sync.infrastructure.store.bootstrap import TableSet, lock_schema
+from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.encryption import EncryptedTable
+from configdb_sync.infrastructure.store.keyring import EncryptionKeyError
+from configdb_sync.infrastructure.store.schema import FINDING_CHANGES, FINDINGS, RUN_REPORTS, RUNS
+
+_READER_TIMEOUT_SECONDS = 30.0
+_POLL_SECONDS = 0.2
+_RETRY_HINT = "run `configdb-sync admin encryption convert` again"
+_STATISTICS_CATALOGS = ("pg_catalog.pg_statistic", "pg_catalog.pg_statistic_ext_data")
+_POSTGRESQL_REMNANTS = "PostgreSQL's write-ahead log, its archives and base backups, also those of replicas"
+
+_SELECT_HAS_OLDER_READERS = sa.text(
+    """
+    SELECT EXISTS (
+        SELECT FROM (
+            SELECT backend_xid FROM pg_stat_activity
+            UNION ALL SELECT backend_xmin FROM pg_stat_activity
+                WHERE datname IS NULL OR datname = current_database()
+            UNION ALL SELECT xmin FROM pg_replication_slots
+            UNION ALL SELECT catalog_xmin FROM pg_replication_slots
+            UNION ALL SELECT transaction FROM pg_prepared_xacts
+        ) AS horizons (id)
+        WHERE age(id) >= age(CAST(:transaction_id AS xid))
+    ) OR age(CAST(:transaction_id AS xid)) <= coalesce(current_setting('vacuum_defer_cleanup_age', true), '0')::int
+    """
+)
+"""Whether PostgreSQL would keep rows that were deleted up to a transaction. A standby's feedback has no database."""
+
+
+def erase_old_contents(database: Database, tables: TableSet, clock: Clock) -> tuple[str, ...]:
+    """Erase replaced and deleted rows, and their samples. Return the places of the server that may still have them.
+
+    Raises ``EncryptionKeyError`` if another client prevents it. Calling this again completes the work.
+    """
+    try:
+        if database.is_postgresql:
+            return tuple(_erase_in_postgresql(database, tables, clock))
+        if not _try_erase_in_sqlite(database):
+            raise _build_error(database, "active readers keep them in the write-ahead log")
+    except DBAPIError as error:
+        raise _build_error(database, "it is locked, full or unavailable") from error
+    return ()
+
+
+def delete_stored_diffs(database: Database, environment_id: int, data_sources: Collection[str]) -> None:
+    """Delete the reports of an environment's runs, and the differences in the findings about ``data_sources``.
+
+    They are masked, but only as far as a value was known to be secret at the time. The runs and findings stay.
+    """
+    run_ids = sa.select(RUNS.c.id).where(RUNS.c.environment == environment_id)
+    finding_ids = sa.select(FINDINGS.c.id).where(
+        FINDINGS.c.environment == environment_id, FINDINGS.c.data_source.in_(list(data_sources))
+    )
+
+    def delete_rows(connection: Connection) -> None:
+        connection.execute(sa.delete(RUN_REPORTS).where(RUN_REPORTS.c.run.in_(run_ids)))
+        connection.execute(sa.delete(FINDING_CHANGES).where(FINDING_CHANGES.c.finding.in_(finding_ids)))
+
+    database.write(delete_rows)
+
+
+def erase_deleted_rows(database: Database) -> None:
+    """Erase an SQLite database's free space and log. Raises ``StateError``, after which it can be repeated.
+
+    PostgreSQL is left to its administrator, because rewriting its tables would lock out all masters.
+    """
+    with suppress(DBAPIError):
+        if database.is_postgresql or _try_erase_in_sqlite(database):
+            return
+    raise StateError(
+        f"the deleted rows of {database.description} were not erased, because it is in use or its disk is full",
+        hint="run `configdb-sync tenant repair`",
+    )
+
+
+def _try_erase_in_sqlite(database: Database) -> bool:
+    """Rewrite the file and empty its log. Return False if a reader still needs the log."""
+    with database.connect() as connection:
+        # It exists if somebody ran ANALYZE, and has samples of the indexed addresses.
+        connection.exec_driver_sql("DROP TABLE IF EXISTS sqlite_stat4")
+        connection.exec_driver_sql("VACUUM")
+        is_busy, *_ = connection.exec_driver_sql("PRAGMA wal_checkpoint(TRUNCATE)").one()
+    return not is_busy
+
+
+def _erase_in_postgresql(database: Database, tables: TableSet, clock: Clock) -> Iterator[str]:
+    for table in tables.encrypted_tables:
+        database.write(partial(_drop_statistics, table=table, version_table=tables.version_table))
+    _wait_for_older_readers(database, clock)
+    table_names = sorted({column.table.name for table in tables.encrypted_tables for column in table.secret_columns})
+    with database.connect() as connection:
+        skipped_names = [name for name in (*table_names, *_STATISTICS_CATALOGS) if not _try_rewrite(connection, name)]
+        connection.exec_driver_sql(f"ANALYZE {', '.join(table_names)}")
+    if skipped_names:
+        names = ", ".join(skipped_names)
+        yield f"deleted rows that only the database's owner may erase, with VACUUM FULL {names}"
+    yield _POSTGRESQL_REMNANTS
+
+
+def _drop_statistics(connection: Connection, table: EncryptedTable, version_table: str) -> None:
+    """Delete the planner's samples of a table's secret columns, and stop the sampling of the encrypted ones.
+
+    Only a superuser may delete from ``pg_statistic``, and ANALYZE keeps the samples of a table that is now empty.
+    Setting a column's type drops them and any extended statistics, even if the type stays the same.
+    """
+    lock_schema(connection)
+    connection.exec_driver_sql("SET LOCAL lock_timeout = '30s'")  # Every client queues behind a waiting ALTER TABLE.
+    encryption.drop_triggers(connection, table)  # They would prevent setting the type.
+    for column in table.secret_columns:
+        column_type = column.type.compile(connection.dialect)
+        connection.exec_driver_sql(f"ALTER TABLE {column.table.name} ALTER {column.name} TYPE {column_type}")
+    for column in table.encrypted_columns:
+        connection.exec_driver_sql(f"ALTER TABLE {table.name} ALTER {column.name} SET STATISTICS 0")
+    state = encryption.read_encryption_state(connection, version_table)  # Another conversion may have changed it.
+    assert state is not None
+    encryption.create_triggers(connection, table, encrypted=state.encrypted)
+
+
+def _wait_for_older_readers(database: Database, clock: Clock) -> None:
+    """Wait until nobody can see the replaced rows. Until then, VACUUM FULL would copy them to the new files."""
+    current_id = sa.text("SELECT (txid_current() % 4294967296)::text")
+    parameters = {"transaction_id": database.write(lambda connection: connection.scalar(current_id))}
+    deadline = clock.monotonic() + _READER_TIMEOUT_SECONDS
+    while database.read(lambda connection: connection.scalar(_SELECT_HAS_OLDER_READERS, parameters)):
+        if clock.monotonic() >= deadline:
+            raise _build_error(database, "an older transaction, a standby or a replication slot still needs them")
+        clock.sleep(_POLL_SECONDS)
+
+
+def _try_rewrite(connection: Connection, table_name: str) -> bool:
+    """Copy a table's live rows, TOAST data and indexes to new files. Return False if this user may not."""
+    select_file = sa.text("SELECT pg_relation_filenode(CAST(:name AS regclass))").bindparams(name=table_name)
+    old_file = connection.scalar(select_file)
+    connection.exec_driver_sql(f"VACUUM FULL {table_name}")  # Without the privilege, this only warns.
+    return bool(connection.scalar(select_file) != old_file)
+
+
+def _build_error(database: Database, reason: str) -> EncryptionKeyError:
+    return EncryptionKeyError(
+        f"{database.description} was converted, but its old contents were not erased: {reason}", hint=_RETRY_HINT
+    )

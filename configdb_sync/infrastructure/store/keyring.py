@@ -1,0 +1,292 @@
+"""The file of Fernet keys that encrypt stored data. It is kept outside the databases (U30).
+
+The file has one key per line. The first key encrypts, and any key can decrypt. Each ciphertext starts with the ID of
+its key, so an error can name a missing key. See ``docs/design/storage.md``.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import hashlib
+import hmac
+import os
+import re
+from base64 import urlsafe_b64decode, urlsafe_b64encode
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from sqlalchemy.exc import DontWrapMixin
+
+from configdb_sync.basics.common import formats
+from configdb_sync.basics.common.private_files import create_private_file, read_private_file
+from configdb_sync.errors import DamagedStateError, NewerFormatError, SettingsError, StateError
+
+if TYPE_CHECKING:
+    from cryptography.fernet import Fernet
+
+
+_SIGNATURE = b"\xc5CS"
+MAGIC = _SIGNATURE + str(formats.CIPHERTEXT.version).encode("ascii")
+"""The prefix of every ciphertext, followed by the key ID. No plaintext (zlib, JSON or a key count) starts with it."""
+_CIPHERTEXT_VERSION = re.compile(_SIGNATURE + rb"(\d)")
+_KEY_FILE_VERSION = re.compile(rb"format (\d{1,9})\b")
+"""The first line of a key file. Format 1 has no such line."""
+KEY_ID_DIGITS = 8
+_MAX_FILE_BYTES = 1 << 16
+
+
+class EncryptionKeyError(StateError, DontWrapMixin):
+    """A key is missing, or encrypted data is corrupt."""
+
+
+class CorruptCiphertextError(EncryptionKeyError, DamagedStateError):
+    """Encrypted data fails its authentication (R8)."""
+
+
+@dataclass(frozen=True)
+class EncryptionKey:
+    """An encryption key. ``text`` is its line in the key file."""
+
+    text: bytes = field(repr=False)
+    fernet: Fernet = field(repr=False)
+    address_key: bytes = field(repr=False)
+    id: str
+
+    @property
+    def prefix(self) -> bytes:
+        """The prefix of all ciphertexts that this key produces."""
+        return MAGIC + bytes.fromhex(self.id)
+
+
+def _import_fernet() -> Any:
+    # Imported here because cryptography is slow to load, and most installations do not use encryption.
+    from cryptography import fernet
+
+    return fernet
+
+
+def parse_encryption_key(encoded_key: bytes) -> EncryptionKey:
+    """Parse a line of the key file. Raises ``ValueError`` if it is not a Fernet key."""
+    fernet = _import_fernet().Fernet(encoded_key)
+    raw_key = urlsafe_b64decode(encoded_key)
+    key_id = hashlib.sha256(b"configdb-sync key id\0" + raw_key).hexdigest()[:KEY_ID_DIGITS]
+    return EncryptionKey(encoded_key, fernet, hmac.digest(raw_key, b"configdb-sync addresses", "sha256"), key_id)
+
+
+class Keyring:
+    """The keys of one file, which is reloaded when it changes. Thread-safe."""
+
+    def __init__(self, path: Path) -> None:
+        """Load the keys. Raises ``SettingsError`` if the file is unreadable, is not private, or has no keys."""
+        self.path = path
+        self._loaded_signature: tuple[int, ...] = ()
+        self._keys: tuple[EncryptionKey, ...] = ()
+        self._load()
+
+    @property
+    def keys(self) -> tuple[EncryptionKey, ...]:
+        """All keys, starting with the primary one."""
+        if self._read_file_signature() != self._loaded_signature:
+            # Keep the loaded keys while the file is unreadable.
+            with contextlib.suppress(SettingsError, NewerFormatError):
+                self._load()
+        return self._keys
+
+    @property
+    def primary(self) -> EncryptionKey:
+        """The key that encrypts new data."""
+        return self.keys[0]
+
+    def find_key(self, key_id: str) -> EncryptionKey | None:
+        """Return the key with this ID, or None. The file is checked only if the key is not loaded yet."""
+        return next((key for key in self._keys if key.id == key_id), None) or next(
+            (key for key in self.keys if key.id == key_id), None
+        )
+
+    def encrypt(self, content: bytes) -> bytes:
+        """Encrypt bytes with the primary key."""
+        key = self.primary
+        return key.prefix + urlsafe_b64decode(key.fernet.encrypt(content))
+
+    def decrypt(self, ciphertext: bytes, description: str) -> bytes:
+        """Decrypt bytes. Raises an ``EncryptionKeyError`` that names their source by ``description``."""
+        key_id = get_key_id(ciphertext)
+        key = self.find_key(key_id)
+        if key is None:
+            raise build_missing_key_error(description, key_id, self.path)
+        try:
+            return key.fernet.decrypt(urlsafe_b64encode(ciphertext[len(key.prefix) :]))
+        except _import_fernet().InvalidToken:
+            raise CorruptCiphertextError(
+                f"{description} contains data that was encrypted with key {key_id}, but is corrupt or was modified",
+                hint="restore the data from a backup",
+            ) from None
+
+    def derive_address(self, digest: str) -> str:
+        """Return a blob's address under the primary key. ``digest`` is the SHA-256 of its content."""
+        mac = hmac.new(self.primary.address_key, digest.encode("ascii"), "sha256").hexdigest()
+        return f"k{mac[:63]}"  # "k" marks a keyed address, which must be as long as a plain one
+
+    def _read_file_signature(self) -> tuple[int, ...]:
+        try:
+            file_stat = self.path.stat()
+        except OSError:
+            return ()
+        return file_stat.st_mtime_ns, file_stat.st_ino, file_stat.st_size
+
+    def _load(self) -> None:
+        signature = self._read_file_signature()
+        self._keys = read_key_file(self.path)
+        self._loaded_signature = signature
+
+
+def is_encrypted(content: bytes) -> bool:
+    """Return whether bytes are a ciphertext."""
+    return content.startswith(MAGIC)
+
+
+def check_ciphertext_version(content: bytes, description: str) -> None:
+    """Raise ``NewerFormatError`` for the ciphertext of a newer version, which must not be mistaken for plaintext."""
+    if match := _CIPHERTEXT_VERSION.match(content):
+        formats.CIPHERTEXT.check_version(int(match[1]), f"the encrypted data in {description}")
+
+
+def get_key_id(ciphertext: bytes) -> str:
+    """Return the ID of the key that produced a ciphertext."""
+    return ciphertext[len(MAGIC) : len(MAGIC) + KEY_ID_DIGITS // 2].hex()
+
+
+def build_missing_key_error(description: str, key_id: str, path: Path | None) -> EncryptionKeyError:
+    """Return the error for a missing key. ``path`` is the key file, or None if none is set."""
+    if path is None:
+        return EncryptionKeyError(
+            f"{description} is encrypted with key {key_id}, and no key file is set",
+            hint="set 'key_file' to the file that contains this key",
+        )
+    hint = "restore the key file that contains this key; the data cannot be read without it"
+    if os.path.exists(dropped_key_file := _get_dropped_key_file(path, key_id)):  # noqa: PTH110  # never raises
+        hint = f"the key was dropped; to use it again, append {dropped_key_file} to the key file"
+    return EncryptionKeyError(f"{description} is encrypted with key {key_id}, which is not in {path}", hint=hint)
+
+
+def read_key_file(path: Path) -> tuple[EncryptionKey, ...]:
+    """Return the keys in a file. Raises ``SettingsError``, which never shows any part of a key."""
+    content = read_private_file(
+        path,
+        "the key file",
+        limit=_MAX_FILE_BYTES,
+        hint="restore the key file, which is not in backups, or run `configdb-sync admin encryption create-key FILE`",
+    )
+    if match := _KEY_FILE_VERSION.match(content):
+        formats.KEY_FILE.check_version(int(match[1]), f"the key file {path}")
+    keys = []
+    for line_number, line in enumerate(content.split(b"\n"), 1):
+        if not line.strip() or line.startswith(b"#"):
+            continue
+        try:
+            keys.append(parse_encryption_key(line.strip()))
+        except ValueError:
+            raise SettingsError(
+                f"the key file {path} has an invalid key at line {line_number}", hint="restore your copy of the file"
+            ) from None
+    if not keys:
+        raise SettingsError(
+            f"the key file {path} has no keys",
+            hint="restore your copy of the file; if nothing is encrypted yet, remove it and run"
+            " `configdb-sync admin encryption create-key FILE`",
+        )
+    return tuple(keys)
+
+
+def _generate_key() -> EncryptionKey:
+    return parse_encryption_key(_import_fernet().Fernet.generate_key())
+
+
+def create_key_file(path: Path) -> EncryptionKey:
+    """Create a private key file with one new key. Raises ``SettingsError`` if it exists or cannot be created."""
+    key = _generate_key()
+    try:
+        with create_private_file(path) as file:
+            file.write(key.text + b"\n")
+    except OSError as error:
+        hint = (
+            "run `configdb-sync admin encryption add-key` to add a key to the existing file"
+            if path.exists()
+            else "choose a file in an existing directory"
+        )
+        raise SettingsError(f"cannot create the key file {path}: {error.strerror}", hint=hint) from None
+    return key
+
+
+def add_key(path: Path) -> EncryptionKey:
+    """Add a new primary key to a key file. Raises ``SettingsError``."""
+    new_key = _generate_key()
+    with _lock_for_update(path) as write_keys:
+        write_keys(path, (new_key, *read_key_file(path)))
+    return new_key
+
+
+def drop_key(path: Path, key_id: str, check_unused: Callable[[], None]) -> Path:
+    """Move a key from a key file to a file of its own, unless ``check_unused`` raises, and return that file's path.
+
+    The key is kept because no check can find all backups, or other states that share the key file (R8). Raises
+    ``SettingsError``.
+    """
+    with _lock_for_update(path) as write_keys:
+        keys = read_key_file(path)
+        if key_id not in {key.id for key in keys}:
+            raise SettingsError(
+                f"the key file {path} has no key {key_id[:40]!r}",
+                hint="run `configdb-sync admin encryption list-keys` to see the available keys",
+            )
+        if key_id == keys[0].id:
+            raise SettingsError(
+                f"key {key_id} is the primary key, so it cannot be dropped",
+                hint="first run `configdb-sync admin encryption add-key` and `configdb-sync admin encryption convert`",
+            )
+        check_unused()
+        dropped_key_file = _get_dropped_key_file(path, key_id)
+        write_keys(dropped_key_file, [key for key in keys if key.id == key_id])
+        write_keys(path, [key for key in keys if key.id != key_id])
+    return dropped_key_file
+
+
+def _get_dropped_key_file(path: Path, key_id: str) -> Path:
+    path = path.resolve()
+    return path.with_name(f"{path.name}.dropped-{key_id}")
+
+
+@contextlib.contextmanager
+def _lock_for_update(path: Path) -> Iterator[Callable[[Path, Sequence[EncryptionKey]], None]]:
+    """Lock a key file, and yield a function that writes keys to it or to a file next to it. Symlinks are preserved."""
+    path = path.resolve()
+
+    def write_keys(target: Path, keys: Sequence[EncryptionKey]) -> None:
+        temporary_path = path.with_name(f".{path.name}.{os.getpid()}")
+        temporary_path.unlink(missing_ok=True)
+        try:
+            with create_private_file(temporary_path) as file:
+                file_stat = path.stat()
+                if file_stat.st_uid != os.geteuid():
+                    os.fchown(file.fileno(), file_stat.st_uid, file_stat.st_gid)
+                file.writelines(key.text + b"\n" for key in keys)
+            temporary_path.replace(target.resolve())
+            os.fsync(directory_descriptor)
+        finally:
+            temporary_path.unlink(missing_ok=True)
+
+    try:
+        directory_descriptor = os.open(path.parent, os.O_RDONLY | os.O_DIRECTORY)
+        try:
+            fcntl.flock(directory_descriptor, fcntl.LOCK_EX)
+            yield write_keys
+        finally:
+            os.close(directory_descriptor)
+    except OSError as error:
+        raise SettingsError(
+            f"cannot update the key file {path}: {error.strerror}",
+            hint="move the key file to a directory that you can write to",
+        ) from None

@@ -1,0 +1,284 @@
+"""Locks that allow one run per environment: a file lock on this machine, and a lease across masters (U14).
+
+The kernel releases a file lock when its holder exits.
+
+A lease is a row that its holder keeps renewing. A waiting process may take it over once the row has not changed for
+``LEASE_SECONDS`` of its own monotonic time, so wrong clocks do not matter. It does not wait for a holder that is known
+to have exited.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import os
+import stat
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass, field
+from pathlib import Path
+
+import sqlalchemy as sa
+from sqlalchemy import Connection
+from sqlalchemy.exc import IntegrityError
+
+from configdb_sync.basics.common.clock import Clock
+from configdb_sync.errors import BusyError, ConfigDBSyncError, StateError
+from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.schema import LEASES, read_shared_time
+
+LEASE_SECONDS = 60.0
+"""A lease expires this long after its last renewal. The row stores the expiry time for readers that do not wait."""
+RENEW_INTERVAL_SECONDS = 15.0
+_LEASE_POLL_SECONDS = 1.0
+_LOCK_POLL_SECONDS = 0.2
+_LOCK_HINT = "choose another state directory with --state DIR"
+_MAX_RECORDED_HOLDERS = 8
+_MAX_LOCK_FILE_BYTES = 4096
+
+
+def process_exists(pid: int) -> bool:
+    """Return whether a process with this ID exists on this machine."""
+    try:
+        os.kill(pid, 0)
+    except ProcessLookupError:
+        return False
+    except PermissionError:
+        return True
+    return True
+
+
+@dataclass(frozen=True)
+class LeaseHolder:
+    """The current holder of a lease, as stored in ``LEASES``."""
+
+    holder: str
+    host: str
+    until: float
+
+
+@dataclass
+class Lease:
+    """One holder's claim on the resource ``name``. The holder of an environment's lease is a run ID.
+
+    ``has_exited`` reports whether another holder on this host has exited. With ``trust_expiry``, a lease whose stored
+    expiry time has passed is taken over at once, which suits callers that do not wait.
+    """
+
+    database: Database
+    name: str
+    holder: str
+    host: str
+    clock: Clock
+    has_exited: Callable[[str], bool] = lambda _: False
+    trust_expiry: bool = False
+    _valid_until: float = 0.0
+    _lost: bool = False
+    _released: threading.Event = field(default_factory=threading.Event, repr=False)
+
+    def check(self) -> None:
+        """Raise ``BusyError`` if the lease may have been lost, in which case no new work must be started."""
+        if self._lost or self.clock.monotonic() >= self._valid_until:
+            raise BusyError(
+                f"this run lost its lock on {self.name}, because the lock could not be renewed in time",
+                hint="check that the database is reachable, and try again",
+            )
+
+    def acquire(self, wait: float) -> None:
+        """Acquire the lease within ``wait`` seconds. Raises a ``BusyError`` that names the current holder."""
+        deadline = self.clock.monotonic() + wait
+        last_holder: LeaseHolder | None = None
+        unchanged_since = 0.0
+        while True:
+            now = self.clock.monotonic()
+            holder = self.try_acquire(last_holder if now - unchanged_since >= LEASE_SECONDS else None)
+            if holder is None:
+                return
+            if holder != last_holder:
+                last_holder, unchanged_since = holder, now
+            remaining_seconds = deadline - self.clock.monotonic()
+            if remaining_seconds <= 0:
+                raise _build_busy_error(self.name, wait, f"run {holder.holder} on {holder.host}")
+            self.clock.sleep(min(_LEASE_POLL_SECONDS, remaining_seconds))
+
+    def try_acquire(self, stale_holder: LeaseHolder | None = None) -> LeaseHolder | None:
+        """Acquire the lease if it is free or still equals ``stale_holder``. Otherwise return its holder."""
+        started_at = self.clock.monotonic()
+
+        def claim_if_available(connection: Connection) -> LeaseHolder | None:
+            now = read_shared_time(connection, self.clock)
+            new_values = {"holder": self.holder, "host": self.host, "until": now + LEASE_SECONDS}
+            row = connection.execute(
+                sa.select(LEASES.c.holder, LEASES.c.host, LEASES.c.until).where(LEASES.c.name == self.name)
+            ).first()
+            if row is None:
+                connection.execute(sa.insert(LEASES).values(name=self.name, **new_values))
+                return None
+            current_holder = LeaseHolder(*row)
+            # An expiry time that is too far in the future was written under a different clock.
+            is_expired = self.trust_expiry and not now < current_holder.until <= now + LEASE_SECONDS
+            if (
+                is_expired
+                or current_holder == stale_holder
+                or (current_holder.host == self.host and self.has_exited(current_holder.holder))
+            ):
+                conditions = [LEASES.c[name] == value for name, value in vars(current_holder).items()]
+                is_unchanged = sa.and_(LEASES.c.name == self.name, *conditions)
+                if connection.execute(sa.update(LEASES).where(is_unchanged).values(new_values)).rowcount:
+                    return None
+            return current_holder
+
+        try:
+            current_holder = self.database.write(claim_if_available)
+        except IntegrityError:
+            current_holder = LeaseHolder("unknown", "another master", 0.0)
+        if current_holder is None:
+            self._valid_until = started_at + LEASE_SECONDS
+        return current_holder
+
+    def renew(self) -> None:
+        """Extend the lease. If another holder has taken it over, ``check`` raises from now on."""
+        started_at = self.clock.monotonic()
+
+        def extend_expiry(connection: Connection) -> int:
+            until = read_shared_time(connection, self.clock) + LEASE_SECONDS
+            return connection.execute(
+                sa.update(LEASES).where(self._build_own_row_filter()).values(until=until)
+            ).rowcount
+
+        if self.database.write(extend_expiry):
+            self._valid_until = started_at + LEASE_SECONDS
+        else:
+            self._lost = True
+
+    def release(self) -> None:
+        """Release the lease."""
+        self._released.set()
+        try:
+            self.database.write(
+                lambda connection: connection.execute(sa.delete(LEASES).where(self._build_own_row_filter()))
+            )
+        except ConfigDBSyncError:
+            # The lease expires by itself, and this error must not hide the result of the work.
+            return
+
+    @contextmanager
+    def keep_alive(self) -> Iterator[None]:
+        """Renew the acquired lease in the background, and release it when the block ends."""
+        renewal_thread = threading.Thread(target=self._renew_until_released, name="lease", daemon=True)
+        renewal_thread.start()
+        try:
+            yield
+        finally:
+            self.release()
+            renewal_thread.join()
+
+    def _renew_until_released(self) -> None:
+        while not self._released.wait(RENEW_INTERVAL_SECONDS) and not self._lost:
+            try:
+                self.renew()
+            except ConfigDBSyncError:
+                # If renewals keep failing, check() stops the work before the lease can expire.
+                continue
+
+    def _build_own_row_filter(self) -> sa.ColumnElement[bool]:
+        return sa.and_(LEASES.c.name == self.name, LEASES.c.holder == self.holder, LEASES.c.host == self.host)
+
+
+def format_lease_name(environment_id: int) -> str:
+    """Return the name of an environment's lease."""
+    return f"environment {environment_id}"
+
+
+@contextmanager
+def lock_environment(
+    database: Database, directory: Path, environment_id: int, *, holder: str, host: str, wait: float, clock: Clock
+) -> Iterator[Lease]:
+    """Hold an environment's file lock and lease. Every operation that changes the environment must do this.
+
+    Waits up to ``wait`` seconds for both together, then raises ``BusyError``.
+    """
+    started_at = clock.monotonic()
+    with acquire_file_lock(directory, environment_id, wait, clock, holder) as finished_holders:
+        lease = Lease(database, format_lease_name(environment_id), holder, host, clock, finished_holders.__contains__)
+        lease.acquire(max(0.0, wait - (clock.monotonic() - started_at)))
+        with lease.keep_alive():
+            yield lease
+
+
+@contextmanager
+def lock_rollout(
+    database: Database, directory: Path, environment_id: int, *, holder: str, host: str, clock: Clock
+) -> Iterator[Lease]:
+    """Hold the locks that allow one rollout per environment, or raise ``BusyError`` at once (U34).
+
+    They are not the environment's own, because the stages must be able to sync meanwhile.
+    """
+    with ExitStack() as stack:
+        try:
+            finished_holders = stack.enter_context(
+                acquire_file_lock(directory, environment_id, 0.0, clock, holder, prefix="rollout")
+            )
+            name = f"the rollout of {format_lease_name(environment_id)}"
+            lease = Lease(database, name, holder, host, clock, finished_holders.__contains__, trust_expiry=True)
+            lease.acquire(0.0)
+        except BusyError:
+            raise BusyError(
+                f"another call is deploying environment {environment_id}", hint="try again when it has finished"
+            ) from None
+        with lease.keep_alive():
+            yield lease
+
+
+@contextmanager
+def acquire_file_lock(
+    directory: Path, environment_id: int, wait: float, clock: Clock, run_id: str = "", *, prefix: str = "environment"
+) -> Iterator[frozenset[str]]:
+    """Hold an environment's file lock in the state directory, waiting up to ``wait`` seconds for it.
+
+    Yields the IDs of the most recent previous holders, which must have exited. ``run_id`` is saved for later ones.
+    ``prefix`` starts the file's name.
+    Raises ``BusyError`` on timeout, and ``StateError`` if the lock file is unusable.
+    """
+    path = directory / f"{prefix}-{environment_id}.lock"
+    try:
+        descriptor = os.open(path, os.O_CREAT | os.O_RDWR | os.O_CLOEXEC | os.O_NOFOLLOW | os.O_NONBLOCK, 0o600)
+    except OSError as error:
+        raise StateError(f"cannot use the lock {path}: {error.strerror}", hint=_LOCK_HINT) from error
+    try:
+        if not stat.S_ISREG(os.fstat(descriptor).st_mode):
+            raise StateError(f"cannot use the lock {path}: it is not a regular file", hint="remove that path")
+        deadline = clock.monotonic() + wait
+        while True:
+            try:
+                fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                break
+            except BlockingIOError:
+                remaining_seconds = deadline - clock.monotonic()
+                if remaining_seconds <= 0:
+                    raise _build_busy_error(format_lease_name(environment_id), wait) from None
+                clock.sleep(min(_LOCK_POLL_SECONDS, remaining_seconds))
+            except OSError as error:
+                raise StateError(f"cannot use the lock {path}: {error.strerror}", hint=_LOCK_HINT) from error
+        yield frozenset(_record_holder(descriptor, run_id))
+    finally:
+        os.close(descriptor)
+
+
+def _build_busy_error(lock_name: str, wait: float, holder: str = "another run") -> BusyError:
+    return BusyError(
+        f"{lock_name} is still locked by {holder} after {wait:.0f} s",
+        hint="try again when that run has finished, or wait longer with --wait",
+    )
+
+
+def _record_holder(descriptor: int, run_id: str) -> list[str]:
+    """Append a run ID to the lock file, and return the IDs of the most recent previous holders."""
+    previous_holders = (
+        os.pread(descriptor, _MAX_LOCK_FILE_BYTES, 0).decode("ascii", "replace").split()[-_MAX_RECORDED_HOLDERS:]
+    )
+    if run_id:
+        text = "".join(f"{holder}\n" for holder in [*previous_holders, run_id]).encode("ascii", "replace")
+        os.pwrite(descriptor, text, 0)
+        os.ftruncate(descriptor, len(text))
+    return previous_holders

@@ -1,0 +1,363 @@
+"""Records of each node's documents: what was uploaded, what the file contained, and the node's original text (U18).
+
+Records are small, because only overridden keys are stored with their values. Before a file is written, its record lists
+both the old and the new content. After the write, it lists only the new one. So the file's content can be recognized
+wherever a run is killed.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Mapping
+from dataclasses import dataclass, field, replace
+
+import msgspec
+import sqlalchemy as sa
+from sqlalchemy import Connection
+
+from configdb_sync.basics.common.checksums import add_checksum, verify_checksum
+from configdb_sync.basics.common.jsonvalues import ABSENT, Json, JsonOrAbsent, compress_json, decompress_json
+from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.basics.hiera.writer import OriginalText
+from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.schema import FINGERPRINTS, LEASES, NODES, RECORDS, get_next_number
+
+
+@dataclass(frozen=True)
+class OverriddenKey:
+    """A key whose value in the file may come from an override: the node's own value, and the values that we wrote.
+
+    ``unknown_leaves`` have the value that we wrote, but Fuel may have written the same one since (U36).
+    """
+
+    node_value: JsonOrAbsent
+    written_values: tuple[JsonOrAbsent, ...]
+    unknown_leaves: tuple[KeyPath, ...] = ()
+
+
+@dataclass(frozen=True)
+class Record:
+    """The record of one document of one node.
+
+    Attributes:
+        values_digest: The digest of the last uploaded document.
+        file_digests: The SHA-256 of the file, or None if it does not exist. There are two while a write is unconfirmed.
+        original_texts: The node's own text for each key that we replaced.
+        marks: The types in the file that JSON cannot represent.
+        created: The file exists only because of an override.
+        ambiguous_keys: Keys that were ambiguous, and are checked again in every run.
+        restored: The record comes from a backup, so the file may have changed since.
+        values_before_edits: The earlier value of each leaf that was changed outside a deployment, and uploaded (U36).
+        awaits_regeneration: For ``globals``: a deployment has changed the base files, and has not reached ``main`` yet.
+    """
+
+    values_digest: str
+    file_digests: tuple[str | None, ...]
+    overridden: Mapping[str, OverriddenKey] = field(default_factory=dict, repr=False)
+    original_texts: Mapping[str, OriginalText] = field(default_factory=dict, repr=False)
+    marks: Mapping[str, Json] = field(default_factory=dict, repr=False)
+    created: bool = False
+    ambiguous_keys: tuple[str, ...] = ()
+    restored: bool = False
+    values_before_edits: Mapping[KeyPath, JsonOrAbsent] = field(default_factory=dict, repr=False)
+    awaits_regeneration: bool = False
+
+    @property
+    def is_plain(self) -> bool:
+        """Whether the file contained only the node's own values."""
+        return not (self.overridden or self.ambiguous_keys or self.created or self.restored)
+
+
+LOST_RECORD = Record(values_digest="", file_digests=(), restored=True)
+"""Stands for a record that is stored but unreadable, so that the file may contain any override (R8)."""
+
+
+class _StoredKey(msgspec.Struct, omit_defaults=True):
+    """The stored form of an ``OverriddenKey``. Each value is wrapped in a list, which is empty for ``ABSENT``."""
+
+    node_value: list[Json]
+    written_values: list[list[Json]]
+    unknown_leaves: tuple[KeyPath, ...] = ()
+
+
+class _StoredRecord(msgspec.Struct, omit_defaults=True, forbid_unknown_fields=True):
+    """The stored form of a ``Record``. Each original text is followed by its replacement digests."""
+
+    values_digest: str
+    file_digests: tuple[str | None, ...]
+    overridden: dict[str, _StoredKey]
+    original_texts: dict[str, list[str]]
+    marks: dict[str, Json]
+    created: bool
+    ambiguous_keys: tuple[str, ...]
+    restored: bool = False
+    values_before_edits: list[tuple[KeyPath, list[Json]]] = []
+    awaits_regeneration: bool = False
+
+
+def encode_record(record: Record) -> bytes:
+    """Serialize a record for storage."""
+    stored_record = _StoredRecord(
+        values_digest=record.values_digest,
+        file_digests=record.file_digests,
+        overridden={
+            key: _StoredKey(
+                _wrap_optional(overridden_key.node_value),
+                list(map(_wrap_optional, overridden_key.written_values)),
+                overridden_key.unknown_leaves,
+            )
+            for key, overridden_key in record.overridden.items()
+        },
+        original_texts={
+            key: [original.text, *original.replacement_digests] for key, original in record.original_texts.items()
+        },
+        marks=dict(record.marks),
+        created=record.created,
+        ambiguous_keys=record.ambiguous_keys,
+        restored=record.restored,
+        awaits_regeneration=record.awaits_regeneration,
+        values_before_edits=[(path, _wrap_optional(value)) for path, value in record.values_before_edits.items()],
+    )
+    return compress_json(add_checksum(msgspec.to_builtins(stored_record)))
+
+
+def decode_record(body: bytes) -> Record:
+    """Reverse ``encode_record``. Return ``LOST_RECORD`` if the record is damaged."""
+    try:
+        return _build_record(msgspec.convert(verify_checksum(decompress_json(body)), _StoredRecord))
+    except (TypeError, ValueError, msgspec.ValidationError):
+        return LOST_RECORD
+
+
+def _build_record(stored_record: _StoredRecord) -> Record:
+    return Record(
+        values_digest=stored_record.values_digest,
+        file_digests=stored_record.file_digests,
+        overridden={
+            key: OverriddenKey(
+                _unwrap_optional(stored_key.node_value),
+                tuple(map(_unwrap_optional, stored_key.written_values)),
+                stored_key.unknown_leaves,
+            )
+            for key, stored_key in stored_record.overridden.items()
+        },
+        original_texts={
+            key: OriginalText(text, tuple(digests)) for key, (text, *digests) in stored_record.original_texts.items()
+        },
+        marks=stored_record.marks,
+        created=stored_record.created,
+        ambiguous_keys=stored_record.ambiguous_keys,
+        restored=stored_record.restored,
+        awaits_regeneration=stored_record.awaits_regeneration,
+        values_before_edits={path: _unwrap_optional(value) for path, value in stored_record.values_before_edits},
+    )
+
+
+def _wrap_optional(value: JsonOrAbsent) -> list[Json]:
+    return [] if value is ABSENT else [value]
+
+
+def _unwrap_optional(wrapper: list[Json]) -> JsonOrAbsent:
+    return wrapper[0] if wrapper else ABSENT
+
+
+class RecordStore:
+    """Stores the records of one environment's nodes from one source in the state database."""
+
+    def __init__(self, database: Database, source: str, environment_id: int, run_id: str) -> None:
+        self._database = database
+        self._scope = {"source": source, "environment": environment_id}
+        self._run_id = run_id
+
+    def load(self, node_id: str) -> dict[str, Record]:
+        """Return the node's records by data source."""
+        query = sa.select(RECORDS.c.data_source, RECORDS.c.body).where(
+            self._build_scope_filter(RECORDS), RECORDS.c.node == node_id
+        )
+        rows = self._database.read(lambda connection: connection.execute(query).all())
+        return {data_source: decode_record(body) for data_source, body in rows}
+
+    def load_from_other_environments(self, node_id: str) -> dict[str, Record]:
+        """Return the node's records from other environments, by data source, where they are newer than this one's.
+
+        When a node moves to another environment, its files still contain the values that we wrote (U18).
+        """
+        query = sa.select(RECORDS).where(RECORDS.c.node == node_id).order_by(RECORDS.c.number)
+        rows = self._database.read(lambda connection: connection.execute(query).all())
+        newest_rows = {row.data_source: row for row in rows}
+        environment_id = self._scope["environment"]
+        return {
+            data_source: decode_record(row.body)
+            for data_source, row in newest_rows.items()
+            if row.environment != environment_id
+        }
+
+    def save(self, node_id: str, records: Mapping[str, Record]) -> None:
+        """Atomically replace the node's records for the given data sources."""
+        if not records:
+            return
+        common_values = {**self._scope, "node": node_id, "run": self._run_id}
+        rows = [
+            {**common_values, "data_source": data_source, "body": encode_record(record)}
+            for data_source, record in records.items()
+        ]
+
+        def replace_rows(connection: Connection) -> None:
+            sequence_number = get_next_number(connection, RECORDS.c.number)
+            self._delete_rows(connection, node_id, records)
+            connection.execute(sa.insert(RECORDS), [{**row, "number": sequence_number} for row in rows])
+
+        self._database.write(replace_rows)
+
+    def delete(self, node_id: str, data_sources: Iterable[str]) -> None:
+        """Delete the records of documents that no longer exist in ConfigDB or on the node."""
+        names = list(data_sources)
+        if names:
+            self._database.write(lambda connection: self._delete_rows(connection, node_id, names))
+
+    def save_fqdns(self, fqdns: Mapping[str, str]) -> None:
+        """Store the FQDN of each node, by node ID."""
+        in_scope = self._build_scope_filter(NODES)
+
+        rows = self._database.read(
+            lambda connection: connection.execute(sa.select(NODES.c.node, NODES.c.fqdn).where(in_scope)).all()
+        )
+        stored_fqdns = {row.node: row.fqdn for row in rows}
+        changed_fqdns = {node_id: fqdn for node_id, fqdn in fqdns.items() if stored_fqdns.get(node_id) != fqdn}
+        if not changed_fqdns:
+            return
+
+        def replace_rows(connection: Connection) -> None:
+            connection.execute(sa.delete(NODES).where(in_scope, NODES.c.node.in_(list(changed_fqdns))))
+            common_values = {**self._scope, "run": self._run_id}
+            connection.execute(
+                sa.insert(NODES),
+                [{**common_values, "node": node_id, "fqdn": fqdn} for node_id, fqdn in changed_fqdns.items()],
+            )
+
+        self._database.write(replace_rows)
+
+    def load_fingerprints(self) -> dict[str, bytes]:
+        """Return each node's fingerprint, which lets a run skip the node if nothing has changed, by node ID."""
+        query = sa.select(FINGERPRINTS.c.node, FINGERPRINTS.c.body).where(self._build_scope_filter(FINGERPRINTS))
+        rows = self._database.read(lambda connection: connection.execute(query).all())
+        return {row.node: row.body for row in rows}
+
+    def save_fingerprints(self, fingerprints: Mapping[str, bytes]) -> None:
+        """Store the fingerprints of nodes that are in sync, given by node ID."""
+        if not fingerprints:
+            return
+        rows = [{**self._scope, "node": node_id, "body": body} for node_id, body in fingerprints.items()]
+
+        def replace_rows(connection: Connection) -> None:
+            conditions = self._build_scope_filter(FINGERPRINTS), FINGERPRINTS.c.node.in_(list(fingerprints))
+            connection.execute(sa.delete(FINGERPRINTS).where(*conditions))
+            connection.execute(sa.insert(FINGERPRINTS), rows)
+
+        self._database.write(replace_rows)
+
+    def _delete_rows(self, connection: Connection, node_id: str, data_sources: Iterable[str]) -> None:
+        conditions = (
+            self._build_scope_filter(RECORDS),
+            RECORDS.c.node == node_id,
+            RECORDS.c.data_source.in_(list(data_sources)),
+        )
+        connection.execute(sa.delete(RECORDS).where(*conditions))
+
+    def _build_scope_filter(self, table: sa.Table) -> sa.ColumnElement[bool]:
+        return sa.and_(*(table.c[name] == value for name, value in self._scope.items()))
+
+
+def mark_records_restored(database: Database) -> None:
+    """Mark all records as restored from a backup, so possibly older than the files. No run may be active.
+
+    Also deletes all fingerprints and leases, which are out of date too.
+    """
+
+    def mark_all_rows(connection: Connection) -> None:
+        _update_rows(connection, sa.true(), lambda record: replace(record, restored=True))
+        connection.execute(sa.delete(FINGERPRINTS))
+        connection.execute(sa.delete(LEASES))
+
+    database.write(mark_all_rows)
+
+
+def update_records(
+    database: Database, environment_id: int, data_sources: Collection[str], update: Callable[[Record], Record]
+) -> None:
+    """Replace all nodes' records of some data sources with the results of ``update``, in one transaction."""
+    condition = sa.and_(RECORDS.c.environment == environment_id, RECORDS.c.data_source.in_(list(data_sources)))
+    database.write(lambda connection: _update_rows(connection, condition, update))
+
+
+def _update_rows(connection: Connection, condition: sa.ColumnElement[bool], update: Callable[[Record], Record]) -> None:
+    for row in connection.execute(sa.select(RECORDS).where(condition).with_for_update()).mappings().all():
+        is_same_row = sa.and_(*(column == row[column.name] for column in RECORDS.primary_key))
+        body = encode_record(update(decode_record(row["body"])))
+        connection.execute(sa.update(RECORDS).where(is_same_row).values(body=body))
+
+
+def load_environment_records(database: Database, environment_id: int) -> dict[str, dict[str, dict[str, Record]]]:
+    """Return all records of an environment, by node ID, source (where the files were read from) and data source.
+
+    A node that was seen but has no records appears with an empty mapping for its source.
+    """
+    nodes_query = sa.select(NODES.c.node, NODES.c.source).where(NODES.c.environment == environment_id)
+    records_query = sa.select(RECORDS.c.node, RECORDS.c.source, RECORDS.c.data_source, RECORDS.c.body)
+
+    def read_rows(connection: Connection) -> dict[str, dict[str, dict[str, Record]]]:
+        records: dict[str, dict[str, dict[str, Record]]] = {}
+        for node_id, source in connection.execute(nodes_query):
+            records.setdefault(node_id, {}).setdefault(source, {})
+        for node_id, source, data_source, body in connection.execute(
+            records_query.where(RECORDS.c.environment == environment_id)
+        ):
+            records.setdefault(node_id, {}).setdefault(source, {})[data_source] = decode_record(body)
+        return records
+
+    return database.read(read_rows)
+
+
+def load_edited_keys(database: Database, environment_id: int, node_id: str) -> set[KeyPath]:
+    """Return the keys of a node whose uploaded values come from an edit rather than from a deployment (U36)."""
+    query = (
+        sa.select(RECORDS.c.data_source, RECORDS.c.body)
+        .where(RECORDS.c.environment == environment_id, RECORDS.c.node == node_id)
+        .order_by(RECORDS.c.number)
+    )
+    rows = database.read(lambda connection: connection.execute(query).all())
+    newest_bodies = {row.data_source: row.body for row in rows}
+    return {key for body in newest_bodies.values() for key in decode_record(body).values_before_edits}
+
+
+def load_fqdns(database: Database, environment_id: int) -> dict[str, tuple[str, ...]]:
+    """Return all FQDNs that runs have recorded for each node of an environment, by node ID."""
+    query = sa.select(NODES.c.node, NODES.c.fqdn).where(NODES.c.environment == environment_id)
+    rows = database.read(lambda connection: connection.execute(query.order_by(NODES.c.source)).all())
+    fqdns: dict[str, tuple[str, ...]] = {}
+    for row in rows:
+        fqdns[row.node] = (*fqdns.get(row.node, ()), row.fqdn)
+    return fqdns
+
+
+def delete_node_records(
+    database: Database, environment_id: int, node_id: str, sources: Iterable[str], data_sources: Iterable[str]
+) -> None:
+    """Delete a node's records for these sources and data sources. Forget the node in each source that has none left."""
+    source_names, data_source_names = list(sources), list(data_sources)
+
+    def delete_rows(connection: Connection) -> None:
+        in_scope = (
+            RECORDS.c.environment == environment_id,
+            RECORDS.c.node == node_id,
+            RECORDS.c.source.in_(source_names),
+        )
+        connection.execute(sa.delete(RECORDS).where(*in_scope, RECORDS.c.data_source.in_(data_source_names)))
+        remaining_sources = connection.execute(sa.select(RECORDS.c.source).where(*in_scope)).scalars()
+        empty_sources = sorted(set(source_names) - set(remaining_sources))
+        connection.execute(
+            sa.delete(NODES).where(
+                NODES.c.environment == environment_id, NODES.c.node == node_id, NODES.c.source.in_(empty_sources)
+            )
+        )
+
+    database.write(delete_rows)

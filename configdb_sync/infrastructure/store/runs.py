@@ -1,0 +1,469 @@
+"""The journal that a run writes while it works, and queries for active and past runs (U14, U17, S8).
+
+Each node's result is stored within a second or two, so that the next run can continue where a killed one stopped.
+"""
+
+from __future__ import annotations
+
+import socket
+import threading
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from dataclasses import asdict, dataclass, field, fields, replace
+from datetime import UTC, datetime
+from typing import Any, Self
+
+import sqlalchemy as sa
+from sqlalchemy import Connection, Row
+
+from configdb_sync.basics.common.clock import Clock
+from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.basics.common.hints import add_environment, shorten_message
+from configdb_sync.basics.common.jsonvalues import compress_json, decompress_json
+from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.errors import ConfigDBSyncError, SettingsError
+from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.lease import LEASE_SECONDS, process_exists
+from configdb_sync.infrastructure.store.schema import (
+    LEASES,
+    OPEN_PROBLEMS,
+    RUN_NODES,
+    RUN_REPORTS,
+    RUNS,
+    get_next_number,
+    read_shared_time,
+)
+
+DONE = "done"
+FAILED = "failed"
+WAITING = "waiting"
+"""In place of a node's outcome: the run has selected the node, and has neither processed it nor ended."""
+DIED = "DIED"
+INTERRUPTED = "INTERRUPTED"
+RUNNING = "RUNNING"
+IS_WAITING = RUN_NODES.c.outcome == WAITING
+_FLUSH_INTERVAL_SECONDS = 1.0
+_HAS_SYNCED_A_NODE = sa.exists().where(
+    RUN_NODES.c.run == RUNS.c.id,
+    sa.or_(RUN_NODES.c.outcome == DONE, RUN_NODES.c.uploads > 0, RUN_NODES.c.writes > 0),
+)
+"""Matches the runs that synced at least one node, in whole or in part."""
+
+
+@dataclass(frozen=True)
+class RunInfo:
+    """The facts about a run that are known when it starts.
+
+    ``stage`` is the stage that started it, if any. ``environment_name`` is the name in the Fuel UI, if Nailgun is used.
+    """
+
+    id: str
+    environment: int
+    source: str
+    author: str
+    host: str
+    pid: int
+    kind: str = "sync"
+    stage: str | None = None
+    environment_name: str | None = None
+
+
+@dataclass(frozen=True)
+class Problem:
+    """A problem from the last time a node was processed. ``data_source`` is None if it affects the whole node."""
+
+    data_source: str | None
+    message: str
+
+    @classmethod
+    def from_error(cls, error: ConfigDBSyncError, environment_id: int) -> Self:
+        """Describe a node's error with its file and its advice, whether a sync or the watch has found it."""
+        text = add_environment(str(replace(error, node=None)), environment_id)
+        return cls(error.data_source, shorten_message(text))
+
+
+@dataclass(frozen=True)
+class RunNode:
+    """A run's result for one node. ``outcome`` is ``DONE`` or ``FAILED``."""
+
+    node: str
+    outcome: str
+    uploads: int
+    writes: int
+    problems: int
+
+
+class RunJournal:
+    """Records the progress of one run. Thread-safe. ``all_nodes`` is false if the run covers only some nodes."""
+
+    def __init__(self, database: Database, run_info: RunInfo, clock: Clock, *, all_nodes: bool = True) -> None:
+        self._database = database
+        self._run_info = run_info
+        self._clock = clock
+        self._all_nodes = all_nodes
+        self._unwritten_results: list[tuple[RunNode, Sequence[Problem]]] = []
+        self._flushed_at = clock.monotonic()
+        self._lock = threading.Lock()
+
+    def begin(self) -> None:
+        """Record the start. The caller holds the environment's lock, so other unfinished runs are marked as dead."""
+        run_info = self._run_info
+        open_runs = sa.and_(RUNS.c.environment == run_info.environment, RUNS.c.outcome.is_(None))
+
+        def insert_run(connection: Connection) -> None:
+            connection.execute(sa.update(RUNS).where(open_runs).values(outcome=DIED))
+            number = get_next_number(connection, RUNS.c.number)
+            started = self._clock.now().timestamp()
+            connection.execute(sa.insert(RUNS).values(**asdict(run_info), number=number, started=started))
+
+        self._database.write(insert_run)
+
+    def sort_by_last_sync(self, node_ids: Sequence[str]) -> list[str]:
+        """Sort nodes by their last successful sync, oldest first (F5). Ties keep their order."""
+        run_info = self._run_info
+        query = (
+            sa.select(RUN_NODES.c.node, sa.func.max(RUNS.c.number).label("number"))
+            .join_from(RUN_NODES, RUNS, RUN_NODES.c.run == RUNS.c.id)
+            .where(
+                RUNS.c.environment == run_info.environment,
+                RUNS.c.source == run_info.source,
+                RUN_NODES.c.outcome == DONE,
+            )
+            .group_by(RUN_NODES.c.node)
+        )
+        rows = self._database.read(lambda connection: connection.execute(query).all())
+        last_run_numbers: dict[str, int] = {row.node: row.number for row in rows}
+        return sorted(node_ids, key=lambda node_id: last_run_numbers.get(node_id, 0))
+
+    def record_selection(self, node_ids: Collection[str]) -> None:
+        """Record the nodes that the run will process, so that its progress or death says nothing about others (S8).
+
+        They stop waiting for a run that has died, so a node waits for at most one run.
+        """
+        waiting_nodes = (RunNode(node_id, WAITING, uploads=0, writes=0, problems=0) for node_id in node_ids)
+        rows = [{"run": self._run_info.id, **asdict(run_node)} for run_node in waiting_nodes]
+        is_abandoned = RUN_NODES.c.run.in_(
+            sa.select(RUNS.c.id).where(RUNS.c.environment == self._run_info.environment, RUNS.c.outcome == DIED)
+        )
+
+        def replace_rows(connection: Connection) -> None:
+            connection.execute(sa.delete(RUN_NODES).where(is_abandoned, IS_WAITING, RUN_NODES.c.node.in_(node_ids)))
+            connection.execute(sa.insert(RUN_NODES), rows)
+
+        if rows:
+            self._database.write(replace_rows)
+
+    def record_node(self, run_node: RunNode, problems: Sequence[Problem]) -> None:
+        """Record a node's result. Results are written in batches."""
+        with self._lock:
+            self._unwritten_results.append((run_node, problems))
+            now = self._clock.monotonic()
+            if now - self._flushed_at < _FLUSH_INTERVAL_SECONDS:
+                return
+            self._flushed_at = now
+            batch, self._unwritten_results = self._unwritten_results, []
+            self._database.write(lambda connection: self._write_node_results(connection, batch))
+
+    def finish(
+        self,
+        exit_code: ExitCode,
+        totals: Mapping[str, Any],
+        report: Mapping[str, Any],
+        node_ids: Iterable[str],
+        keep_runs: int,
+    ) -> None:
+        """Record the outcome and report, and delete all but the ``keep_runs`` newest runs.
+
+        ``totals`` has values for columns of ``RUNS``. ``node_ids`` lists all nodes of the source, and the open problems
+        of any other nodes are deleted.
+        """
+        current_node_ids = set(node_ids)
+
+        def write_outcome(connection: Connection) -> None:
+            self._write_node_results(connection, self._unwritten_results)
+            if self._all_nodes:
+                self._delete_stale_problems(connection, current_node_ids)
+            self._write_outcome_and_report(
+                connection, {"outcome": exit_code.name, "exit": int(exit_code), **totals}, report
+            )
+            self._delete_old_runs(connection, keep_runs)
+
+        with self._lock:
+            self._database.write(write_outcome)
+            self._unwritten_results = []
+
+    def abort(self, outcome: str, exit_code: ExitCode, report: Mapping[str, Any]) -> None:
+        """Record the outcome of a run that failed before processing any node, or that the user interrupted."""
+
+        def write_outcome(connection: Connection) -> None:
+            self._write_node_results(connection, self._unwritten_results)
+            self._write_outcome_and_report(connection, {"outcome": outcome, "exit": int(exit_code)}, report)
+
+        with self._lock:
+            self._database.write(write_outcome)
+            self._unwritten_results = []
+
+    def discard(self) -> None:
+        """Delete all traces of a run that changed nothing."""
+
+        def delete_rows(connection: Connection) -> None:
+            for column in (OPEN_PROBLEMS.c.run, RUN_NODES.c.run, RUNS.c.id):
+                connection.execute(sa.delete(column.table).where(column == self._run_info.id))
+
+        with self._lock:
+            self._database.write(delete_rows)
+            self._unwritten_results = []
+
+    def _write_outcome_and_report(
+        self, connection: Connection, run_columns: Mapping[str, Any], report: Mapping[str, Any]
+    ) -> None:
+        run_id, finished_at = self._run_info.id, self._clock.now().timestamp()
+        connection.execute(sa.update(RUNS).where(RUNS.c.id == run_id).values(finished=finished_at, **run_columns))
+        connection.execute(sa.delete(RUN_NODES).where(RUN_NODES.c.run == run_id, IS_WAITING))
+        connection.execute(sa.delete(RUN_REPORTS).where(RUN_REPORTS.c.run == run_id))
+        connection.execute(sa.insert(RUN_REPORTS).values(run=run_id, body=compress_json(report, chunk_depth=3)))
+
+    def _write_node_results(self, connection: Connection, results: Sequence[tuple[RunNode, Sequence[Problem]]]) -> None:
+        """Store the results of nodes, and replace their open problems."""
+        if not results:
+            return
+        run_info, node_ids = self._run_info, [run_node.node for run_node, _ in results]
+        connection.execute(sa.delete(RUN_NODES).where(RUN_NODES.c.run == run_info.id, RUN_NODES.c.node.in_(node_ids)))
+        connection.execute(sa.insert(RUN_NODES), [{"run": run_info.id, **asdict(run_node)} for run_node, _ in results])
+        connection.execute(
+            sa.delete(OPEN_PROBLEMS).where(self._build_problems_filter(), OPEN_PROBLEMS.c.node.in_(node_ids))
+        )
+        rows = [
+            {
+                "environment": run_info.environment,
+                "source": run_info.source,
+                "node": run_node.node,
+                "number": number,
+                "data_source": problem.data_source,
+                "message": problem.message,
+                "run": run_info.id,
+            }
+            for run_node, problems in results
+            for number, problem in enumerate(problems)
+        ]
+        if rows:
+            connection.execute(sa.insert(OPEN_PROBLEMS), rows)
+
+    def _delete_stale_problems(self, connection: Connection, current_node_ids: Collection[str]) -> None:
+        rows = connection.execute(sa.select(OPEN_PROBLEMS.c.node).where(self._build_problems_filter()).distinct())
+        stale_node_ids = sorted({node_id for (node_id,) in rows} - set(current_node_ids), key=natural_sort_key)
+        if stale_node_ids:
+            connection.execute(
+                sa.delete(OPEN_PROBLEMS).where(self._build_problems_filter(), OPEN_PROBLEMS.c.node.in_(stale_node_ids))
+            )
+
+    def _delete_old_runs(self, connection: Connection, keep_runs: int) -> None:
+        in_environment = RUNS.c.environment == self._run_info.environment
+        run_ids = sa.select(RUNS.c.id).where(in_environment).order_by(RUNS.c.number.desc())
+        # This run determines the default source, so no number of failures may push it out.
+        last_synced_id = connection.scalar(run_ids.where(_HAS_SYNCED_A_NODE).limit(1))
+        old_run_ids = run_ids.offset(max(keep_runs, 1))
+        for table, run_column in ((RUN_NODES, RUN_NODES.c.run), (RUN_REPORTS, RUN_REPORTS.c.run), (RUNS, RUNS.c.id)):
+            connection.execute(sa.delete(table).where(run_column.in_(old_run_ids), run_column != last_synced_id))
+
+    def _build_problems_filter(self) -> sa.ColumnElement[bool]:
+        run_info = self._run_info
+        return sa.and_(OPEN_PROBLEMS.c.environment == run_info.environment, OPEN_PROBLEMS.c.source == run_info.source)
+
+
+@dataclass(frozen=True, kw_only=True)
+class StoredRun(RunInfo):
+    """A stored run. ``number`` increases with each run, even if the clock goes backward.
+
+    ``outcome`` is an exit code's name, ``RUNNING``, ``DIED`` or ``INTERRUPTED``. The counts are None if the run has no
+    report.
+    """
+
+    number: int
+    started: datetime
+    finished: datetime | None
+    outcome: str
+    exit: int | None
+    nodes: int | None
+    uploads: int | None
+    writes: int | None
+    problems: int | None
+    bytes: int | None
+    digest: str | None
+
+    @property
+    def seconds(self) -> float | None:
+        """The duration, or None if the run has not finished."""
+        return None if self.finished is None else (self.finished - self.started).total_seconds()
+
+
+@dataclass(frozen=True)
+class LocalProcesses:
+    """The processes of this host."""
+
+    host: str = field(default_factory=socket.gethostname)
+    exists: Callable[[int], bool] = process_exists
+
+    def may_be_running(self, host: str, pid: int) -> bool:
+        """Return false only for a process on this host that has exited. For other hosts, only the lease can tell."""
+        return host != self.host or self.exists(pid)
+
+
+class RunStore:
+    """Queries runs. An unfinished run counts as running while it holds its lease, and as dead otherwise."""
+
+    def __init__(self, database: Database, clock: Clock, processes: LocalProcesses | None = None) -> None:
+        self._database = database
+        self._clock = clock
+        self._processes = processes or LocalProcesses()
+
+    def list_recent(
+        self,
+        environment_id: int | None = None,
+        limit: int = 20,
+        before: int | None = None,
+        *,
+        since: datetime | None = None,
+    ) -> list[StoredRun]:
+        """Return the latest runs of one or all environments, newest first.
+
+        Args:
+            before: Only runs with a lower number.
+            since: Only runs that started at or after this time.
+        """
+        query = sa.select(RUNS).order_by(RUNS.c.number.desc(), RUNS.c.id).limit(limit)
+        if environment_id is not None:
+            query = query.where(RUNS.c.environment == environment_id)
+        if before is not None:
+            query = query.where(RUNS.c.number < before)
+        if since is not None:
+            query = query.where(RUNS.c.started >= since.timestamp())
+        return self._fetch_runs(query)
+
+    def get_latest_by_environment(self, environment_ids: Collection[int]) -> dict[int, StoredRun]:
+        """Return the latest run of each of these environments that has one."""
+        other_runs = RUNS.alias("other")
+        latest_number = sa.select(sa.func.max(other_runs.c.number)).where(
+            other_runs.c.environment == RUNS.c.environment
+        )
+        query = sa.select(RUNS).where(
+            RUNS.c.environment.in_(sorted(environment_ids)), RUNS.c.number == latest_number.scalar_subquery()
+        )
+        return {run.environment: run for run in self._fetch_runs(query)}
+
+    def count_failed_nodes(self, run_ids: Collection[str]) -> dict[str, int]:
+        """Return the number of failed nodes by run ID. Runs without failures are omitted."""
+        query = (
+            sa.select(RUN_NODES.c.run, sa.func.count().label("node_count"))
+            .where(RUN_NODES.c.run.in_(sorted(run_ids)), RUN_NODES.c.outcome == FAILED)
+            .group_by(RUN_NODES.c.run)
+        )
+        return {row.run: row.node_count for row in self._fetch_rows(query)}
+
+    def get_environment_name(self, environment_id: int) -> str | None:
+        """Return an environment's name in the Fuel UI as of the last run that asked Nailgun, or None."""
+        name = RUNS.c.environment_name
+        query = sa.select(name).where(RUNS.c.environment == environment_id, name.is_not(None))
+        return self._database.read(lambda connection: connection.scalar(query.order_by(RUNS.c.number.desc()).limit(1)))
+
+    def list_environments(self) -> list[int]:
+        """Return the environments that have stored runs."""
+        query = sa.select(RUNS.c.environment).distinct().order_by(RUNS.c.environment)
+        return [row.environment for row in self._fetch_rows(query)]
+
+    def list_sources(self, environment_id: int) -> list[str]:
+        """Return the sources from which at least one node was synced, most recently used first."""
+        query = (
+            sa.select(RUNS.c.source)
+            .where(RUNS.c.environment == environment_id, RUNS.c.kind == "sync", _HAS_SYNCED_A_NODE)
+            .group_by(RUNS.c.source)
+            .order_by(sa.func.max(RUNS.c.number).desc())
+        )
+        return [row.source for row in self._fetch_rows(query)]
+
+    def get_last_sync_times(self, environment_id: int) -> dict[str, datetime]:
+        """Return the start time of each node's last successful run, by node ID."""
+        query = (
+            sa.select(RUN_NODES.c.node, sa.func.max(RUNS.c.started).label("started"))
+            .join(RUNS, RUNS.c.id == RUN_NODES.c.run)
+            .where(RUNS.c.environment == environment_id, RUN_NODES.c.outcome == DONE)
+            .group_by(RUN_NODES.c.node)
+        )
+        return {row.node: datetime.fromtimestamp(row.started, UTC) for row in self._fetch_rows(query)}
+
+    def get_node_outcomes(self, run_id: str) -> dict[str, str]:
+        """Return ``DONE`` or ``FAILED`` for each node that a run has processed, by node ID."""
+        query = sa.select(RUN_NODES.c.node, RUN_NODES.c.outcome).where(RUN_NODES.c.run == run_id, ~IS_WAITING)
+        return {row.node: row.outcome for row in self._fetch_rows(query)}
+
+    def get_awaited_runs(self, environment_id: int) -> dict[str, StoredRun]:
+        """Return the active or dead run that has selected a node but not processed it, by node ID."""
+        is_unfinished = sa.or_(RUNS.c.outcome.is_(None), RUNS.c.outcome == DIED)
+        runs_query = sa.select(RUNS).where(RUNS.c.environment == environment_id, is_unfinished)
+        runs = {run.id: run for run in self._fetch_runs(runs_query)}
+        if not runs:
+            return {}
+        query = sa.select(RUN_NODES.c.node, RUN_NODES.c.run).where(RUN_NODES.c.run.in_(list(runs)), IS_WAITING)
+        return {row.node: runs[row.run] for row in self._fetch_rows(query)}
+
+    def find_running(self, environment_id: int) -> StoredRun | None:
+        """Return the environment's active run, or None."""
+        query = sa.select(RUNS).where(RUNS.c.environment == environment_id, RUNS.c.outcome.is_(None))
+        return next((run for run in self._fetch_runs(query) if run.outcome == RUNNING), None)
+
+    def find(self, name: str, environment_id: int | None = None) -> StoredRun:
+        """Return the run whose ID starts with ``name``, or the latest run for ``last``.
+
+        Raises ``SettingsError`` unless exactly one run matches.
+        """
+        if name == "last":
+            runs = self.list_recent(environment_id, limit=1)
+        else:
+            prefix = name if name.startswith("req-") else f"req-{name}"
+            query = sa.select(RUNS).where(RUNS.c.id.startswith(prefix, autoescape=True)).limit(2)
+            runs = self._fetch_runs(query)
+        hint = "run `configdb-sync history list` to see the runs"
+        if not runs:
+            scope = "" if environment_id is None else f" in environment {environment_id}"
+            raise SettingsError(f"there is no run {name[:60]!r}{scope}", hint=hint)
+        if len(runs) > 1:
+            raise SettingsError(f"several runs start with {name[:60]!r}", hint=hint)
+        return runs[0]
+
+    def list_nodes(self, run_id: str) -> list[RunNode]:
+        """Return a run's result for each node that it has processed."""
+        query = sa.select(*(RUN_NODES.c[column.name] for column in fields(RunNode))).where(
+            RUN_NODES.c.run == run_id, ~IS_WAITING
+        )
+        run_nodes = [RunNode(*row) for row in self._fetch_rows(query)]
+        return sorted(run_nodes, key=lambda run_node: natural_sort_key(run_node.node))
+
+    def get_report(self, run_id: str) -> Mapping[str, Any] | None:
+        """Return a run's report in the formats ``json``, ``text`` and ``markdown``, or None if it has none."""
+        query = sa.select(RUN_REPORTS.c.body).where(RUN_REPORTS.c.run == run_id)
+        body = self._database.read(lambda connection: connection.execute(query).scalar())
+        return None if body is None else decompress_json(body)
+
+    def _fetch_rows(self, query: sa.Select[Any]) -> Sequence[Any]:
+        return self._database.read(lambda connection: connection.execute(query).all())
+
+    def _fetch_runs(self, query: sa.Select[Any]) -> list[StoredRun]:
+        def read_runs(connection: Connection) -> list[StoredRun]:
+            lease_holders = self._list_lease_holders(connection)
+            return [self._row_to_run(row, lease_holders) for row in connection.execute(query)]
+
+        return self._database.read(read_runs)
+
+    def _list_lease_holders(self, connection: Connection) -> frozenset[str]:
+        # An expiry time too far in the future was written under a different clock. A live run would have renewed it.
+        now = read_shared_time(connection, self._clock)
+        is_valid = LEASES.c.until.between(now, now + LEASE_SECONDS)
+        return frozenset(connection.execute(sa.select(LEASES.c.holder).where(is_valid)).scalars())
+
+    def _row_to_run(self, row: Row[Any], lease_holders: frozenset[str]) -> StoredRun:
+        values = row._asdict()
+        if values["outcome"] is None:
+            is_running = row.id in lease_holders and self._processes.may_be_running(row.host, row.pid)
+            values["outcome"] = RUNNING if is_running else DIED
+        for name in ("started", "finished"):
+            values[name] = None if values[name] is None else datetime.fromtimestamp(values[name], UTC)
+        return StoredRun(**values)

@@ -1,0 +1,262 @@
+"""The sync state of an environment's data sources, per node and overall, derived from the run history (S2, S8)."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Collection, Mapping, Sequence
+from dataclasses import dataclass, field
+from datetime import datetime
+from enum import Enum
+from functools import cache
+from typing import NamedTuple
+
+import sqlalchemy as sa
+from sqlalchemy import Connection
+
+from configdb_sync.basics.common.hints import shorten_message
+from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.runs import DIED, FAILED, IS_WAITING, RUNNING, Problem, RunStore, StoredRun
+from configdb_sync.infrastructure.store.schema import NODES, OPEN_PROBLEMS, RECORDS, RUN_NODES
+
+_MAX_PROBLEMS_LISTED = 3
+_MAX_RUNS_SEARCHED = 20
+"""How many runs to search for the last one that processed a node."""
+
+
+class SyncState(Enum):
+    """Whether the files and ConfigDB agree (ACTIVE), are being synced (BUILD), or failed to sync (ERROR)."""
+
+    BUILD = "BUILD"
+    ACTIVE = "ACTIVE"
+    ERROR = "ERROR"
+
+
+@dataclass(frozen=True)
+class SourceState:
+    """A data source's state. ``details`` names the active run or the problems, and contains no secrets."""
+
+    state: SyncState
+    details: str = ""
+
+
+def read_source_states(database: Database, run_store: RunStore, environment_id: int) -> dict[str, SourceState]:
+    """Return the state of every data source that has a record or an open problem.
+
+    The state is BUILD while a run is active. It is ERROR if the last run died, or if the data source or a node that has
+    it failed when last processed. Otherwise it is ACTIVE.
+    """
+    active_run = run_store.find_running(environment_id)
+    _, documents, problems = database.read(
+        lambda connection: _read_fqdns_sources_and_problems(connection, environment_id)
+    )
+    node_ids_by_data_source: dict[str, set[str]] = defaultdict(set)
+    for node_id in sorted({*documents, *problems}, key=natural_sort_key):
+        for data_source in (
+            *documents.get(node_id, ()),
+            *(problem.data_source for problem in problems.get(node_id, ())),
+        ):
+            if data_source is not None:
+                node_ids_by_data_source[data_source].add(node_id)
+    if active_run is not None:
+        return dict.fromkeys(
+            sorted(node_ids_by_data_source), SourceState(SyncState.BUILD, f"run {active_run.id} is in progress")
+        )
+    last_dead_ids = {run.id for run in run_store.list_recent(environment_id, limit=1) if run.outcome == DIED}
+    dead_runs = {node: run for node, run in run_store.get_awaited_runs(environment_id).items() if run.outcome == DIED}
+    states = {}
+    for data_source, node_ids in sorted(node_ids_by_data_source.items()):
+        # A later run for other nodes does not make up for the nodes that a killed run has left.
+        dead_run_ids = last_dead_ids | {dead_runs[node_id].id for node_id in node_ids & dead_runs.keys()}
+        problem_texts = [f"run {run_id} died" for run_id in sorted(dead_run_ids)]
+        problem_texts += [
+            f"node {node_id}: {problem.message}"
+            for node_id in sorted(problems, key=natural_sort_key)
+            for problem in problems[node_id]
+            if problem.data_source == data_source
+            or (problem.data_source is None and node_id in node_ids_by_data_source[data_source])
+        ]
+        suffix = f" ... ({len(problem_texts)})" if len(problem_texts) > _MAX_PROBLEMS_LISTED else ""
+        details = shorten_message("; ".join(problem_texts[:_MAX_PROBLEMS_LISTED]) + suffix)
+        states[data_source] = SourceState(SyncState.ERROR if problem_texts else SyncState.ACTIVE, details)
+    return states
+
+
+class NodeRow(NamedTuple):
+    """One node's row in the matrix, with the last run that processed it and its problems.
+
+    ``states`` is in the order of the matrix's data sources, with None where the node has no such file.
+    """
+
+    node: str
+    fqdn: str | None
+    states: tuple[SyncState | None, ...]
+    run: str | None = None
+    time: datetime | None = None
+    failed: bool = False
+    problems: tuple[Problem, ...] = ()
+
+
+@dataclass(frozen=True)
+class SyncMatrix:
+    """The state of each data source on each node of an environment. ``latest_run`` may still be active."""
+
+    environment: int
+    data_sources: tuple[str, ...]
+    rows: tuple[NodeRow, ...] = field(repr=False)
+    latest_run: StoredRun | None = None
+
+
+@dataclass(frozen=True)
+class MatrixInput:
+    """The input of ``build_matrix``.
+
+    The mappings are keyed by node ID. ``runs`` is newest first, and has each run's outcome for each node.
+    ``awaited_runs`` has the run that has selected a node but not processed it.
+    """
+
+    fqdns: Mapping[str, str | None]
+    documents: Mapping[str, tuple[str, ...]]
+    problems: Mapping[str, Sequence[Problem]]
+    runs: Sequence[tuple[StoredRun, Mapping[str, str]]]
+    awaited_runs: Mapping[str, StoredRun] = field(default_factory=dict)
+
+
+def read_matrix_version(database: Database, run_store: RunStore, environment_id: int) -> tuple[object, ...]:
+    """Return a cheap value that changes whenever the environment's matrix may have changed.
+
+    The matrix changes only through runs and the removal of nodes. So the value consists of the latest run, its
+    progress, and the row counts of the underlying tables.
+    """
+    latest_runs = run_store.list_recent(environment_id, limit=1)
+    count_queries = [
+        sa.select(sa.func.count()).select_from(table).where(table.c.environment == environment_id)
+        for table in (RECORDS, NODES, OPEN_PROBLEMS)
+    ]
+    latest_run_id = latest_runs[0].id if latest_runs else ""
+    selected_count = sa.select(sa.func.count()).select_from(RUN_NODES).where(RUN_NODES.c.run == latest_run_id)
+    count_queries += [selected_count, selected_count.where(IS_WAITING)]
+    query = sa.select(*(count_query.scalar_subquery() for count_query in count_queries))
+    return (*latest_runs, *database.read(lambda connection: tuple(connection.execute(query).one())))
+
+
+def read_matrix(
+    database: Database,
+    run_store: RunStore,
+    environment_id: int,
+    data_sources: Collection[str],
+    watch_problems: Mapping[str, Sequence[Problem]] | None = None,
+) -> SyncMatrix:
+    """Return an environment's matrix for ``data_sources`` and all others that have records.
+
+    ``watch_problems`` are the failures that the watch has found, by node ID. They count like those of a sync.
+    """
+    fqdns, documents, problems = database.read(
+        lambda connection: _read_fqdns_sources_and_problems(connection, environment_id)
+    )
+    for node_id, node_problems in (watch_problems or {}).items():
+        fqdns.setdefault(node_id, None)
+        failed_sources = {problem.data_source for problem in problems.setdefault(node_id, [])}
+        problems[node_id] += [problem for problem in node_problems if problem.data_source not in failed_sources]
+    runs = _list_last_runs_of_nodes(run_store, environment_id, set(fqdns))
+    inputs = MatrixInput(fqdns, documents, problems, runs, run_store.get_awaited_runs(environment_id))
+    return build_matrix(environment_id, inputs, data_sources)
+
+
+def build_matrix(environment_id: int, inputs: MatrixInput, data_sources: Collection[str] = ()) -> SyncMatrix:
+    """Build the matrix from what the state holds about an environment.
+
+    A document is BUILD if its node is waiting for an active run. It is ERROR if the document or its node failed
+    when last processed, or if the last run that selected the node died before it. Otherwise it is ACTIVE.
+    """
+    data_source_names = set(data_sources)
+    data_source_names |= {name for documents in set(inputs.documents.values()) for name in documents}
+    data_source_names |= {
+        problem.data_source for problems in inputs.problems.values() for problem in problems if problem.data_source
+    }
+    columns = tuple(sorted(data_source_names))
+
+    @cache  # most nodes have the same states
+    def compute_states(
+        documents: tuple[str, ...], failed_sources: frozenset[str | None], node_state: SyncState | None
+    ) -> _States:
+        node_data_sources = {*documents, *failed_sources}
+        return tuple(
+            node_state or (SyncState.ERROR if name in failed_sources else SyncState.ACTIVE)
+            if name in node_data_sources
+            else None
+            for name in columns
+        )
+
+    rows = [_build_row(node_id, inputs, compute_states) for node_id in sorted(inputs.fqdns, key=natural_sort_key)]
+    latest_run = next((run for run, _ in inputs.runs), None)
+    return SyncMatrix(environment_id, columns, tuple(rows), latest_run)
+
+
+_States = tuple[SyncState | None, ...]
+_NO_FAILURES: frozenset[str | None] = frozenset()
+
+
+def _build_row(
+    node_id: str,
+    inputs: MatrixInput,
+    compute_states: Callable[[tuple[str, ...], frozenset[str | None], SyncState | None], _States],
+) -> NodeRow:
+    """Return a node's row. ``compute_states`` takes its data sources, the failed ones, and a state for all, or None."""
+    documents, problems = inputs.documents.get(node_id, ()), tuple(inputs.problems.get(node_id, ()))
+    node_state = None
+    if awaited_run := inputs.awaited_runs.get(node_id):
+        if awaited_run.outcome == RUNNING:
+            node_state = SyncState.BUILD
+        else:
+            node_state = SyncState.ERROR
+            problems += (Problem(None, f"run {awaited_run.id} died before it finished this node"),)
+    failed_sources = frozenset(problem.data_source for problem in problems) if problems else _NO_FAILURES
+    if node_state is None and None in failed_sources:
+        node_state = SyncState.ERROR
+    states = compute_states(documents, failed_sources, node_state)
+    for run, outcomes in inputs.runs:
+        if node_id in outcomes:
+            has_failed = outcomes[node_id] == FAILED
+            return NodeRow(node_id, inputs.fqdns[node_id], states, run.id, run.started, has_failed, problems)
+    return NodeRow(node_id, inputs.fqdns[node_id], states, problems=problems)
+
+
+def _read_fqdns_sources_and_problems(
+    connection: Connection, environment_id: int
+) -> tuple[dict[str, str | None], dict[str, tuple[str, ...]], dict[str, list[Problem]]]:
+    """Return three mappings by node ID: the FQDN, the names of the recorded data sources, and the open problems."""
+    data_sources_by_node: dict[str, list[str]] = defaultdict(list)
+    problems: dict[str, list[Problem]] = defaultdict(list)
+    nodes_query = (
+        sa.select(NODES.c.node, NODES.c.fqdn).where(NODES.c.environment == environment_id).order_by(NODES.c.source)
+    )
+    fqdns: dict[str, str | None] = {row.node: row.fqdn for row in connection.execute(nodes_query).all()}
+    # Both columns are in the primary key, so no record body is read.
+    records_query = sa.select(RECORDS.c.node, RECORDS.c.data_source).where(RECORDS.c.environment == environment_id)
+    for node_id, data_source in connection.execute(records_query).all():
+        data_sources_by_node[node_id].append(data_source)
+    problems_query = (
+        sa.select(OPEN_PROBLEMS).where(OPEN_PROBLEMS.c.environment == environment_id).order_by(OPEN_PROBLEMS.c.number)
+    )
+    for row in connection.execute(problems_query).all():
+        problems[row.node].append(Problem(row.data_source, row.message))
+    for node_id in (*data_sources_by_node, *problems):
+        fqdns.setdefault(node_id, None)
+    return fqdns, {node_id: tuple(data_sources) for node_id, data_sources in data_sources_by_node.items()}, problems
+
+
+def _list_last_runs_of_nodes(
+    run_store: RunStore, environment_id: int, node_ids: set[str]
+) -> list[tuple[StoredRun, Mapping[str, str]]]:
+    """Return the latest run, plus the earlier runs that were the last to process one of ``node_ids``."""
+    runs: list[tuple[StoredRun, Mapping[str, str]]] = []
+    remaining_node_ids = set(node_ids)
+    for run in run_store.list_recent(environment_id, _MAX_RUNS_SEARCHED):
+        if runs and not remaining_node_ids:
+            break
+        outcomes = run_store.get_node_outcomes(run.id)
+        if not runs or not remaining_node_ids.isdisjoint(outcomes):
+            runs.append((run, outcomes))
+            remaining_node_ids -= outcomes.keys()
+    return runs

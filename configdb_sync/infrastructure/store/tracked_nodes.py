@@ -1,0 +1,131 @@
+"""Storage for ``deploy.tracking``: one row per node that has or had overrides (U34)."""
+
+from __future__ import annotations
+
+import zlib
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from typing import Any, NamedTuple
+
+import sqlalchemy as sa
+from sqlalchemy import Connection
+
+from configdb_sync.basics.common.clock import generate_request_id
+from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.schema import FINGERPRINTS, TRACKED_NODES
+
+_COUNT_STAMP_SOURCE = ""
+"""The stamp is a cache like the nodes' fingerprints, and is stored with them. No source of nodes has this name."""
+
+
+class DeploymentCounts(NamedTuple):
+    """Numbers of overridden keys. A key counts once per node.
+
+    Attributes:
+        pending, synced, deployed: As in ``KeyProgress``.
+        waiting: The synced keys that are known to wait for a deployment.
+        removed: The waiting keys whose override was removed or has expired.
+        unknown: Keys of which it is unknown whether they are deployed, including those of removed overrides.
+    """
+
+    pending: int = 0
+    synced: int = 0
+    deployed: int = 0
+    waiting: int = 0
+    removed: int = 0
+    unknown: int = 0
+
+
+class TrackedRow(NamedTuple):
+    """A node's encoded state. The counts are stored in the clear, so that the metrics need not decode it."""
+
+    body: bytes
+    counts: DeploymentCounts
+
+
+def list_tracked_environments(database: Database) -> list[int]:
+    """Return the IDs of the environments that have rows."""
+    query = sa.select(TRACKED_NODES.c.environment).distinct()
+    return sorted(database.read(lambda connection: connection.execute(query).scalars().all()))
+
+
+@dataclass(frozen=True)
+class TrackedNodeStore:
+    """The rows of one environment. Methods raise ``StateError`` if the database is unavailable."""
+
+    database: Database
+    environment_id: int
+
+    def load(self) -> dict[str, bytes]:
+        """Return the bodies by node ID."""
+        query = self._select(TRACKED_NODES.c.node, TRACKED_NODES.c.body)
+        return {row.node: row.body for row in self.database.read(lambda connection: connection.execute(query).all())}
+
+    def update(self, edit: Callable[[Mapping[str, bytes]], Mapping[str, TrackedRow | None]]) -> None:
+        """Atomically store the rows that ``edit`` returns for the current bodies. None deletes a row."""
+        query = self._select(TRACKED_NODES.c.node, TRACKED_NODES.c.body).order_by(TRACKED_NODES.c.node)
+        in_environment = TRACKED_NODES.c.environment == self.environment_id
+        is_target = sa.and_(in_environment, TRACKED_NODES.c.node == sa.bindparam("node_id"))
+        stamp = zlib.crc32(generate_request_id().encode()) >> 1 | 1
+
+        def write_rows(connection: Connection) -> None:
+            bodies = {row.node: row.body for row in connection.execute(query.with_for_update())}
+            inserts, updates, deletions = [], [], []
+            for node_id, row in edit(bodies).items():
+                if row is None:
+                    deletions.append({"node_id": node_id})
+                    continue
+                values = {"body": row.body, "stamp": stamp, **row.counts._asdict()}
+                if node_id not in bodies:
+                    inserts.append({"environment": self.environment_id, "node": node_id, **values})
+                elif row.body != bodies[node_id]:
+                    updates.append({"node_id": node_id, **values})
+            # Rows are updated in place: a writer that waits for a deleted row would not see its replacement.
+            for statement, parameters in (
+                (sa.insert(TRACKED_NODES), inserts),
+                (sa.update(TRACKED_NODES).where(is_target), updates),
+                (sa.delete(TRACKED_NODES).where(is_target), deletions),
+            ):
+                if parameters:
+                    connection.execute(statement, parameters)
+
+        self.database.write(write_rows, retry_on_conflict=True)
+
+    def delete(self, node_id: str | None = None) -> None:
+        """Delete the row of a node, or all rows."""
+        statement = sa.delete(TRACKED_NODES).where(TRACKED_NODES.c.environment == self.environment_id)
+        if node_id is not None:
+            statement = statement.where(TRACKED_NODES.c.node == node_id)
+        self.database.write(lambda connection: connection.execute(statement))
+
+    def count_keys(self) -> DeploymentCounts:
+        """Return the totals of all nodes. All are 0 if nothing is tracked."""
+        return DeploymentCounts(*self._sum_columns(*DeploymentCounts._fields))
+
+    def read_stamp(self) -> int:
+        """Return a cheap value that changes whenever a row does. It is 0 if there are no rows."""
+        (stamp,) = self._sum_columns("stamp")
+        return stamp
+
+    def load_count_stamp(self) -> bytes | None:
+        """Return what ``save_count_stamp`` stored."""
+        query = sa.select(FINGERPRINTS.c.body).filter_by(environment=self.environment_id, source=_COUNT_STAMP_SOURCE)
+        return self.database.read(lambda connection: connection.scalar(query))
+
+    def save_count_stamp(self, body: bytes | None) -> None:
+        """Store the state of ConfigDB that the counts are true of, or None if they may be wrong."""
+        row_key = {"environment": self.environment_id, "source": _COUNT_STAMP_SOURCE, "node": ""}
+
+        def replace_row(connection: Connection) -> None:
+            connection.execute(sa.delete(FINGERPRINTS).filter_by(**row_key))
+            if body is not None:
+                connection.execute(sa.insert(FINGERPRINTS).values(body=body, **row_key))
+
+        self.database.write(replace_row, retry_on_conflict=True)
+
+    def _sum_columns(self, *names: str) -> list[int]:
+        query = self._select(*(sa.func.sum(TRACKED_NODES.c[name]) for name in names))
+        return [int(total or 0) for total in self.database.read(lambda connection: connection.execute(query).one())]
+
+    def _select(self, *columns: sa.ColumnElement[Any]) -> sa.Select[Any]:
+        return sa.select(*columns).where(TRACKED_NODES.c.environment == self.environment_id)

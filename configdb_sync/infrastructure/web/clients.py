@@ -1,0 +1,141 @@
+"""The open connections of a port, and which of them to close when time, connections or memory run out (R4)."""
+
+from __future__ import annotations
+
+import asyncio
+import io
+import logging
+from collections import defaultdict
+from dataclasses import dataclass, field
+from typing import Any
+
+from tornado.iostream import IOStream
+
+from configdb_sync.basics.common.clock import Clock
+
+log = logging.getLogger(__name__)
+
+_SMALL_BUFFER_BYTES = 32 * 1024
+"""Buffers up to this size are not worth evicting. The limit on connections bounds their total."""
+
+
+@dataclass(eq=False)
+class Client:
+    """An open connection.
+
+    Attributes:
+        stream: The connection itself.
+        address: The client's IP address.
+        local_address: The IP address and port that the client connected to.
+        deadline: The monotonic time at which the connection is closed, unless it is waiting for the application.
+        body: What has arrived of the request body.
+        buffered_bytes: The size of the request body or response that is in memory.
+        has_request: Whether a request is in progress, from its complete head to the end of its response.
+        is_authenticated: Whether the application authenticated the last request.
+        keep_alive: Whether another request may follow the current one.
+        call: The call of the application that the request is waiting for.
+    """
+
+    stream: IOStream
+    address: str
+    local_address: tuple[str, int]
+    deadline: float = 0.0
+    body: io.BytesIO = field(default_factory=io.BytesIO)
+    buffered_bytes: int = 0
+    has_request: bool = False
+    is_authenticated: bool = False
+    keep_alive: bool = True
+    call: asyncio.Future[Any] | None = None
+
+    @property
+    def is_waiting_for_application(self) -> bool:
+        """Whether any delay is the server's fault rather than the client's."""
+        return self.call is not None
+
+
+class ClientTable:
+    """Keeps the number of connections and their buffered bytes within limits.
+
+    At a limit, the connection that has been silent the longest is closed, so a new or active client always gets in.
+    Only the event loop's thread may use the table.
+    """
+
+    def __init__(self, clock: Clock, *, max_connections: int, max_bytes: int) -> None:
+        self._clock = clock
+        self._max_connections = max_connections
+        self._max_bytes = max_bytes
+        self._total_bytes = 0
+        self._clients: dict[IOStream, Client] = {}  # the least recently active first
+
+    def __len__(self) -> int:
+        return len(self._clients)
+
+    @property
+    def is_over_limit(self) -> bool:
+        """Whether there are too many connections."""
+        return len(self._clients) > self._max_connections
+
+    def get(self, stream: IOStream) -> Client | None:
+        """Return the client of a connection, or None if it was closed."""
+        return self._clients.get(stream)
+
+    def add(self, client: Client, seconds: float) -> None:
+        """Add a client that has ``seconds`` to make progress."""
+        client.deadline = self._clock.monotonic() + seconds
+        self._clients[client.stream] = client
+
+    def make_room(self) -> None:
+        """Close the connections beyond the limit, unless most are waiting for the application."""
+        while self.is_over_limit:
+            groups = defaultdict(list)
+            for other in self._clients.values():
+                groups[other.is_authenticated, other.is_waiting_for_application].append(other)
+            # A flood of one kind of connection displaces only its own kind.
+            client = max(groups.values(), key=len)[0]
+            if client.is_waiting_for_application:
+                return  # Under a flood of requests, each would be evicted just before its turn.
+            self._evict(client, f"{self._max_connections} connections")
+
+    def update(self, client: Client, seconds: float, *, buffered_bytes: int = 0) -> None:
+        """Record that a client made progress, has ``seconds`` to make more, and now occupies ``buffered_bytes``."""
+        if self._clients.pop(client.stream, None) is None:
+            return
+        self._clients[client.stream] = client
+        client.deadline = self._clock.monotonic() + seconds
+        buffered_bytes = min(buffered_bytes, self._max_bytes // 2)  # A huge response must not evict itself.
+        self._total_bytes += buffered_bytes - client.buffered_bytes
+        client.buffered_bytes = buffered_bytes
+        if self._total_bytes > self._max_bytes:
+            self._free_memory()
+
+    def close(self, client: Client) -> None:
+        """Close a connection, and drop its request if the application has not started on it."""
+        del self._clients[client.stream]
+        self._total_bytes -= client.buffered_bytes
+        client.stream.close()
+        client.body.close()  # frees its memory at once
+        if client.call is not None:
+            client.call.cancel()
+
+    def close_overdue(self, *, including_idle: bool = False) -> None:
+        """Close the connections that have missed their deadline and, optionally, those without a request."""
+        now = self._clock.monotonic()
+        for client in list(self._clients.values()):
+            is_overdue = now > client.deadline and not client.is_waiting_for_application
+            if is_overdue or (including_idle and not client.has_request):
+                self.close(client)
+
+    def _free_memory(self) -> None:
+        candidates = [
+            client
+            for client in self._clients.values()
+            if client.buffered_bytes > _SMALL_BUFFER_BYTES and not client.is_waiting_for_application
+        ]
+        for client in sorted(candidates, key=lambda client: client.is_authenticated):
+            if self._total_bytes <= self._max_bytes:
+                return
+            self._evict(client, f"{self._max_bytes // 2**20} MiB of buffers")
+
+    def _evict(self, client: Client, limit: str) -> None:
+        log.warning("closed a connection from %s, because this port reached its limit of %s", client.address, limit)
+        self.close(client)

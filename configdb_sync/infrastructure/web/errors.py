@@ -1,0 +1,53 @@
+"""The exception that aborts a request. Each service renders it in its own JSON format."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+
+from configdb_sync.basics.common.redaction import describe_exception
+from configdb_sync.errors import ConfigDBSyncError
+
+INTERNAL_ERROR_MESSAGE = "internal server error; see the service log for details"
+"""The message that clients get for an unexpected exception."""
+MAX_METHOD_LENGTH = 20
+"""How much of a client's method is repeated in messages and logs."""
+_MAX_CAUSES = 3
+"""Enough to reach the database driver's error, behind ours and SQLAlchemy's."""
+
+
+@dataclass(eq=False)
+class HTTPError(ConfigDBSyncError):
+    """Aborts a request with a 3xx, 4xx or 5xx ``status`` and extra response ``headers``."""
+
+    status: int = 500
+    headers: tuple[tuple[str, str], ...] = field(default=())
+
+
+def http_error(status: int, message: str, *headers: tuple[str, str]) -> HTTPError:
+    """Create an ``HTTPError``."""
+    return HTTPError(message, status=status, headers=headers)
+
+
+def build_method_error(method: str, allowed_methods: Iterable[str]) -> HTTPError:
+    """Return the 405 error for a method that a URL does not support."""
+    names = sorted(allowed_methods)
+    message = f"method {method[:MAX_METHOD_LENGTH]} is not allowed; use {' or '.join(names)}"
+    return http_error(405, message, ("Allow", ", ".join(names)))
+
+
+def describe_with_causes(error: HTTPError) -> str:
+    """Return one log line for an expected 5xx error, such as an unavailable database. It needs no traceback."""
+    lines = [error.message]
+    cause = error.__cause__
+    while cause is not None and len(lines) <= _MAX_CAUSES:
+        text = str(cause) if isinstance(cause, ConfigDBSyncError) else describe_exception(cause)
+        lines.append(text.partition("\n")[0])
+        cause = cause.__cause__
+    return ": ".join(dict.fromkeys(lines))
+
+
+def quote_value(value: object, limit: int = 80) -> str:
+    """Quote and truncate a value from a request for use in an error message."""
+    text = repr(value) if isinstance(value, str) else str(value)
+    return text if len(text) <= limit else f"{text[:limit]}..."

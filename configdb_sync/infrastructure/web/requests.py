@@ -1,0 +1,308 @@
+"""Strict parsing of the raw request target (T1), preconditions (RFC 9110 13.1) and the body.
+
+The path is decoded one segment at a time and is never normalized. A malformed header is an error, not a missing header.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import re
+from collections import Counter
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+from typing import Any
+from urllib.parse import unquote_to_bytes
+
+from werkzeug.http import parse_list_header
+
+from configdb_sync.basics.common.jsonvalues import DuplicateJsonKeyError
+from configdb_sync.basics.common.names import sanitize_line
+from configdb_sync.infrastructure.web.errors import HTTPError, http_error, quote_value
+
+Environ = Mapping[str, Any]
+
+REPEATED_CALL_KEY = "configdb_sync.is_repeated_call"
+"""Is in the environment if the application was called for this request before, and needed more of the body."""
+
+_MAX_ADDRESS_LENGTH = 64
+_MAX_NAME_LENGTH = 80
+_RAW_TARGET_KEYS = ("RAW_URI", "REQUEST_URI")
+"""The WSGI keys for the raw target: ``web.server`` and gunicorn set the first; uWSGI and mod_wsgi set the second."""
+
+_VALID_TARGET = re.compile(r"[\x21\x22\x24-\x7e]*")
+_ABSOLUTE_FORM = re.compile(r"[A-Za-z][A-Za-z0-9+.-]*://[^/?]*")
+INVALID_ESCAPE = re.compile(r"%(?![0-9A-Fa-f]{2})")
+
+
+@dataclass(frozen=True)
+class RequestTarget:
+    """The decoded path segments of a request, which contain no slash or NUL, and its raw query string."""
+
+    segments: tuple[str, ...]
+    query: str | None = None
+
+
+def get_target(environ: Environ) -> RequestTarget:
+    """Return the parsed target. Raises ``HTTPError`` 400, or 500 if the WSGI server hides the raw target."""
+    for key in _RAW_TARGET_KEYS:
+        if key in environ:
+            return parse_target(environ[key])
+    raise http_error(500, "the WSGI server must provide the raw request target in RAW_URI or REQUEST_URI")
+
+
+def get_client_address(environ: Environ, *, behind_proxy: bool) -> str:
+    """Return the client's address. Behind a proxy, this is the last X-Forwarded-For entry, which the proxy added."""
+    forwarded_for = str(environ.get("HTTP_X_FORWARDED_FOR", "")).rpartition(",")[2].strip() if behind_proxy else ""
+    return forwarded_for[:_MAX_ADDRESS_LENGTH] or str(environ.get("REMOTE_ADDR") or "")
+
+
+def parse_target(raw_target: str) -> RequestTarget:
+    """Parse a request target in origin-form or absolute-form.
+
+    Raises ``HTTPError`` 400 for unencoded spaces, control characters, non-ASCII bytes or ``#``, and for anything that
+    ``percent_decode`` rejects.
+    """
+    if not _VALID_TARGET.fullmatch(raw_target):
+        raise http_error(400, "the request target contains a character that must be percent-encoded")
+    if not raw_target.startswith("/"):
+        origin_match = _ABSOLUTE_FORM.match(raw_target)
+        if origin_match is None:
+            raise http_error(400, "the request target must be a path or an absolute URL")
+        raw_target = raw_target[origin_match.end() :]
+        raw_target = raw_target if raw_target.startswith("/") else f"/{raw_target}"
+    path, separator, query = raw_target.partition("?")
+    encoded_segments = path.removeprefix("/").split("/")
+    segments = tuple(
+        [percent_decode(segment, "the path") for segment in encoded_segments] if "%" in path else encoded_segments
+    )
+    return RequestTarget(segments, query if separator else None)
+
+
+def percent_decode(text: str, label: str, *, allow_slash: bool = False) -> str:
+    """Decode percent-encoded UTF-8, leaving ``+`` unchanged.
+
+    Raises ``HTTPError`` 400 for a bad escape, invalid UTF-8, NUL, or an encoded slash unless ``allow_slash`` is set.
+    The message refers to the text as ``label``.
+    """
+    if "%" not in text:
+        return text
+    if INVALID_ESCAPE.search(text):
+        raise http_error(400, f"{label} contains a % that is not followed by two hexadecimal digits")
+    content = unquote_to_bytes(text)
+    if (b"/" in content and not allow_slash) or b"\0" in content:
+        raise http_error(400, f"{label} contains an encoded slash or NUL, which is not allowed in an ID")
+    try:
+        return content.decode("utf-8")
+    except UnicodeDecodeError:
+        raise http_error(400, f"{label} is not valid percent-encoded UTF-8") from None
+
+
+def parse_query(query: str | None, allowed_names: frozenset[str]) -> dict[str, str]:
+    """Return the query parameters by name. Raises ``HTTPError`` 400 for an unknown or repeated parameter."""
+    parameters: dict[str, str] = {}
+    if not query:
+        return parameters
+    for assignment in query.split("&"):
+        if not assignment:
+            continue
+        name, _, value = assignment.partition("=")
+        name = percent_decode(name, "the query")
+        if name not in allowed_names:
+            raise http_error(
+                400, f"unknown query parameter; allowed parameters: {', '.join(sorted(allowed_names)) or 'none'}"
+            )
+        if name in parameters:
+            raise _build_repetition_error("query parameter", name)
+        parameters[name] = percent_decode(value, f"query parameter {name}", allow_slash=name != "dest")
+    return parameters
+
+
+def check_unique_names(pairs: Iterable[tuple[str, str]], kind: str) -> None:
+    """Raise ``HTTPError`` 400 if a name is repeated. ``kind`` says what the pairs are, such as ``form field``."""
+    for name, count in Counter(name for name, _ in pairs).items():
+        if count > 1:
+            raise _build_repetition_error(kind, name)
+
+
+def _build_repetition_error(kind: str, name: str) -> HTTPError:
+    """Return the 400 error for a repeated parameter or field, of which either value could be meant (R7)."""
+    return http_error(400, f"{kind} {sanitize_line(name, _MAX_NAME_LENGTH)} appears more than once")
+
+
+_TAG = re.compile(r'(?P<weak>W/)?"(?P<tag>[\x21\x23-\x7e\x80-\xff]*)"')
+_MAX_CONDITION_LENGTH = 4096
+_TAG_LENGTH = 40
+
+
+@dataclass(frozen=True)
+class EntityTags:
+    """A parsed If-Match or If-None-Match header. ``any`` means ``*``. The tags are stored without quotes."""
+
+    any: bool = False
+    strong: frozenset[str] = frozenset()
+    weak: frozenset[str] = frozenset()
+
+
+@dataclass(frozen=True)
+class Preconditions:
+    """The If-Match and If-None-Match headers of a request; None for a missing header.
+
+    The methods take the current ETags of the resource. ``*`` is matched against ``exists``, which defaults to whether
+    there are any ETags.
+    """
+
+    match: EntityTags | None = None
+    none_match: EntityTags | None = None
+
+    def passes_if_match(self, *etags: str, exists: bool | None = None) -> bool:
+        """Return whether the If-Match condition is met."""
+        if self.match is None:
+            return True
+        if self.match.any:
+            return bool(etags) if exists is None else exists
+        return not self.match.strong.isdisjoint(etags)
+
+    def passes_if_none_match(self, *etags: str, exists: bool | None = None) -> bool:
+        """Return whether the If-None-Match condition is met. If it is not, a GET should return 304."""
+        if self.none_match is None:
+            return True
+        if self.none_match.any:
+            return not (bool(etags) if exists is None else exists)
+        return (self.none_match.strong | self.none_match.weak).isdisjoint(etags)
+
+    def are_met(self, *etags: str, exists: bool | None = None) -> bool:
+        """Return whether both conditions are met."""
+        return self.passes_if_match(*etags, exists=exists) and self.passes_if_none_match(*etags, exists=exists)
+
+    def check(self, *etags: str) -> None:
+        """Raise ``HTTPError`` 412 unless both conditions are met. Pass no ETags for a missing resource."""
+        if not self.are_met(*etags):
+            raise http_error(412, "precondition failed: the resource was changed or created in the meantime")
+
+
+def read_preconditions(environ: Environ) -> Preconditions:
+    """Parse the preconditions of a request. Raises ``HTTPError`` 400 for a malformed header."""
+    return Preconditions(
+        _read_entity_tags(environ, "If-Match", "HTTP_IF_MATCH"),
+        _read_entity_tags(environ, "If-None-Match", "HTTP_IF_NONE_MATCH"),
+    )
+
+
+def is_conditional(environ: Environ) -> bool:
+    """Return whether a request has If-Match or If-None-Match."""
+    return "HTTP_IF_MATCH" in environ or "HTTP_IF_NONE_MATCH" in environ
+
+
+def _read_entity_tags(environ: Environ, header_name: str, environ_key: str) -> EntityTags | None:
+    # Test for presence, because an empty header is malformed rather than missing.
+    if environ_key not in environ:
+        return None
+    try:
+        return parse_entity_tags(header_name, environ[environ_key])
+    except ValueError as error:
+        raise http_error(400, str(error)) from None
+
+
+def parse_entity_tags(header_name: str, text: str) -> EntityTags:
+    """Parse the value of the header ``header_name``. Raises ``ValueError`` if it is malformed.
+
+    Werkzeug's ``parse_etags`` treats a malformed header as missing, which would make a conditional write unconditional.
+    """
+    if len(text) > _MAX_CONDITION_LENGTH:
+        raise ValueError(f"{header_name} is longer than {_MAX_CONDITION_LENGTH} characters")
+    text = text.strip(" \t")
+    if text == "*":
+        return EntityTags(any=True)
+    strong_tags: set[str] = set()
+    weak_tags: set[str] = set()
+    expects_tag = True
+    position = 0
+    while position < len(text):
+        character = text[position]
+        match = _TAG.match(text, position) if expects_tag else None
+        if character in " \t":
+            position += 1
+        elif character == ",":
+            expects_tag = True
+            position += 1
+        elif match:
+            (weak_tags if match["weak"] else strong_tags).add(match["tag"])
+            expects_tag = False
+            position = match.end()
+        else:
+            raise ValueError(f"{header_name} is malformed at character {position + 1}")
+    if not strong_tags and not weak_tags:
+        raise ValueError(f"{header_name} contains no entity tag")
+    return EntityTags(strong=frozenset(strong_tags), weak=frozenset(weak_tags))
+
+
+def compute_etag(*parts: object) -> str:
+    """Return an ETag (T2) computed from strings and numbers that identify a version of a resource."""
+    text = "\0".join(map(str, parts))
+    return hashlib.sha256(text.encode("utf-8", "surrogatepass")).hexdigest()[:_TAG_LENGTH]
+
+
+def compute_body_etag(body: bytes) -> str:
+    """Return an ETag computed from a response body."""
+    return hashlib.sha256(body).hexdigest()[:_TAG_LENGTH]
+
+
+def read_body(environ: Environ, limit: int) -> bytes:
+    """Return the request body, which may be empty. Raises ``HTTPError`` 400, 411 or 413.
+
+    Werkzeug's ``get_data`` does not detect a truncated body.
+    """
+    content_length = environ.get("CONTENT_LENGTH") or ""
+    is_chunked = "HTTP_TRANSFER_ENCODING" in environ
+    if is_chunked and not environ.get("wsgi.input_terminated"):
+        raise http_error(411, "the Content-Length header is required")
+    if content_length and not (content_length.isascii() and content_length.isdigit()):
+        raise http_error(400, "Content-Length must be a single number")
+    length = int(content_length) if content_length else 0
+    if length > limit:
+        raise http_error(413, f"the body is larger than {limit} bytes")
+    content = _read_input(environ, limit + 1 if is_chunked else length)
+    if len(content) > limit:
+        raise http_error(413, f"the body is larger than {limit} bytes")
+    if not is_chunked and len(content) < length:
+        raise http_error(400, f"the body is truncated: received {len(content)} of {length} bytes")
+    return content
+
+
+def _read_input(environ: Environ, remaining_bytes: int) -> bytes:
+    """Read up to ``remaining_bytes`` of the request body. Raises ``HTTPError`` 400 if reading fails."""
+    chunks = []
+    try:
+        while remaining_bytes > 0 and (chunk := environ["wsgi.input"].read(remaining_bytes)):
+            chunks.append(chunk)
+            remaining_bytes -= len(chunk)
+    except (OSError, ValueError):
+        raise http_error(400, "the body is truncated") from None
+    return b"".join(chunks)
+
+
+def get_media_type(environ: Environ) -> str:
+    """Return the lowercase Content-Type without parameters, or an empty string. Raises ``HTTPError`` 400."""
+    content_type = str(environ.get("CONTENT_TYPE") or "")
+    if len(parse_list_header(content_type)) > 1:  # The server joins repeated headers with commas.
+        raise http_error(400, "the request has more than one Content-Type")
+    return content_type.partition(";")[0].strip().lower()
+
+
+def get_content_encoding(environ: Environ) -> str:
+    """Return the lowercase Content-Encoding, or an empty string if the body is not encoded."""
+    coding = str(environ.get("HTTP_CONTENT_ENCODING", "identity")).strip().lower()
+    return "" if coding == "identity" else coding
+
+
+def describe_json_error(error: ValueError) -> str:
+    """Describe a JSON decoding error for the client.
+
+    The decoder's message gives a position and never quotes the document, so it is safe to pass on. A duplicate key is
+    named, since only its sender gets to see it (R7). The message for very long integers is replaced, because it is
+    aimed at Python programmers.
+    """
+    if isinstance(error, DuplicateJsonKeyError):
+        return f"an object has the key {quote_value(error.key)} more than once"
+    text = str(error)
+    return "a number has too many digits" if "integer string conversion" in text else text[:200]

@@ -1,0 +1,1 @@
+"""Observe and protect a running installation."""

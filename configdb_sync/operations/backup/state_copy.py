@@ -1,0 +1,264 @@
+"""Back up the state while services and runs are active, and restore it even if it is damaged (U18, R8)."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import re
+from collections.abc import Iterator, Mapping
+from contextlib import closing
+from dataclasses import dataclass
+from datetime import datetime
+from pathlib import Path
+
+from configdb_sync.basics.common import failpoints
+from configdb_sync.basics.common.clock import Clock
+from configdb_sync.basics.common.package import __version__
+from configdb_sync.basics.common.private_files import sync_directory
+from configdb_sync.basics.common.staging import create_staging_directory, remove_abandoned_directories
+from configdb_sync.basics.settings.state_directory import StateDirectory, read_secret
+from configdb_sync.core.deploy.tracker import DeploymentTracker
+from configdb_sync.errors import StateError
+from configdb_sync.infrastructure.store.conversion import convert_database
+from configdb_sync.infrastructure.store.damage import DamagedDatabaseError, build_damage_error
+from configdb_sync.infrastructure.store.engine import format_hosts, parse_database_url, with_key_file
+from configdb_sync.infrastructure.store.keyring import EncryptionKeyError
+from configdb_sync.infrastructure.store.lease import acquire_file_lock
+from configdb_sync.infrastructure.store.records import mark_records_restored
+from configdb_sync.infrastructure.store.sqlite_files import LOCK_SUFFIX, add_suffix, build_sqlite_url, has_database
+from configdb_sync.infrastructure.store.tracked_nodes import list_tracked_environments
+from configdb_sync.operations.backup import archive, sqlite_copy
+from configdb_sync.operations.backup.archive import (
+    CONFIGDB_DATABASE_NAME,
+    SECRET_NAMES,
+    STATE_DATABASE_NAME,
+    BackupManifest,
+)
+from configdb_sync.operations.backup.verification import CONFIGDB_DATABASE, STATE_DATABASE, verify_database
+
+_DATABASE_KINDS = {STATE_DATABASE_NAME: STATE_DATABASE, CONFIGDB_DATABASE_NAME: CONFIGDB_DATABASE}
+"""In the order of a restore: if that is interrupted, the records already tell a sync that they are from a backup."""
+_LOCK_FILE_PATTERN = re.compile(r"environment-(?P<environment_id>\d+)\.lock")
+
+
+@dataclass(frozen=True)
+class StateFiles:
+    """The locations of the parts of the state, keyed by their names in a backup.
+
+    ``databases`` are SQLite files, ``secrets`` are tokens and keys in the state directory, and ``external_databases``
+    are URLs without passwords. ``key_file`` encrypts the databases and is never backed up.
+    """
+
+    directory: StateDirectory
+    databases: Mapping[str, Path]
+    secrets: Mapping[str, Path]
+    external_databases: Mapping[str, str]
+    key_file: Path | None = None
+
+    def build_url(self, path: Path) -> str:
+        """Return the SQLite URL for ``path``, with the same key file as the state database."""
+        return with_key_file(f"sqlite:///{path}", self.key_file)
+
+
+@dataclass(frozen=True)
+class RestoreResult:
+    """The manifest of a restored backup, and the directory with the unusable databases that it replaced, if any."""
+
+    manifest: BackupManifest
+    kept_directory: Path | None
+
+
+def locate_state_files(
+    state_directory: StateDirectory, database_url: str, configdb_database_url: str, key_file: Path | None = None
+) -> StateFiles:
+    """Return the locations of the state's files, which need not exist. Raises ``StateError`` for an invalid URL."""
+    databases: dict[str, Path] = {}
+    external_databases: dict[str, str] = {}
+    for name, raw_url in ((STATE_DATABASE_NAME, database_url), (CONFIGDB_DATABASE_NAME, configdb_database_url)):
+        url = parse_database_url(raw_url, name)
+        if url.get_backend_name() == "sqlite" and url.database:
+            databases[name] = Path(url.database)
+        else:
+            external_databases[name] = f"{url.get_backend_name()}://{format_hosts(url)}/{url.database or ''}"
+    return StateFiles(
+        state_directory,
+        databases,
+        {name: state_directory.path / name for name in SECRET_NAMES},
+        external_databases,
+        key_file,
+    )
+
+
+def create_backup(path: Path, state_files: StateFiles, now: datetime) -> BackupManifest:
+    """Write a backup to a new file and return its manifest. The file appears only if it can be restored (R8).
+
+    Raises ``DamagedStateError`` if a part of the state is damaged or lost, ``BusyError`` if a database stays locked,
+    and ``StateError`` for other problems, such as a missing key.
+    """
+    database_paths = {
+        name: source
+        for name, source in state_files.databases.items()
+        if has_database(build_sqlite_url(source), _DATABASE_KINDS[name].description)
+    }
+    if not database_paths and not state_files.external_databases:
+        raise StateError(
+            "there is nothing to back up: the state has no database yet",
+            hint="check that `state` is the right directory",
+        )
+    secret_paths = verify_secrets(state_files.directory)
+    try:
+        if os.path.lexists(path):
+            raise StateError(f"{path} already exists", hint="choose another file name")
+        # The copies hold the same secrets as the archive, so keep them on the same disk.
+        with create_staging_directory(path.parent, "backup", state_files.directory.path) as staging_directory:
+            copy_paths = {name: staging_directory / name for name in database_paths}
+            sqlite_copy.snapshot_databases({database_paths[name]: copy_paths[name] for name in database_paths})
+            member_paths = {**copy_paths, **secret_paths}
+            parts = {name: archive.describe_file(file) for name, file in member_paths.items()}
+            manifest = BackupManifest(
+                __version__, now.isoformat(timespec="seconds"), parts, state_files.external_databases
+            )
+            archive.write(archive_path := staging_directory / "backup.tgz", manifest, member_paths)
+            failpoints.hit("backup-written")
+            # Verifying upgrades an older schema. It comes last, so that the older version can still use the backup.
+            for name, copy_path in copy_paths.items():
+                kind = _DATABASE_KINDS[name]
+                try:
+                    verify_database(state_files.build_url(copy_path), kind)
+                except DamagedDatabaseError as error:
+                    source_url = build_sqlite_url(database_paths[name])
+                    raise build_damage_error(source_url, kind.description, error.reason) from None
+            # Unlike a rename, a hard link fails if the target exists.
+            os.link(archive_path, path)
+            sync_directory(path.parent)
+    except OSError as error:
+        raise StateError(
+            f"the backup {path} cannot be written: {error.strerror or error}", hint="choose another file name"
+        ) from None
+    return manifest
+
+
+def verify_secrets(directory: StateDirectory) -> dict[str, Path]:
+    """Check the tokens and keys that exist, and return their paths by name. Raises the errors of ``read_secret``."""
+    paths = {name: path for name in SECRET_NAMES if (path := directory.path / name).exists()}
+    for path in paths.values():
+        read_secret(path)
+    return paths
+
+
+def restore_backup(path: Path, state_files: StateFiles, *, replace: bool, wait: float, clock: Clock) -> RestoreResult:
+    """Restore the state from a backup. If this is interrupted, it can be repeated with ``replace``.
+
+    The whole archive is verified before anything is changed. An intact database is overwritten in one transaction, so
+    services can keep running. One that is damaged, needs a missing key or has a newer schema is first copied to a new
+    directory in the state directory (R8). If a key file is set, the restored databases are encrypted.
+
+    Raises ``StateError`` if the archive is invalid, comes from a newer version or needs a missing key, or if the state
+    is not empty and ``replace`` is false. Raises ``BusyError`` if a run is still active after ``wait`` seconds, or a
+    process uses a database that is not intact.
+    """
+    directory = state_files.directory.path
+    if not replace and (existing_names := list(_iter_nonempty_file_names(state_files))):
+        raise StateError(
+            f"the state directory already contains {', '.join(existing_names)}; nothing was changed",
+            hint="pass `replace=True` to overwrite it; unless it is damaged, back it up first",
+        )
+    remove_abandoned_directories(directory)
+    try:
+        with create_staging_directory(directory, "restore", directory) as staging_directory:
+            manifest = archive.unpack(path, staging_directory)
+            failpoints.hit("backup-unpacked")
+            staged_paths = {name: staging_directory / name for name in manifest.parts}
+            _prepare_databases(staged_paths, state_files)
+            failpoints.hit("backup-verified")
+            with _lock_all_environments(directory, wait, clock):
+                return RestoreResult(manifest, _install_files(staged_paths, state_files, clock))
+    except OSError as error:
+        raise StateError(
+            f"cannot restore {error.filename2 or error.filename or directory}: {error.strerror}",
+            hint="check that path, and repeat the restore with `replace=True`",
+        ) from None
+
+
+def _iter_nonempty_file_names(files: StateFiles) -> Iterator[str]:
+    for paths in (files.databases, files.secrets):
+        yield from (name for name, path in paths.items() if path.exists() and path.stat().st_size)
+
+
+def _prepare_databases(staged_paths: Mapping[str, Path], files: StateFiles) -> None:
+    """Verify the databases from a backup, upgrade their schemas, and encrypt them if a key file is set."""
+    for name, kind in _DATABASE_KINDS.items():
+        if name not in staged_paths:
+            continue
+        if name not in files.databases:
+            raise StateError(
+                f"the backup contains {name}, but the settings place that database at {files.external_databases[name]}",
+                hint="restore without the setting for that database's URL, or copy the data with the database's own"
+                " tools",
+            )
+        url = files.build_url(staged_paths[name])
+        try:
+            verify_database(url, kind)
+            with closing(kind.open(url)) as database:
+                if files.key_file is not None:
+                    convert_database(database, kind.tables)
+                # Only if ConfigDB is restored too: an external one may have been written to since the backup (U18).
+                if kind is STATE_DATABASE and CONFIGDB_DATABASE_NAME in staged_paths:
+                    mark_records_restored(database)
+                for environment_id in list_tracked_environments(database) if kind is STATE_DATABASE else ():
+                    DeploymentTracker(database, environment_id).mark_restored()
+        except DamagedDatabaseError as error:
+            raise StateError(
+                f"{name} in the backup is damaged: {error.reason}; nothing was changed", hint="use another backup"
+            ) from None
+        except EncryptionKeyError as error:
+            raise StateError(
+                f"cannot restore the backup: {error.message}; nothing was changed", hint=error.hint
+            ) from None
+
+
+def _install_files(staged_paths: Mapping[str, Path], files: StateFiles, clock: Clock) -> Path | None:
+    """Move verified files into the state. Return the directory with the unusable databases, if there were any."""
+    targets = {name: files.databases[name] for name in _DATABASE_KINDS if name in staged_paths}
+    with contextlib.ExitStack() as stack:
+        # A missing database is empty from here on, so no command mistakes an interrupted restore for a new state.
+        locked_databases = {
+            name: stack.enter_context(sqlite_copy.lock_database(targets[name]))
+            for name in [name for name in targets if not _is_intact(name, files)]
+        }
+        kept_directory = None
+        for database in locked_databases.values():
+            if database.has_data:
+                kept_directory = kept_directory or files.directory.create_kept_directory(clock.now())
+                database.copy_to(kept_directory)
+                failpoints.hit("database-kept")
+        for name in staged_paths.keys() - targets.keys():
+            staged_paths[name].replace(files.secrets[name])
+        sync_directory(files.directory.path)
+        failpoints.hit("secrets-restored")
+        for name, target in targets.items():
+            if name in locked_databases:
+                locked_databases[name].replace_with(staged_paths[name])
+            else:
+                sqlite_copy.overwrite_database(staged_paths[name], target)
+            add_suffix(target, LOCK_SUFFIX).touch(mode=0o600)
+            failpoints.hit("database-restored")
+    return kept_directory
+
+
+def _is_intact(name: str, files: StateFiles) -> bool:
+    """Return whether a database of the state exists, and all of it can be read."""
+    try:
+        verify_database(files.build_url(files.databases[name]), _DATABASE_KINDS[name])
+    except StateError:
+        return False
+    return files.databases[name].exists()
+
+
+@contextlib.contextmanager
+def _lock_all_environments(directory: Path, wait: float, clock: Clock) -> Iterator[None]:
+    with contextlib.ExitStack() as stack:
+        for path in sorted(directory.iterdir()):
+            if lock_match := _LOCK_FILE_PATTERN.fullmatch(path.name):
+                stack.enter_context(acquire_file_lock(directory, int(lock_match["environment_id"]), wait, clock))
+        yield

@@ -1,0 +1,159 @@
+"""Reads a whole database to find damage that no ordinary command has run into yet (R8).
+
+SQLite checks its pages and indexes, but not the values in them. Documents and records have checksums of their own.
+Other values, such as names and times, have none.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import sqlite3
+from collections import defaultdict
+from collections.abc import Callable, Mapping
+from contextlib import closing
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import sqlalchemy as sa
+from sqlalchemy import Connection
+
+from configdb_sync.basics.common.jsonvalues import EMPTY_DIGEST, combine_digests, decompress
+from configdb_sync.configdb.server import schema as configdb_schema
+from configdb_sync.configdb.server.contents import find_block_hashes, unpack_body, unpack_digests
+from configdb_sync.errors import DamagedStateError, StateError
+from configdb_sync.infrastructure.store import schema, tenant_schema
+from configdb_sync.infrastructure.store.bootstrap import STORE_TABLES, TableSet, open_and_migrate
+from configdb_sync.infrastructure.store.damage import build_damage_error, detect_damage
+from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.encryption import EncryptedBytes, EncryptedText, is_keyed
+from configdb_sync.infrastructure.store.engine import BUSY_SECONDS, parse_database_url
+from configdb_sync.infrastructure.store.sqlite_files import has_database
+
+_BATCH_ROWS = 100
+_MAX_KEY_LENGTH = 200
+
+_Row = Mapping[str, Any]
+_RowCheck = Callable[[sa.Table, _Row], bool]
+"""Returns whether a decrypted row is intact. It may also raise an error for one that is not."""
+
+
+@dataclass(frozen=True)
+class DatabaseKind:
+    """One of the state's databases: its name in messages, its tables, and the check of their rows."""
+
+    description: str
+    tables: TableSet
+    metadata: sa.MetaData
+    create_row_check: Callable[[], _RowCheck]
+
+    def open(self, url: str) -> Database:
+        """Open and migrate such a database, but leave its encryption as it is. See ``open_and_migrate``."""
+        return open_and_migrate(url, self.tables, description=self.description, is_converting=True)
+
+
+def _is_state_row_intact(table: sa.Table, row: _Row) -> bool:
+    if table is tenant_schema.TENANTS:
+        return isinstance(json.loads(row["metadata"]), dict)
+    if table is schema.ROLLOUTS or table is schema.TRACKED_NODES:
+        return isinstance(json.loads(row["body"]), dict)
+    return all(decompress(value) for value in row.values() if isinstance(value, bytes))
+
+
+class _ConfigDBRowCheck:
+    """Compares each version with its digests and its blocks, and then each document with its versions."""
+
+    def __init__(self) -> None:
+        self._hashes_by_address: dict[str, str] = {}
+        self._hashes_by_version: dict[int, set[str | None]] = defaultdict(set)
+        self._digests_by_version: dict[int | None, str] = {None: EMPTY_DIGEST}
+
+    def __call__(self, table: sa.Table, row: _Row) -> bool:
+        if table is configdb_schema.resource_definitions:
+            json.loads(row["content"])
+        elif table is configdb_schema.blocks:
+            text_hash = self._hashes_by_address[row["address"]] = hashlib.sha256(decompress(row["body"])).hexdigest()
+            # A keyed address is not compared, because its key may be gone.
+            return text_hash == row["address"] or is_keyed(row["address"])
+        elif table is configdb_schema.version_blocks:
+            self._hashes_by_version[row["version_id"]].add(self._hashes_by_address.get(row["address"]))
+        elif table is configdb_schema.versions:
+            self._digests_by_version[row["id"]] = row["digest"]
+            has_blocks = find_block_hashes(unpack_body(row["body"])) == self._hashes_by_version.pop(row["id"], set())
+            return has_blocks and combine_digests(unpack_digests(row["key_digests"]).items()) == row["digest"]
+        return table is not configdb_schema.documents or all(
+            self._digests_by_version.get(row[f"{kind}_version_id"]) == row[f"{kind}_digest"]
+            for kind in ("values", "overrides")
+        )
+
+
+STATE_DATABASE = DatabaseKind("the state database", STORE_TABLES, schema.metadata, lambda: _is_state_row_intact)
+CONFIGDB_DATABASE = DatabaseKind(
+    "the ConfigDB database", configdb_schema.SCHEMA, configdb_schema.metadata, _ConfigDBRowCheck
+)
+
+
+def verify_database(url: str, kind: DatabaseKind) -> None:
+    """Check everything in a database, unless it has not been created yet. An older schema is upgraded.
+
+    A file whose pages are damaged is only read. Raises ``DamagedDatabaseError``, ``EncryptionKeyError`` if a key is
+    missing, and the errors of ``open_and_migrate``.
+    """
+    parsed_url = parse_database_url(url, kind.description)
+    if not has_database(parsed_url, kind.description):
+        return
+    if parsed_url.get_backend_name() == "sqlite":
+        _verify_pages(parsed_url, kind.description)
+    with closing(kind.open(url)) as database:
+        if not database.is_postgresql:
+            # Only a write notices a header that forbids writing.
+            delete_nothing = sa.delete(sa.table(kind.tables.version_table)).where(sa.false())
+            database.write(lambda connection: connection.execute(delete_nothing))
+        if reason := database.read(lambda connection: _find_damaged_row(connection, kind), snapshot=True):
+            raise build_damage_error(parsed_url, kind.description, reason)
+
+
+def _verify_pages(url: sa.URL, description: str) -> None:
+    """Run SQLite's own checks. A connection that can write would move the write-ahead log into a damaged file."""
+    uri = f"{Path(url.database or '').absolute().as_uri()}?mode=ro"
+    try:
+        with (
+            detect_damage(url, description),
+            closing(sqlite3.connect(uri, uri=True, timeout=BUSY_SECONDS)) as connection,
+        ):
+            if connection.execute("PRAGMA integrity_check(1)").fetchall() != [("ok",)]:
+                raise build_damage_error(url, description, "it fails SQLite's integrity check")
+            if connection.execute("SELECT 1 FROM pragma_foreign_key_check LIMIT 1").fetchall():
+                raise build_damage_error(url, description, "a row refers to one that is missing")
+    except sqlite3.Error as error:
+        raise StateError(
+            f"cannot read {description} {url.database}: {error}", hint="check the file's permissions and its disk"
+        ) from None
+
+
+def _find_damaged_row(connection: Connection, kind: DatabaseKind) -> str | None:
+    """Read all rows of all tables, in the order of their definition, and describe the first damaged one."""
+    is_row_intact = kind.create_row_check()
+    for table in kind.metadata.tables.values():
+        # Decrypt here instead of in the query, so that an error can name the row.
+        encrypted_types = {
+            column.key: column.type for column in table.c if isinstance(column.type, (EncryptedBytes, EncryptedText))
+        }
+        columns = [
+            sa.type_coerce(column, encrypted_types[key].impl_instance).label(key) if key in encrypted_types else column
+            for key, column in table.c.items()
+        ]
+        with connection.execute(sa.select(*columns).execution_options(yield_per=_BATCH_ROWS)) as stored_rows:
+            for stored_row in stored_rows:
+                row = dict(zip(table.c.keys(), stored_row, strict=True))
+                try:
+                    for key, column_type in encrypted_types.items():
+                        row[key] = column_type.process_result_value(row[key], connection.dialect)
+                    is_intact = is_row_intact(table, row)
+                except (DamagedStateError, ValueError, TypeError, AttributeError):  # SQLite does not enforce types
+                    is_intact = False
+                if not is_intact:
+                    row_key = ", ".join(f"{column.name}={row[column.key]!r}" for column in table.primary_key)
+                    return f"table {table.name} has a corrupt row ({row_key[:_MAX_KEY_LENGTH]})"
+    return None

@@ -1,0 +1,253 @@
+"""Derive findings from an environment's plan, its past runs, and errors (U29). No I/O."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from datetime import datetime, timedelta
+
+from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
+from configdb_sync.basics.common.hints import shorten_message
+from configdb_sync.basics.common.names import natural_sort_key, sanitize_line
+from configdb_sync.basics.common.wording import format_node_ids
+from configdb_sync.basics.hiera.keys import format_key
+from configdb_sync.core.deploy.plan_warnings import describe_outage
+from configdb_sync.core.overrides.expiry import format_time
+from configdb_sync.core.overrides.progress import DeploymentSummary, KeyState
+from configdb_sync.core.overrides.rules import DamagedRulesError
+from configdb_sync.core.overrides.states import State
+from configdb_sync.core.sync.diff import LeafChange
+from configdb_sync.core.sync.plan import NodePlan, Plan
+from configdb_sync.core.sync.render.plan_lines import format_leaf_change
+from configdb_sync.core.sync.report import NodeReport
+from configdb_sync.errors import (
+    AccessError,
+    BusError,
+    ConfigDBError,
+    ConfigDBSyncError,
+    NailgunError,
+    UnknownOriginError,
+    UnsafeError,
+)
+from configdb_sync.infrastructure.store.runs import RUNNING, Problem, StoredRun
+from configdb_sync.operations.findings.model import Finding, FindingKind
+
+FIXED_BY_SYNC_KINDS = frozenset({FindingKind.PENDING, FindingKind.OVERRIDE_EXPIRED})
+"""The findings that ``apply`` syncs for. An idle sync would only hide a failed run, and drift needs a decision."""
+_MAX_LISTED_NAMES = 5
+_MAX_NAME_LENGTH = 60
+_MAX_CHANGE_LINES = 20
+_MAX_LINE_LENGTH = 200
+
+
+def collect_plan_findings(plan: Plan, key_states: Iterable[KeyState] = ()) -> list[Finding]:
+    """Return the pending and drifted files, and a plan's failures. ``overrides`` handles its warnings."""
+    undecided = find_undecided(plan.environment, plan.nodes, plan.unsafe_digest)
+    failed = find_failed(plan.environment, {node.node: node.problems for node in plan.nodes})
+    return [*_find_pending(plan, key_states), *_find_drifted(plan), *undecided, *failed]
+
+
+def find_undecided(environment_id: int, node_plans: Iterable[NodePlan], unsafe_digest: str | None) -> Iterator[Finding]:
+    """Yield a finding for each file that waits for an operator, with the command that settles it for all nodes (F8).
+
+    ``unsafe_digest`` approves the withheld changes of all nodes. It is None if only some nodes were examined.
+    """
+    advice = f"run `configdb-sync approve {unsafe_digest}`, then `configdb-sync sync --env {environment_id}`"
+    if unsafe_digest is None:
+        advice = f"`configdb-sync plan --env {environment_id}` prints the command for all nodes"
+    for node_plan in node_plans:
+        for change in node_plan.unsafe_changes:
+            text = f"{change.reason}: waiting for approval; {advice}"
+            key_count = max(1, len(change.removed_keys))
+            yield Finding(
+                environment_id, FindingKind.WITHHELD, text, node_plan.node, change.data_source, count=key_count
+            )
+        for error in node_plan.problems:
+            if isinstance(error, UnknownOriginError):
+                text = f"{error.message}; {error.hint}"
+                yield Finding(environment_id, FindingKind.UNKNOWN_ORIGIN, text, node_plan.node, error.data_source)
+
+
+def collect_missing_node_findings(plan: Plan, *, can_forget: bool) -> list[Finding]:
+    """Return a finding for each node that was synced before but was not found now."""
+    remedy = "run `configdb-sync node forget`" if can_forget else "configure Nailgun so that it can be forgotten"
+    text = f"was synced before but was not found; check that it is running, or if it was removed, {remedy}"
+    return [Finding(plan.environment, FindingKind.NODE_FAILED, text, node_id) for node_id in plan.missing_ids]
+
+
+def collect_run_findings(
+    environment_id: int,
+    last_run: StoredRun | None,
+    last_sync_times: Mapping[str, datetime | None],
+    now: datetime,
+    max_run_age: timedelta,
+) -> list[Finding]:
+    """Return findings for a failed last run, and for an environment or node not synced within ``max_run_age``.
+
+    ``last_sync_times`` has an entry for every current node.
+    """
+    if last_run is None:
+        return [Finding(environment_id, FindingKind.RUN_MISSING, "there has been no run yet")]
+    findings = []
+    started_at = format_time(last_run.started)
+    if last_run.outcome not in {ExitCode.OK.name, RUNNING}:
+        text = f"the last run ({last_run.id}, started {started_at}) ended with {last_run.outcome}"
+        findings.append(Finding(environment_id, FindingKind.RUN_FAILED, text))
+    if last_run.started < now - max_run_age:
+        return [*findings, Finding(environment_id, FindingKind.RUN_MISSING, f"the last run was on {started_at}")]
+    for node_id in sorted(last_sync_times, key=natural_sort_key):
+        synced_at = last_sync_times[node_id]
+        if synced_at is None or synced_at < now - max_run_age:
+            text = "never synced" if synced_at is None else f"last synced on {format_time(synced_at)}"
+            findings.append(Finding(environment_id, FindingKind.NODE_WITHOUT_RUN, text, node=node_id))
+    return findings
+
+
+def build_error_finding(environment_id: int, error: ConfigDBSyncError) -> Finding:
+    """Return the finding for an error that prevented planning."""
+    kind = FindingKind.NOT_WATCHED
+    # A refused login may be that to Nailgun, so it says nothing about ConfigDB.
+    if isinstance(error, ConfigDBError) and not isinstance(error, (AccessError, DamagedRulesError)):
+        kind = FindingKind.CONFIGDB_UNAVAILABLE
+    elif isinstance(error, (BusError, NailgunError)):
+        kind = FindingKind.NODES_UNAVAILABLE
+    return Finding(environment_id, kind, shorten_message(str(error)))
+
+
+def collect_deployment_findings(environment_id: int, summary: DeploymentSummary) -> list[Finding]:
+    """Return one finding for each key that is known to wait for a deployment, however many nodes have it."""
+    findings = []
+    for key, entries in summary.group_waiting().items():
+        name = format_key(key)
+        subject = f"the reverted value of {name}" if all(entry.is_removed for entry in entries.values()) else name
+        text = f"{format_node_ids(list(entries))}: {subject} is synced but not deployed"
+        findings.append(Finding(environment_id, FindingKind.NOT_DEPLOYED, text, key=name, count=len(entries)))
+    return findings
+
+
+def collect_outage_findings(environment_id: int, down: Mapping[str, frozenset[str]]) -> list[Finding]:
+    """Return a finding for each node on which a rollout has left these health items down (U37)."""
+    return [
+        Finding(environment_id, FindingKind.SERVICE_DOWN, describe_outage(items), node=node_id, count=len(items))
+        for node_id, items in down.items()
+    ]
+
+
+def get_findings_exit_code(findings: Iterable[Finding], failure: ConfigDBSyncError | None = None) -> ExitCode:
+    """Return the exit code of the planning ``failure`` if there is one, else that of the most serious finding."""
+    kinds = {finding.kind for finding in findings}
+    if failure is not None:
+        return get_exit_code(failure)
+    if kinds & {FindingKind.NODE_FAILED, FindingKind.SERVICE_DOWN}:
+        return ExitCode.PARTIAL
+    if FindingKind.WITHHELD in kinds:
+        return ExitCode.UNSAFE
+    return ExitCode.DRIFT if kinds else ExitCode.OK
+
+
+def _find_pending(plan: Plan, key_states: Iterable[KeyState]) -> Iterator[Finding]:
+    """Yield a finding for missing data sources, and for each file that waits for a sync."""
+    keys_by_file: dict[tuple[str, str], list[str]] = defaultdict(list)
+    for entry in key_states:
+        if entry.state is State.PENDING:
+            for source in entry.data_sources:
+                keys_by_file[entry.node, source].append(format_key(entry.key))
+    yield from _find_missing_sources(plan)
+    yield from _find_unwritten_overrides(plan, keys_by_file)
+    yield from _find_other_differences(plan, reported_files=keys_by_file)
+
+
+def _find_missing_sources(plan: Plan) -> Iterator[Finding]:
+    """Yield one finding if ConfigDB lacks the environment or some of its data sources."""
+    # The data source of a file that someone has added to a node waits for a decision, not for a sync.
+    drifted_sources = {change.data_source for _, change in plan.iter_changes() if change.node_changes}
+    missing_sources = [name for name in plan.environment_change.data_sources if name not in drifted_sources]
+    if missing_sources or plan.environment_change.creates_environment:
+        text = f"ConfigDB lacks {abbreviate_names(missing_sources) or 'the environment'}"
+        yield Finding(plan.environment, FindingKind.PENDING, text, count=0)
+
+
+def _find_unwritten_overrides(plan: Plan, keys_by_file: Mapping[tuple[str, str], list[str]]) -> Iterator[Finding]:
+    """Yield a finding for each file with pending keys. A file is given as its node's ID and its data source."""
+    changes = {(node.node, change.data_source): change for node, change in plan.iter_changes()}
+    undecided_files = {
+        (error.node, error.data_source) for error in plan.problems if isinstance(error, UnknownOriginError)
+    }
+    for file, keys in keys_by_file.items():
+        if file in undecided_files and file not in changes:
+            continue  # A sync would not help.
+        text = f"waiting for a sync: {abbreviate_names(keys)}"
+        lines = _format_changes(changes[file].file_changes if file in changes else ())
+        yield Finding(plan.environment, FindingKind.PENDING, text, *file, count=len(keys), changes=lines)
+
+
+def _find_other_differences(plan: Plan, reported_files: Collection[tuple[str, str]]) -> Iterator[Finding]:
+    """Yield a finding for each file that a sync would upload or write, although none of its keys is pending."""
+    # On a node that has drifted, other differences may just follow from that, as in a copied block.
+    drifted_ids = {node.node for node, change in plan.iter_changes() if change.node_changes}
+    for node, change in plan.iter_changes():
+        file = (node.node, change.data_source)
+        if file in reported_files or node.node in drifted_ids:
+            continue
+        if change.is_first_upload:
+            yield Finding(plan.environment, FindingKind.PENDING, "not uploaded to ConfigDB yet", *file, count=0)
+        else:
+            lines = _format_changes((*change.value_changes, *change.file_changes))
+            yield Finding(plan.environment, FindingKind.PENDING, "differs from ConfigDB", *file, count=0, changes=lines)
+
+
+def _find_drifted(plan: Plan) -> Iterator[Finding]:
+    """Yield a finding for each file that was changed on its node."""
+    for node, change in plan.iter_changes():
+        if leaves := change.node_changes:
+            yield _describe_edits(plan.environment, FindingKind.DRIFT, (node.node, change.data_source), leaves)
+
+
+def find_uploaded_edits(environment_id: int, nodes: Iterable[NodeReport]) -> Iterator[Finding]:
+    """Yield a finding for each file whose changes on the node a sync has uploaded (U36)."""
+    for node in nodes:
+        for change in node.plan.changes:
+            # An edit of an overridden key is discarded, and so is not among the uploaded values.
+            edited_paths = {leaf.path for leaf in change.node_changes}
+            leaves = [leaf for leaf in change.value_changes if leaf.path in edited_paths]
+            if leaves and change.data_source in node.uploaded_sources:
+                file = (node.plan.node, change.data_source)
+                yield _describe_edits(environment_id, FindingKind.EDIT_UPLOADED, file, leaves)
+
+
+def _describe_edits(
+    environment_id: int, kind: FindingKind, file: tuple[str, str], leaves: Sequence[LeafChange]
+) -> Finding:
+    paths = sorted({leaf.path for leaf in leaves})
+    text = f"changed on the node: {abbreviate_names(map(format_key, paths))}"
+    return Finding(environment_id, kind, text, *file, count=len(paths), changes=_format_changes(leaves))
+
+
+def _format_changes(leaves: Sequence[LeafChange]) -> tuple[str, ...]:
+    lines = tuple(sanitize_line(format_leaf_change(leaf), _MAX_LINE_LENGTH) for leaf in leaves[:_MAX_CHANGE_LINES])
+    return (*lines, f"and {len(leaves) - len(lines)} more") if len(leaves) > len(lines) else lines
+
+
+def find_failed(environment_id: int, problems_by_node: Mapping[str, Sequence[ConfigDBSyncError]]) -> Iterator[Finding]:
+    """Yield a finding for each file, or whole node, that has errors other than those of ``find_undecided``."""
+    for node_id, node_problems in problems_by_node.items():
+        problems_by_source = defaultdict(list)
+        for error in node_problems:
+            if not isinstance(error, UnsafeError | UnknownOriginError):
+                problems_by_source[error.data_source].append(error)
+        for source, problems in problems_by_source.items():
+            suffix = f" (and {len(problems) - 1} more)" if len(problems) > 1 else ""
+            text = Problem.from_error(problems[0], environment_id).message + suffix
+            yield Finding(environment_id, FindingKind.NODE_FAILED, text, node_id, source, count=len(problems))
+
+
+def is_unreadable(plan: NodePlan) -> bool:
+    """Return whether a node failed as a whole, rather than in single data sources."""
+    return any(error.data_source is None for error in plan.problems)
+
+
+def abbreviate_names(names: Iterable[str]) -> str:
+    """Return the first few names, followed by the number of omitted ones."""
+    short_names = [sanitize_line(name, _MAX_NAME_LENGTH) for name in names]
+    suffix = f" and {len(short_names) - _MAX_LISTED_NAMES} more" if len(short_names) > _MAX_LISTED_NAMES else ""
+    return f"{', '.join(short_names[:_MAX_LISTED_NAMES])}{suffix}"

@@ -1,0 +1,190 @@
+"""What each event does to an environment's findings: a sync, a check, a deployment and a deletion (U29).
+
+Nothing else opens or resolves a finding. An event resolves only what it has examined, so a sync of one node says
+nothing about the others. The functions that take a store or a run raise ``StateError``.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Collection, Iterable
+from typing import TYPE_CHECKING
+
+from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.basics.hiera.keys import format_key
+from configdb_sync.core.deploy.journal import RolloutJournal
+from configdb_sync.core.overrides.progress import DeploymentSummary
+from configdb_sync.core.sync.plan import Plan
+from configdb_sync.core.sync.report import NodeReport, Report
+from configdb_sync.core.sync.run import Run
+from configdb_sync.core.sync.run_options import ChangeHandling, RunOptions, Stage
+from configdb_sync.errors import DoubtError
+from configdb_sync.infrastructure.store.runs import RunStore
+from configdb_sync.operations.findings.detection import (
+    abbreviate_names,
+    collect_outage_findings,
+    find_failed,
+    find_undecided,
+    find_uploaded_edits,
+    is_unreadable,
+)
+from configdb_sync.operations.findings.model import DIFFERING_FILE_KINDS, FILE_KINDS, Finding, FindingKind
+from configdb_sync.operations.findings.overrides import OverrideFindings
+from configdb_sync.operations.findings.store import DELETED, FORGOTTEN, FindingStore, WatchRound
+
+if TYPE_CHECKING:
+    from configdb_sync.core.deploy.option_edits import OptionEdit
+
+_PLAN_FAILURE_KINDS = frozenset(
+    {FindingKind.CONFIGDB_UNAVAILABLE, FindingKind.NODES_UNAVAILABLE, FindingKind.NOT_WATCHED}
+)
+"""The findings that explain why no plan could be computed."""
+_RUN_KINDS = frozenset({FindingKind.RUN_FAILED, FindingKind.RUN_MISSING})
+
+
+def record_sync(run: Run, report: Report) -> None:
+    """Open findings for what a finished sync has left undecided, and resolve those that it has fixed."""
+    environment_id, options = report.environment, run.options
+    nodes = {node.plan.node: node for node in report.nodes if not node.plan.is_skipped} if can_judge_nodes(run) else {}
+    synced_ids = {node_id for node_id, node in nodes.items() if not node.failures}
+    # The value of an expired rule stays in every file that this run left out.
+    is_complete = options.stage is not Stage.PRE and synced_ids >= set(run.nodes.list_ids())
+
+    def is_fixed(finding: Finding) -> bool:
+        if finding.node:
+            return finding.node in nodes and _is_fixed_on_node(finding, nodes[finding.node], options)
+        if finding.kind is FindingKind.OVERRIDE_EXPIRED:
+            return is_complete
+        if finding.kind in {FindingKind.PENDING, FindingKind.RUN_MISSING}:
+            return report.outcome is ExitCode.OK and not options.is_narrowed
+        return finding.kind is FindingKind.RUN_FAILED and report.outcome is ExitCode.OK
+
+    store = FindingStore(run.database, run.clock)
+    if synced_ids:
+        record_existence(store, environment_id)
+    unsafe_digest = None if options.is_narrowed else report.unsafe_digest
+    findings = [
+        *find_undecided(environment_id, (node.plan for node in nodes.values()), unsafe_digest),
+        *find_uploaded_edits(environment_id, nodes.values()),
+    ]
+    if options.stage is not None:
+        # Nobody reads the log of a deployment that has succeeded, so what a stage tolerates must show here (F8).
+        findings += find_failed(environment_id, {node_id: node.problems for node_id, node in nodes.items()})
+    store.save(environment_id, findings, is_fixed)
+
+
+def _is_fixed_on_node(finding: Finding, node: NodeReport, options: RunOptions) -> bool:
+    """Return whether a sync of a node has fixed one of its findings."""
+    failed_sources = {problem.data_source for problem in node.failures}
+    has_failed = bool(failed_sources & {None, finding.data_source})
+    is_file_synced = finding.data_source in node.plan.examined_sources and not has_failed
+    if finding.kind in {FindingKind.NODE_FAILED, FindingKind.NODE_WITHOUT_RUN}:
+        return is_file_synced or not node.failures
+    if finding.kind is FindingKind.UNKNOWN_ORIGIN:
+        return is_file_synced
+    if options.node_changes is ChangeHandling.KEEP:  # Such a run writes overrides, and decides nothing else.
+        return finding.kind is FindingKind.PENDING and is_file_synced and not node.pending_keys
+    return finding.kind in FILE_KINDS and is_file_synced
+
+
+def record_check(
+    store: FindingStore,
+    environment_id: int,
+    findings: Iterable[Finding],
+    overrides: OverrideFindings | None,
+    *,
+    has_judged_nodes: bool,
+) -> None:
+    """Open the findings of a watch round, and resolve those that it has looked for and no longer found.
+
+    ``overrides`` has the round's plan, and is None if planning failed. For ``has_judged_nodes``, see
+    ``can_judge_nodes``.
+    """
+    was_rechecked = build_recheck_filter(None if overrides is None else overrides.plan)
+    must_stay_open = overrides.must_stay_open if overrides is not None and has_judged_nodes else _needs_files
+    store.save(environment_id, findings, lambda finding: was_rechecked(finding) and not must_stay_open(finding))
+
+
+def record_deployments(store: FindingStore, environment_id: int, summary: DeploymentSummary) -> None:
+    """Resolve the findings for the keys that no longer wait for a deployment."""
+    open_keys = {
+        (finding_node, format_key(entry.key))
+        for node_id, entry in summary.iter_keys()
+        if entry.state.is_outstanding
+        for finding_node in (node_id, None)
+    }
+    store.resolve(
+        environment_id,
+        lambda finding: finding.kind is FindingKind.NOT_DEPLOYED and (finding.node, finding.key) not in open_keys,
+    )
+
+
+def record_option_edits(store: FindingStore, environment_id: int, edits: Iterable[OptionEdit]) -> None:
+    """Open findings that say why keys are undeployed again. ``record_deployments`` resolves them (U38)."""
+    names = defaultdict(list)
+    for edit in edits:
+        names[edit.node_id, format_key(edit.entry.key)].append(str(edit.option))
+    findings = []
+    for (node_id, key), options in names.items():
+        text = f"{abbreviate_names(options)} {'were' if options[1:] else 'was'} changed in the service's file"
+        findings.append(Finding(environment_id, FindingKind.NOT_DEPLOYED, text, node_id, key=key, count=len(options)))
+    store.save(environment_id, findings, lambda _: False)
+
+
+def record_outages(store: FindingStore, journal: RolloutJournal) -> None:
+    """Open a finding for each node on which the journal has something down, and resolve the others (U37)."""
+    findings = collect_outage_findings(journal.environment_id, journal.load().stopped_services)
+    store.save(journal.environment_id, findings, lambda finding: finding.kind is FindingKind.SERVICE_DOWN)
+
+
+def record_forgotten_nodes(store: FindingStore, environment_id: int, node_ids: Collection[str]) -> None:
+    """Resolve the findings of nodes whose data was deleted."""
+    store.resolve(environment_id, lambda finding: finding.node in node_ids)
+
+
+def record_deletion(store: FindingStore, environment_id: int, *, forget: bool = False) -> None:
+    """Replace the findings of an environment that Fuel no longer has with one that says so, or with none."""
+    now, command = store.clock.now(), f"configdb-sync node forget --env {environment_id} --delete"
+    finding = Finding(environment_id, FindingKind.ENVIRONMENT_DELETED, f"it was deleted in Fuel; run `{command}`")
+    store.save(environment_id, [] if forget else [finding], lambda _: True)
+    store.save_round(WatchRound(environment_id, now, now, FORGOTTEN if forget else DELETED, finding.text))
+
+
+def record_existence(store: FindingStore, environment_id: int) -> None:
+    """Undo ``record_deletion`` for an environment that exists after all."""
+    if environment_id in store.list_deleted():
+        store.resolve(environment_id, lambda _: True)
+        store.delete_round(environment_id)
+
+
+def can_judge_nodes(run: Run) -> bool:
+    """Return whether a run can settle findings about nodes. Nailgun's data says nothing about their files."""
+    locations = RunStore(run.database, run.clock).list_sources(run.options.environment)
+    return run.source.supports_writes or set(locations) <= {run.nodes.location}
+
+
+def build_recheck_filter(plan: Plan | None) -> Callable[[Finding], bool]:
+    """Return a predicate for the findings that a round has checked again. ``plan`` is None if planning failed."""
+    nodes = () if plan is None else plan.nodes
+    unread_node_ids = {node.node for node in nodes if node.is_skipped or is_unreadable(node)}
+    failed_documents = {
+        (node.node, error.data_source) for node in nodes for error in node.problems if not isinstance(error, DoubtError)
+    }
+
+    def was_rechecked(finding: Finding) -> bool:
+        if finding.kind in _PLAN_FAILURE_KINDS or finding.kind in _RUN_KINDS:
+            return True
+        # A plan says nothing about deployments. Their findings follow Nailgun's history and the rollouts' journal.
+        if plan is None or finding.kind in {FindingKind.NOT_DEPLOYED, FindingKind.SERVICE_DOWN}:
+            return False
+        # ConfigDB shows which overridden keys are pending, even for a node that cannot be read.
+        if finding.kind in DIFFERING_FILE_KINDS or finding.is_pending_without_keys:
+            return finding.node not in unread_node_ids and (finding.node, finding.data_source) not in failed_documents
+        return True
+
+    return was_rechecked
+
+
+def _needs_files(finding: Finding) -> bool:
+    """Return whether only the nodes' files can show that a finding is resolved."""
+    return finding.kind is not FindingKind.PENDING and (bool(finding.node) or bool(finding.key))

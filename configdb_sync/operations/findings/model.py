@@ -1,0 +1,120 @@
+"""What a finding is. The store, the command line and the status API all use these types (U29)."""
+
+from __future__ import annotations
+
+import hashlib
+from datetime import datetime
+from enum import StrEnum
+
+import msgspec
+
+from configdb_sync.basics.common.jsonvalues import dumps_canonical
+
+
+class FindingKind(StrEnum):
+    """The kinds of problem that the watch or a sync reports."""
+
+    PENDING = "pending"
+    DRIFT = "drifted"
+    EDIT_UPLOADED = "edit-uploaded"
+    WITHHELD = "withheld"
+    UNKNOWN_ORIGIN = "unknown-origin"
+    NODE_FAILED = "node-failed"
+    NODE_WITHOUT_RUN = "node-without-run"
+    OVERRIDE_EXPIRED = "override-expired"
+    OVERRIDE_WITHOUT_EFFECT = "override-without-effect"
+    VALUE_HELD_BACK = "value-held-back"
+    GLOBALS_STALE = "globals-stale"
+    ROLE_MISMATCH = "role-mismatch"
+    NOT_DEPLOYED = "not-deployed"
+    SERVICE_DOWN = "service-down"
+    RUN_FAILED = "run-failed"
+    RUN_MISSING = "run-missing"
+    CONFIGDB_UNAVAILABLE = "configdb-unavailable"
+    NODES_UNAVAILABLE = "nodes-unavailable"
+    ENVIRONMENT_DELETED = "environment-deleted"
+    NOT_WATCHED = "not-watched"
+
+
+FILE_KINDS = frozenset({FindingKind.PENDING, FindingKind.DRIFT, FindingKind.WITHHELD, FindingKind.UNKNOWN_ORIGIN})
+"""The kinds that concern one file of a node. Such a finding stays open until that file has been examined again."""
+DIFFERING_FILE_KINDS = FILE_KINDS - {FindingKind.PENDING}
+"""The kinds that say that a file has values which ConfigDB does not know."""
+EVENT_KINDS = frozenset({FindingKind.EDIT_UPLOADED})
+"""The kinds that only record what has happened. They are stored as resolved, so they raise no alert."""
+HEADLINES = {
+    FindingKind.PENDING: "changes are waiting for a sync",
+    FindingKind.DRIFT: "files were changed on nodes",
+    FindingKind.EDIT_UPLOADED: "edits from nodes were uploaded",
+    FindingKind.WITHHELD: "changes are waiting for approval",
+    FindingKind.UNKNOWN_ORIGIN: "values of ended overrides are waiting for a decision",
+    FindingKind.NODE_FAILED: "nodes cannot be synced",
+    FindingKind.NODE_WITHOUT_RUN: "nodes have not been synced recently",
+    FindingKind.OVERRIDE_EXPIRED: "expired overrides are still on nodes",
+    FindingKind.OVERRIDE_WITHOUT_EFFECT: "overrides have no effect",
+    FindingKind.VALUE_HELD_BACK: "overrides hold back values that Fuel has changed",
+    FindingKind.GLOBALS_STALE: "Fuel's globals task must run",
+    FindingKind.ROLE_MISMATCH: "nodes have other roles in their files than in Fuel",
+    FindingKind.NOT_DEPLOYED: "changes are synced but not deployed",
+    FindingKind.SERVICE_DOWN: "a rollout has left services down",
+    FindingKind.RUN_FAILED: "the last run failed",
+    FindingKind.RUN_MISSING: "there has been no recent run",
+    FindingKind.CONFIGDB_UNAVAILABLE: "ConfigDB is unavailable",
+    FindingKind.NODES_UNAVAILABLE: "the nodes are unreachable",
+    FindingKind.ENVIRONMENT_DELETED: "the environment was deleted",
+    FindingKind.NOT_WATCHED: "the environment cannot be checked",
+}
+"""What each kind means, for a notification."""
+NEXT_COMMANDS = {
+    FindingKind.PENDING: "sync",
+    FindingKind.DRIFT: "node restore",
+    FindingKind.WITHHELD: "plan",
+    FindingKind.UNKNOWN_ORIGIN: "plan",
+    FindingKind.OVERRIDE_EXPIRED: "sync",
+    FindingKind.GLOBALS_STALE: "deploy",
+    FindingKind.NOT_DEPLOYED: "deploy",
+    FindingKind.SERVICE_DOWN: "deploy",
+}
+"""The command to run next, for the kinds that have one."""
+
+
+class Finding(msgspec.Struct, frozen=True):
+    """A problem in an environment. ``node``, ``data_source``, ``level`` and ``key`` are None if they do not apply.
+
+    ``text`` is one line without secrets. ``count`` is the number of affected keys, problems or nodes. ``changes`` shows
+    how a file differs, with one line per key and secrets masked.
+    """
+
+    environment: int
+    kind: FindingKind
+    text: str
+    node: str | None = None
+    data_source: str | None = None
+    level: str | None = None
+    key: str | None = None
+    count: int = 1
+    changes: tuple[str, ...] = ()
+
+    @property
+    def is_pending_without_keys(self) -> bool:
+        """Whether something other than an override waits for a sync, such as a first upload. Only a plan shows that."""
+        return self.kind is FindingKind.PENDING and not self.count
+
+    @property
+    def location(self) -> dict[str, str]:
+        """The node, data source, level and key by field name, with an empty string for those that do not apply."""
+        return {name: getattr(self, name) or "" for name in ("node", "data_source", "level", "key")}
+
+    @property
+    def id(self) -> str:
+        """A stable ID, computed from the kind and location of the finding."""
+        id_fields = [self.environment, self.kind.value, *self.location.values()]
+        return hashlib.sha256(dumps_canonical(id_fields).encode("ascii")).hexdigest()[:32]
+
+
+class StoredFinding(Finding, frozen=True, kw_only=True):
+    """A problem that the watch or a sync found. The changes show how a file differs, with secrets masked."""
+
+    first_seen_at: datetime
+    last_seen_at: datetime
+    resolved_at: datetime | None

@@ -1,0 +1,64 @@
+"""Post new findings to the Fuel UI, and mark the notifications as read once the findings are resolved (U29).
+
+One notification covers all new findings of one kind in an environment, however many nodes are affected.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from datetime import timedelta
+from itertools import groupby
+
+from configdb_sync.basics.common.hints import add_environment, shorten_message
+from configdb_sync.basics.common.names import sanitize_line
+from configdb_sync.fuel.nailgun.client import NailgunClient
+from configdb_sync.operations.findings.detection import abbreviate_names
+from configdb_sync.operations.findings.model import HEADLINES, Finding, FindingKind
+from configdb_sync.operations.findings.store import FindingStore
+
+_MAX_TEXT_LENGTH = 160
+_DELAYS = {FindingKind.NOT_DEPLOYED: timedelta(hours=1)}
+"""How long a finding must last before it is posted. Some time between a sync and its deployment is normal."""
+
+
+def update_notifications(store: FindingStore, client: NailgunClient, environment_id: int) -> None:
+    """Post new findings, and mark resolved ones as read. Raises ``NailgunError`` and ``StateError``."""
+    new_findings = sorted(
+        (
+            finding
+            for finding in store.list_unreported(environment_id)
+            if finding.last_seen_at - finding.first_seen_at >= _DELAYS.get(finding.kind, timedelta.min)
+        ),
+        key=lambda finding: finding.kind.value,
+    )
+    for kind, group in groupby(new_findings, key=lambda finding: finding.kind):
+        findings = list(group)
+        text = format_notification(kind, findings, client.get_cluster(environment_id).name)
+        store.set_notification(findings, client.notify(environment_id, text))
+    for notification_id in store.list_resolved_notifications(environment_id):
+        client.mark_as_read(notification_id)
+        store.clear_notification(notification_id)
+
+
+def format_notification(kind: FindingKind, findings: Sequence[Finding], environment_name: str | None = None) -> str:
+    """Return the text of a notification. It names the affected nodes or keys, but no values.
+
+    Fuel lists the notifications of all environments together, and does not say which one each belongs to.
+    """
+    environment_id = findings[0].environment
+    name = f" ({abbreviate_names([environment_name])})" if environment_name else ""
+    advice = add_environment("Run `configdb-sync watch --last` for details.", environment_id)
+    return f"ConfigDB, environment {environment_id}{name}: {HEADLINES[kind]}: {_format_subjects(findings)}. {advice}"
+
+
+def _format_subjects(findings: Sequence[Finding]) -> str:
+    """Return the nodes or keys that the findings concern or, if they name neither, the first finding's text."""
+    node_ids = list(dict.fromkeys(finding.node for finding in findings if finding.node))
+    description = shorten_message(findings[0].text, _MAX_TEXT_LENGTH)
+    if len(node_ids) > 1:
+        return abbreviate_names(f"node {node_id}" for node_id in node_ids)
+    if node_ids:
+        sources = [finding.data_source for finding in findings if finding.data_source]
+        return f"node {sanitize_line(node_ids[0])} ({abbreviate_names(sources) or description})"
+    keys = [f"{finding.data_source or ''} {finding.key}".strip() for finding in findings if finding.key]
+    return abbreviate_names(keys) or description

@@ -1,0 +1,145 @@
+"""Turn a plan's override warnings into findings, and decide when these may be closed (U29). No I/O."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from typing import NamedTuple
+
+from configdb_sync.basics.common.names import LevelPath, format_level_path, format_names
+from configdb_sync.basics.hiera.keys import KeyPath, format_key
+from configdb_sync.core.inventory.nodes import Node
+from configdb_sync.core.overrides.node_data import RawAddress
+from configdb_sync.core.overrides.rules import Rule, Scope
+from configdb_sync.core.overrides.warnings import WarningKind
+from configdb_sync.core.sync.plan import NodePlan, Plan
+from configdb_sync.errors import DoubtError
+from configdb_sync.operations.findings.model import Finding, FindingKind
+
+_PER_OVERRIDE_KINDS = {
+    WarningKind.BLOCKED: FindingKind.OVERRIDE_WITHOUT_EFFECT,
+    WarningKind.SHADOWED: FindingKind.OVERRIDE_WITHOUT_EFFECT,
+    WarningKind.EXPIRED: FindingKind.OVERRIDE_EXPIRED,
+}
+_PER_NODE_KINDS = {
+    WarningKind.HELD_BACK: FindingKind.VALUE_HELD_BACK,
+    WarningKind.GLOBALS_STALE: FindingKind.GLOBALS_STALE,
+    WarningKind.ROLE_MISMATCH: FindingKind.ROLE_MISMATCH,
+}
+
+
+class _OverrideId(NamedTuple):
+    """The override that a finding is about: a rule has a scope, a raw override has levels."""
+
+    data_source: str | None
+    scope: Scope | LevelPath
+    key: KeyPath
+
+    @property
+    def finding_fields(self) -> tuple[str | None, ...]:
+        """The finding's ``data_source``, ``level`` and ``key``. A document belongs to its innermost level."""
+        level = str(self.scope) if isinstance(self.scope, Scope) else format_level_path(self.scope[-1:])
+        return self.data_source, level or None, format_key(self.key) or None
+
+    def may_reach(self, node: Node | None) -> bool:
+        """Return whether the node is in the scope, or is unknown and might be."""
+        if node is None:
+            return True
+        return self.scope.matches(node) if isinstance(self.scope, Scope) else set(self.scope[-1:]) <= set(node.levels)
+
+
+@dataclass(frozen=True)
+class OverrideFindings:
+    """The findings about stored ``rules`` and ``raw`` overrides in a plan. ``nodes`` are those of the inventory."""
+
+    plan: Plan
+    rules: Sequence[Rule] = ()
+    raw: Sequence[RawAddress] = ()
+    nodes: Sequence[Node] = ()
+
+    def collect(self) -> list[Finding]:
+        """Return one finding per override that does not work, and one per outdated value on a node."""
+        return [*self._find_ineffective_overrides(), *self._find_orphans(), *self._find_stale_values()]
+
+    def must_stay_open(self, finding: Finding) -> bool:
+        """Return whether a finding must stay open, because it concerns a node that the plan could not examine."""
+        if finding.kind in _PER_NODE_KINDS.values():
+            return finding.node in self._unexamined_nodes
+        finding_fields = (finding.data_source, finding.level, finding.key)
+        return finding.kind in _PER_OVERRIDE_KINDS.values() and finding_fields in self._unverified_overrides
+
+    @cached_property
+    def _unexamined_nodes(self) -> dict[str, Node | None]:
+        """The nodes that the plan skipped or failed on, by ID. None for a node that the inventory lacks."""
+        nodes_by_id = {node.id: node for node in self.nodes}
+        return {
+            node.node: nodes_by_id.get(node.node)
+            for node in self.plan.nodes
+            if node.is_skipped or not all(isinstance(problem, DoubtError) for problem in node.problems)
+        }
+
+    @cached_property
+    def _unverified_overrides(self) -> set[tuple[str | None, ...]]:
+        """The data source, level and key of each override that may apply to an unexamined node."""
+        overrides = [_OverrideId(rule.data_source, rule.scope, rule.key) for rule in self.rules]
+        overrides += [_OverrideId(source, levels, (key,)) for source, levels, key in self.raw]
+        return {
+            override.finding_fields
+            for override in overrides
+            if any(map(override.may_reach, self._unexamined_nodes.values()))
+        }
+
+    def _find_ineffective_overrides(self) -> Iterator[Finding]:
+        """Yield one finding for each override that is blocked, shadowed or expired, listing the affected nodes."""
+        messages_by_override: dict[tuple[FindingKind, _OverrideId], dict[str, str]] = defaultdict(dict)
+        for node in self.plan.nodes:
+            for warning in node.warnings:
+                if warning.kind in _PER_OVERRIDE_KINDS:
+                    override = _OverrideId(warning.data_source, warning.scope, warning.key)
+                    messages_by_override[_PER_OVERRIDE_KINDS[warning.kind], override][node.node] = warning.message
+        for (kind, override), messages_by_node in messages_by_override.items():
+            # A rule must work on every node in its scope. A raw override at an outer level is only a default, so it is
+            # reported only if it works on no node.
+            other_nodes = (node for node in self.plan.nodes if node.node not in messages_by_node)
+            is_rule = isinstance(override.scope, Scope)
+            if is_rule or not any(_was_examined_for_override(node, override) for node in other_nodes):
+                noun = "node" if len(messages_by_node) == 1 else "nodes"
+                first_message = next(iter(messages_by_node.values()))
+                text = f"{noun} {format_names(messages_by_node)}: {first_message}"
+                yield self._build_finding(kind, text, override, count=len(messages_by_node))
+
+    def _find_orphans(self) -> Iterator[Finding]:
+        """Yield a finding for each override whose node is no longer in the environment."""
+        for warning in self.plan.warnings:
+            if warning.kind is not WarningKind.ORPHANED:
+                continue
+            if isinstance(warning.scope, Scope):
+                texts = {_OverrideId(warning.data_source, warning.scope, warning.key): warning.message}
+            else:
+                # The warning names the keys of all data sources, which may belong to different tenants (T12).
+                texts = {
+                    _OverrideId(source, levels, (key,)): "the raw override belongs to a node that is gone"
+                    for source, levels, key in self.raw
+                    if levels[-1:] == warning.scope[-1:]
+                }
+            for override, text in texts.items():
+                yield self._build_finding(FindingKind.OVERRIDE_WITHOUT_EFFECT, text, override)
+
+    def _build_finding(self, kind: FindingKind, text: str, override: _OverrideId, count: int = 1) -> Finding:
+        data_source, level, key = override.finding_fields
+        return Finding(self.plan.environment, kind, text, data_source=data_source, level=level, key=key, count=count)
+
+    def _find_stale_values(self) -> Iterator[Finding]:
+        """Yield a finding for each value on a node that an override holds back or has made stale."""
+        for node in self.plan.nodes:
+            for warning in node.warnings:
+                if kind := _PER_NODE_KINDS.get(warning.kind):
+                    source, key = warning.data_source, format_key(warning.key) or None
+                    yield Finding(self.plan.environment, kind, warning.message, node.node, source, key=key)
+
+
+def _was_examined_for_override(plan: NodePlan, override: _OverrideId) -> bool:
+    """Return whether the node is in a raw override's scope, and the plan examined the override's data source on it."""
+    return override.data_source in plan.examined_sources and override.may_reach(plan.inventory_node)

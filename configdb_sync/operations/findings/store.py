@@ -1,0 +1,262 @@
+"""Storage for findings, and for each environment's last watch round (U29).
+
+The status page and the metrics read these. A finding keeps its ID, and so its history, when its text changes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
+from typing import Any, NamedTuple
+
+import msgspec
+import sqlalchemy as sa
+from sqlalchemy import Connection
+
+from configdb_sync.basics.common.clock import Clock
+from configdb_sync.basics.common.hints import add_environment
+from configdb_sync.basics.common.jsonvalues import compress_json, decompress_json
+from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.schema import FINDING_CHANGES, FINDINGS, WATCH_ROUNDS
+from configdb_sync.operations.findings.model import EVENT_KINDS, Finding, FindingKind, StoredFinding
+
+SKIPPED = "SKIPPED"
+"""The outcome of a round that was skipped because a run was active."""
+DELETED = "DELETED"
+"""The outcome for an environment that was deleted in Fuel, until it is ``FORGOTTEN``."""
+FORGOTTEN = "FORGOTTEN"
+_RETENTION = timedelta(days=30)
+_BATCH_SIZE = 500
+
+
+class _StoredChanges(msgspec.Struct):
+    """The body of a row in ``FINDING_CHANGES``."""
+
+    changes: tuple[str, ...]
+
+
+class FindingCounts(NamedTuple):
+    """The number of open findings of one kind, and the sum of their ``count`` fields."""
+
+    findings: int = 0
+    total: int = 0
+
+
+@dataclass(frozen=True)
+class WatchRound:
+    """An environment's last watch round. ``outcome`` is an exit code's name or a constant above; ``text`` explains it.
+
+    ``last_completed`` is the end of the last round that produced a plan, and the counts come from that round. They are
+    None until there has been one. ``expiring`` counts the overrides that expire soon.
+    """
+
+    environment: int
+    started: datetime
+    finished: datetime
+    outcome: str
+    text: str = ""
+    last_completed: datetime | None = None
+    nodes: int | None = None
+    overrides: int | None = None
+    expiring: int | None = None
+
+
+@dataclass(frozen=True)
+class FindingStore:
+    """Stores findings in the state database. Methods raise ``StateError`` if it is unavailable."""
+
+    database: Database
+    clock: Clock
+
+    def save(self, environment_id: int, findings: Iterable[Finding], should_resolve: Callable[[Finding], bool]) -> None:
+        """Open or update findings, and resolve each missing finding for which ``should_resolve`` returns true."""
+        now = self.clock.now().timestamp()
+        findings_by_id = {finding.id: finding for finding in findings}
+
+        def save_and_resolve(connection: Connection) -> None:
+            in_environment = FINDINGS.c.environment == environment_id
+            rows_by_id = {row.id: row for row in connection.execute(_SELECT_FINDINGS.where(in_environment))}
+            for finding_id, finding in findings_by_id.items():
+                resolved_at = now if finding.kind in EVENT_KINDS else None
+                values = _finding_to_row(finding) | {"last_seen": now, "resolved_at": resolved_at}
+                if finding_id not in rows_by_id:
+                    connection.execute(sa.insert(FINDINGS).values(id=finding_id, first_seen=now, **values))
+                    continue
+                if rows_by_id[finding_id].resolved_at is not None:
+                    values["first_seen"] = now
+                connection.execute(sa.update(FINDINGS).where(FINDINGS.c.id == finding_id).values(values))
+            resolved_ids = [
+                row.id
+                for row in rows_by_id.values()
+                if row.id not in findings_by_id and row.resolved_at is None and should_resolve(_row_to_finding(row))
+            ]
+            _update_findings(connection, resolved_ids, resolved_at=now)
+            is_expired = FINDINGS.c.resolved_at < now - _RETENTION.total_seconds()
+            connection.execute(sa.delete(FINDINGS).where(in_environment, is_expired, FINDINGS.c.notification.is_(None)))
+            _save_changes(connection, findings_by_id)
+
+        # A sync and the watch may open the same finding at once.
+        self.database.write(save_and_resolve, retry_on_conflict=True)
+
+    def resolve(self, environment_id: int, should_resolve: Callable[[Finding], bool]) -> None:
+        """Resolve the open findings for which ``should_resolve`` returns true. Writes nothing if there are none."""
+        if any(map(should_resolve, self.list_open(environment_id))):
+            self.save(environment_id, (), should_resolve)
+
+    def list_open(self, environment_id: int | None = None) -> list[StoredFinding]:
+        """Return the open findings of one or all environments, sorted by environment, node and kind."""
+        return self._fetch_findings(environment_id, FINDINGS.c.resolved_at.is_(None))
+
+    def list_unreported(self, environment_id: int) -> list[StoredFinding]:
+        """Return the open findings that have no notification in the Fuel UI yet."""
+        return self._fetch_findings(environment_id, FINDINGS.c.resolved_at.is_(None), FINDINGS.c.notification.is_(None))
+
+    def list_resolved_since(
+        self, since: datetime, environment_id: int | None = None, kind: FindingKind | None = None
+    ) -> list[StoredFinding]:
+        """Return the findings that were resolved at or after ``since``. They are kept for 30 days."""
+        has_kind = sa.true() if kind is None else FINDINGS.c.kind == kind
+        return self._fetch_findings(environment_id, FINDINGS.c.resolved_at >= since.timestamp(), has_kind)
+
+    def count_open(self) -> dict[int, dict[FindingKind, FindingCounts]]:
+        """Return the number of open findings and the sum of their ``count``, by environment and kind."""
+        query = (
+            sa.select(FINDINGS.c.environment, FINDINGS.c.kind, sa.func.count(), sa.func.sum(FINDINGS.c.count))
+            .where(FINDINGS.c.resolved_at.is_(None))
+            .group_by(FINDINGS.c.environment, FINDINGS.c.kind)
+        )
+        counts: dict[int, dict[FindingKind, FindingCounts]] = {}
+        for environment_id, kind, count, total in self.database.read(
+            lambda connection: connection.execute(query).all()
+        ):
+            counts.setdefault(environment_id, {})[FindingKind(kind)] = FindingCounts(count, int(total))
+        return counts
+
+    def set_notification(self, findings: Iterable[Finding], notification_id: int) -> None:
+        """Record the notification that reports these findings."""
+        finding_ids = [finding.id for finding in findings]
+        self.database.write(lambda connection: _update_findings(connection, finding_ids, notification=notification_id))
+
+    def list_resolved_notifications(self, environment_id: int) -> list[int]:
+        """Return the notifications whose findings are all resolved."""
+        sibling = FINDINGS.alias("sibling")
+        has_open_finding = sa.exists().where(
+            sibling.c.notification == FINDINGS.c.notification, sibling.c.resolved_at.is_(None)
+        )
+        query = (
+            sa.select(FINDINGS.c.notification)
+            .where(FINDINGS.c.environment == environment_id, FINDINGS.c.notification.is_not(None), ~has_open_finding)
+            .distinct()
+        )
+        return sorted(self.database.read(lambda connection: connection.execute(query).scalars().all()))
+
+    def clear_notification(self, notification_id: int) -> None:
+        """Forget a notification after it was marked as read."""
+        condition = FINDINGS.c.notification == notification_id
+        self.database.write(
+            lambda connection: connection.execute(sa.update(FINDINGS).where(condition).values(notification=None))
+        )
+
+    def save_round(self, watch_round: WatchRound) -> None:
+        """Store an environment's last round. If it has no plan, the counts of the last complete round are kept."""
+        row = {
+            name: value.timestamp() if isinstance(value, datetime) else value
+            for name, value in vars(watch_round).items()
+        }
+        in_environment = WATCH_ROUNDS.c.environment == watch_round.environment
+        updates = row if watch_round.last_completed is not None else {name: row[name] for name in _ROUND_STATUS_COLUMNS}
+
+        def update_or_insert(connection: Connection) -> None:
+            if not connection.execute(sa.update(WATCH_ROUNDS).where(in_environment).values(**updates)).rowcount:
+                connection.execute(sa.insert(WATCH_ROUNDS).values(**row))
+
+        self.database.write(update_or_insert, retry_on_conflict=True)
+
+    def read_rounds(self) -> dict[int, WatchRound]:
+        """Return each environment's last round."""
+        rows = self.database.read(lambda connection: connection.execute(sa.select(WATCH_ROUNDS)).mappings().all())
+        rounds = [
+            WatchRound(**{name: _decode_round_column(name, value) for name, value in row.items()}) for row in rows
+        ]
+        return {
+            watch_round.environment: watch_round
+            for watch_round in sorted(rounds, key=lambda watch_round: watch_round.environment)
+        }
+
+    def list_deleted(self) -> dict[int, str]:
+        """Return ``DELETED`` or ``FORGOTTEN`` for each environment that Fuel no longer has."""
+        rounds = self.read_rounds().values()
+        return {entry.environment: entry.outcome for entry in rounds if entry.outcome in {DELETED, FORGOTTEN}}
+
+    def delete_round(self, environment_id: int) -> None:
+        """Delete an environment's last round."""
+        in_environment = WATCH_ROUNDS.c.environment == environment_id
+        self.database.write(lambda connection: connection.execute(sa.delete(WATCH_ROUNDS).where(in_environment)))
+
+    def _fetch_findings(self, environment_id: int | None, *conditions: sa.ColumnElement[bool]) -> list[StoredFinding]:
+        query = _SELECT_FINDINGS.where(*conditions)
+        if environment_id is not None:
+            query = query.where(FINDINGS.c.environment == environment_id)
+        rows = self.database.read(lambda connection: connection.execute(query).all())
+        return sorted(map(_row_to_finding, rows), key=_finding_sort_key)
+
+
+_SELECT_FINDINGS = sa.select(FINDINGS, FINDING_CHANGES.c.body).outerjoin(
+    FINDING_CHANGES, FINDINGS.c.id == FINDING_CHANGES.c.finding
+)
+_ROUND_STATUS_COLUMNS = ("started", "finished", "outcome", "text")
+_ROUND_TIME_COLUMNS = frozenset({"started", "finished", "last_completed"})
+
+
+def _finding_sort_key(finding: Finding) -> tuple[Any, ...]:
+    return (finding.environment, natural_sort_key(finding.node or ""), finding.kind.value, *finding.location.values())
+
+
+def _decode_round_column(name: str, value: Any) -> Any:
+    return datetime.fromtimestamp(value, UTC) if name in _ROUND_TIME_COLUMNS and value is not None else value
+
+
+def _finding_to_row(finding: Finding) -> dict[str, Any]:
+    return {name: getattr(finding, name) for name in ("environment", "kind", "text", "count")} | finding.location
+
+
+def _row_to_finding(row: Any) -> StoredFinding:
+    return StoredFinding(
+        environment=row.environment,
+        kind=FindingKind(row.kind),
+        text=add_environment(row.text, row.environment),
+        node=row.node or None,
+        data_source=row.data_source or None,
+        level=row.level or None,
+        key=row.key or None,
+        count=row.count,
+        changes=() if row.body is None else msgspec.convert(decompress_json(row.body), _StoredChanges).changes,
+        first_seen_at=datetime.fromtimestamp(row.first_seen, UTC),
+        last_seen_at=datetime.fromtimestamp(row.last_seen, UTC),
+        resolved_at=None if row.resolved_at is None else datetime.fromtimestamp(row.resolved_at, UTC),
+    )
+
+
+def _save_changes(connection: Connection, findings_by_id: Mapping[str, Finding]) -> None:
+    """Replace the stored file differences of these findings, and delete those of findings that no longer exist."""
+    finding_ids = list(findings_by_id)
+    for start in range(0, len(finding_ids), _BATCH_SIZE):
+        in_batch = FINDING_CHANGES.c.finding.in_(finding_ids[start : start + _BATCH_SIZE])
+        connection.execute(sa.delete(FINDING_CHANGES).where(in_batch))
+    rows = [
+        {"finding": finding_id, "body": compress_json(msgspec.to_builtins(_StoredChanges(finding.changes)))}
+        for finding_id, finding in findings_by_id.items()
+        if finding.changes
+    ]
+    if rows:
+        connection.execute(sa.insert(FINDING_CHANGES), rows)
+    is_orphaned = FINDING_CHANGES.c.finding.not_in(sa.select(FINDINGS.c.id))
+    connection.execute(sa.delete(FINDING_CHANGES).where(is_orphaned))
+
+
+def _update_findings(connection: Connection, finding_ids: list[str], **values: Any) -> None:
+    for start in range(0, len(finding_ids), _BATCH_SIZE):
+        in_batch = FINDINGS.c.id.in_(finding_ids[start : start + _BATCH_SIZE])
+        connection.execute(sa.update(FINDINGS).where(in_batch).values(**values))

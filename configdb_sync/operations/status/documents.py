@@ -1,0 +1,53 @@
+"""What the status needs from ConfigDB."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import Protocol
+
+from configdb_sync.basics.common.masking import Masker
+from configdb_sync.basics.common.names import LevelPath
+from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.configdb.client.model import DocumentAddress
+from configdb_sync.core.inventory.nodes import Inventory
+from configdb_sync.core.overrides.progress import KeyState
+from configdb_sync.core.overrides.results import OverrideStatus
+from configdb_sync.core.queries.explanation import Explanation
+from configdb_sync.core.queries.results import SearchResult
+from configdb_sync.core.queries.search import KeyMatch, Pattern
+from configdb_sync.operations.status.parameters import LookupQuery
+
+
+class DocumentReader(Protocol):
+    """Reads documents and override rules. ``api.service.ServiceApi`` implements it."""
+
+    @property
+    def get_client(self) -> Callable[[], ConfigDBClient]:
+        """The function that returns the shared ConfigDB client."""
+
+    def resolve(self, address: DocumentAddress) -> DocumentAddress:
+        """Resolve the node name in an address."""
+
+    def load_masker(self, environment_id: int, levels: LevelPath) -> Masker:
+        """Return the masker for the documents at a level, which knows the secrets that are stored there."""
+
+    def list_overrides(
+        self,
+        environment_id: int,
+        *,
+        expiring: str | None,
+        node: str | None = None,
+    ) -> Sequence[OverrideStatus]:
+        """Return the rules and raw overrides with their states, or those that apply to the node with this ID."""
+
+    def list_key_states(self, environment_id: int) -> Sequence[KeyState]:
+        """Return the state of each key that is or was overridden, on each node."""
+
+    def load_inventory(self, environment_id: int) -> Inventory:
+        """Return an environment's nodes."""
+
+    def find(self, environment_id: int, pattern: Pattern) -> SearchResult[KeyMatch]:
+        """Return the matching keys of all nodes. Whether a key matches never depends on a secret."""
+
+    def explain(self, environment_id: int, query: LookupQuery) -> Explanation:
+        """Look up a key on a node, and return where its value comes from."""

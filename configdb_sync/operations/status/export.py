@@ -1,0 +1,86 @@
+"""Collect the status of environments without a running service, for ``configdb-sync status`` (S1-S8, U14)."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+
+from msgspec.structs import asdict
+
+from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.core.overrides.progress import DeploymentSummary, KeyProgress
+from configdb_sync.errors import SettingsError
+from configdb_sync.operations.status.documents import DocumentReader
+from configdb_sync.operations.status.history import StatusHistory
+from configdb_sync.operations.status.reader import StatusReader
+from configdb_sync.operations.status.render.single_file import render_single_file
+from configdb_sync.operations.status.representations import EnvironmentStatus, EnvironmentSummary
+from configdb_sync.tenants.parameters import NumberedPageQuery, PageLimits
+from configdb_sync.tenants.registry import Registry
+
+_NO_LIMIT = 1_000_000
+"""The page size for all lists, because a file cannot have a second page."""
+
+
+@dataclass(frozen=True)
+class StatusExport:
+    """The status of environments and, if requested, the status page as one HTML file."""
+
+    environments: list[EnvironmentStatus]
+    html: str | None = field(repr=False)
+    unlisted_ids: tuple[int, ...] = ()
+    """The environments in ConfigDB, if none has a status."""
+    deployments: Mapping[int, DeploymentSummary] = field(default_factory=dict, repr=False)
+    """The tracked keys by environment ID (U34)."""
+    progress: Mapping[int, KeyProgress] = field(default_factory=dict)
+    """The numbers of pending, synced and deployed keys, for the environments that have any."""
+
+    @property
+    def summaries(self) -> list[EnvironmentSummary]:
+        """The status of each environment, with the progress of its keys."""
+        return [
+            EnvironmentSummary(**asdict(status), overridden_keys=self.progress.get(status.environment))
+            for status in self.environments
+        ]
+
+    @property
+    def exit_code(self) -> ExitCode:
+        """``PARTIAL`` if an environment has failed, else ``DRIFT`` if there are findings or pending keys."""
+        if any(map(_has_failed, self.environments)):
+            return ExitCode.PARTIAL
+        has_findings = any(environment.finding_count for environment in self.environments)
+        return ExitCode.DRIFT if has_findings or any(keys.pending for keys in self.progress.values()) else ExitCode.OK
+
+
+def _has_failed(environment: EnvironmentStatus) -> bool:
+    has_error = environment.status == "ERROR" or bool(environment.nodes.failed)
+    return environment.status != "DELETED" and (environment.has_failed_run or has_error)
+
+
+def build_export(
+    registry: Registry,
+    history: StatusHistory,
+    documents: DocumentReader,
+    environment_id: int | None,
+    *,
+    with_html: bool,
+) -> StatusExport:
+    """Return the status of one environment, or of all if ``environment_id`` is None.
+
+    Raises ``SettingsError`` if the environment has no status.
+    """
+    reader = StatusReader(
+        registry, history, documents, limits=PageLimits(max_page_size=_NO_LIMIT), clock=history.clock, always_wait=True
+    )
+    environments = reader.list_environments(NumberedPageQuery(limit=_NO_LIMIT)).environments
+    if environment_id is not None:
+        environments = [environment for environment in environments if environment.environment == environment_id]
+        if not environments:
+            raise SettingsError(
+                f"environment {environment_id} has no status",
+                hint="it has not been synced, was forgotten, or its tenant is marked for deletion;"
+                " run `configdb-sync status` to list the other environments",
+            )
+    return StatusExport(
+        environments, render_single_file(reader, environments, history.clock.now()) if with_html else None
+    )

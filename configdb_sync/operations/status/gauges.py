@@ -1,0 +1,142 @@
+"""Prometheus gauges for each environment, computed from the state database (U29).
+
+Both services and the watch's text file export the same gauges. The label ``tenant`` is the environment's home tenant,
+or empty if it has none. The gauge ``findings`` also has the label ``kind``.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import sqlalchemy as sa
+
+from configdb_sync.basics.common.clock import Clock
+from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.runs import RUNNING, RunStore
+from configdb_sync.infrastructure.store.sync_states import read_matrix
+from configdb_sync.infrastructure.store.tenant_schema import HOLDINGS, TENANTS
+from configdb_sync.infrastructure.store.tracked_nodes import DeploymentCounts, TrackedNodeStore
+from configdb_sync.operations.findings.model import FindingKind
+from configdb_sync.operations.findings.store import DELETED, SKIPPED, FindingCounts, FindingStore, WatchRound
+from configdb_sync.operations.status.overview import summarize_nodes
+from configdb_sync.operations.status.queries import collect_watch_problems
+
+GAUGES = {
+    "last_run_timestamp_seconds": "Start time of the last finished run",
+    "last_run_success": "Whether the last finished run succeeded",
+    "last_run_nodes_failed": "Nodes that failed in the last finished run",
+    "watch_timestamp_seconds": "End time of the last watch round",
+    "watch_complete_timestamp_seconds": "End time of the last watch round that produced a plan",
+    "watch_success": "Whether the last watch round checked the environment, or skipped it for an active run",
+    "findings": "Open findings",
+    "nodes": "Nodes of the environment",
+    "nodes_failed": "Nodes on which their last sync or check failed",
+    "keys_drifted": "Keys that were changed on a node since its last sync",
+    "overrides": "Active rules and raw overrides",
+    "overrides_without_effect": "Rules that fail to reach a node in their scope, and raw overrides that reach none",
+    "overrides_expired": "Expired rules whose value is still on a node",
+    "overrides_expiring": "Rules that expire soon",
+    "keys_pending": "Overridden keys that were waiting for a sync at the last sync or watch round, once per node",
+    "keys_synced": "Overridden keys that are in the files and not known to be deployed, once per node",
+    "deployment_known": "Whether it is known which keys are deployed",
+    "keys_deployed": "Overridden keys that were deployed after their sync, once per node",
+    "keys_undeployed": "Synced keys that wait for a deployment, once per node",
+    "removals_undeployed": "Undeployed keys whose override was removed or has expired, once per node",
+}
+"""The help text of each gauge, by name without the prefix ``configdb_sync_``."""
+
+
+def render_gauges(database: Database, clock: Clock) -> bytes:
+    """Return all gauges in Prometheus's text format. Raises ``StateError`` if the database is unavailable."""
+    # Imported here because the library reads environment variables when it loads, and few commands need it.
+    from prometheus_client import core, exposition
+
+    families: dict[str, core.GaugeMetricFamily] = {}
+    for name, help_text in GAUGES.items():
+        labels = ["environment", "tenant", *(["kind"] if name == "findings" else [])]
+        families[name] = core.GaugeMetricFamily(f"configdb_sync_{name}", help_text, labels=labels)
+    for name, labels, value in _iter_samples(database, clock):
+        families[name].add_metric(labels, value)
+
+    class SnapshotCollector:
+        def collect(self) -> Iterator[core.GaugeMetricFamily]:
+            yield from families.values()
+
+    registry = core.CollectorRegistry()
+    registry.register(SnapshotCollector())
+    return exposition.generate_latest(registry)
+
+
+def _iter_samples(database: Database, clock: Clock) -> Iterator[tuple[str, list[str], float]]:
+    """Yield ``(gauge name, label values, value)`` for every gauge of every environment."""
+    finding_store, run_store = FindingStore(database, clock), RunStore(database, clock)
+    home_tenants = _read_home_tenants(database)
+    rounds_by_environment, counts_by_environment = finding_store.read_rounds(), finding_store.count_open()
+    deleted_environments = finding_store.list_deleted()
+    for environment_id in sorted({*run_store.list_environments(), *rounds_by_environment}):
+        labels = [str(environment_id), home_tenants.get(environment_id, "")]
+        if environment_id in deleted_environments:
+            if deleted_environments[environment_id] == DELETED:
+                yield "findings", [*labels, FindingKind.ENVIRONMENT_DELETED.value], 1
+            continue
+        recent_runs = run_store.list_recent(environment_id, limit=2)  # only the newest one can still be running
+        last_run = next((run for run in recent_runs if run.outcome != RUNNING), None)
+        if last_run is not None:
+            yield "last_run_timestamp_seconds", labels, last_run.started.timestamp()
+            yield "last_run_success", labels, float(last_run.outcome == ExitCode.OK.name)
+            yield "last_run_nodes_failed", labels, run_store.count_failed_nodes([last_run.id]).get(last_run.id, 0)
+        findings = finding_store.list_open(environment_id)
+        matrix = read_matrix(database, run_store, environment_id, (), collect_watch_problems(findings))
+        nodes = summarize_nodes(matrix, findings)
+        yield "nodes", labels, nodes.count
+        yield "nodes_failed", labels, len(nodes.failed)
+        key_counts = TrackedNodeStore(database, environment_id).count_keys()
+        yield "keys_pending", labels, key_counts.pending
+        for name, count in _iter_key_samples(key_counts):
+            yield name, labels, count
+        counts_by_kind = counts_by_environment.get(environment_id, {})
+        if environment_id in rounds_by_environment:
+            for name, value in _iter_round_samples(rounds_by_environment[environment_id], counts_by_kind):
+                yield name, labels, value
+        if counts_by_kind or environment_id in rounds_by_environment:
+            for kind in FindingKind:
+                yield "findings", [*labels, kind.value], counts_by_kind.get(kind, FindingCounts()).findings
+
+
+def _iter_key_samples(counts: DeploymentCounts) -> Iterator[tuple[str, int]]:
+    """Yield the progress of the tracked keys, if there are any. What is unknown is left out, not given as 0 (U34)."""
+    if not any(counts):
+        return
+    yield "keys_synced", counts.synced
+    yield "deployment_known", int(not counts.unknown)
+    if not counts.unknown:
+        yield "keys_deployed", counts.deployed
+        yield "keys_undeployed", counts.waiting
+        yield "removals_undeployed", counts.removed
+
+
+def _iter_round_samples(
+    watch_round: WatchRound, counts_by_kind: dict[FindingKind, FindingCounts]
+) -> Iterator[tuple[str, float]]:
+    yield "watch_timestamp_seconds", watch_round.finished.timestamp()
+    yield "watch_success", float(watch_round.outcome == SKIPPED or watch_round.last_completed == watch_round.finished)
+    if watch_round.last_completed is None:
+        return
+    yield "watch_complete_timestamp_seconds", watch_round.last_completed.timestamp()
+    yield "overrides", watch_round.overrides or 0
+    yield "overrides_expiring", watch_round.expiring or 0
+    no_findings = FindingCounts()
+    yield "keys_drifted", counts_by_kind.get(FindingKind.DRIFT, no_findings).total
+    yield "overrides_without_effect", counts_by_kind.get(FindingKind.OVERRIDE_WITHOUT_EFFECT, no_findings).findings
+    yield "overrides_expired", counts_by_kind.get(FindingKind.OVERRIDE_EXPIRED, no_findings).findings
+
+
+def _read_home_tenants(database: Database) -> dict[int, str]:
+    """Return the ID of the tenant that owns each environment by default, by environment ID."""
+    query = (
+        sa.select(HOLDINGS.c.environment, TENANTS.c.id)
+        .join(TENANTS, TENANTS.c.number == HOLDINGS.c.tenant)
+        .where(HOLDINGS.c.home)
+    )
+    return {row.environment: row.id for row in database.read(lambda connection: connection.execute(query).all())}

@@ -1,0 +1,86 @@
+"""Access to the recorded runs, with a cache that all readers of the status can share."""
+
+from __future__ import annotations
+
+import contextlib
+import threading
+from collections.abc import Callable, Hashable
+from dataclasses import dataclass, field
+from functools import cached_property
+from typing import Any, TypeVar
+
+from cachetools import LRUCache
+
+from configdb_sync.basics.common.clock import Clock
+from configdb_sync.configdb.client.addresses import Addresses
+from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.core.inventory.storage import load_addresses
+from configdb_sync.errors import ConfigDBSyncError
+from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.runs import RunStore
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True)
+class _CacheEntry:
+    stamp: object
+    value: Any
+
+
+class StampedCache:
+    """A thread-safe LRU cache. An entry is recomputed when its stamp, such as a version number, changes."""
+
+    def __init__(self, max_entries: int = 64) -> None:
+        self._entries: LRUCache[Hashable, _CacheEntry] = LRUCache(max_entries)
+        self._lock = threading.Lock()
+
+    def get_or_compute(self, key: Hashable, stamp: object, compute: Callable[[], T]) -> T:
+        """Return the cached value for ``key``, or compute and store it if it is missing or its stamp differs."""
+        with self._lock:
+            entry = self._entries.get(key)
+        if entry is None or entry.stamp != stamp:
+            entry = _CacheEntry(stamp, compute())
+            with self._lock:
+                self._entries[key] = entry
+        value: T = entry.value
+        return value
+
+    def discard(self, key: Hashable) -> None:
+        """Remove an entry, if it exists."""
+        with self._lock:
+            self._entries.pop(key, None)
+
+
+@dataclass(frozen=True)
+class StatusHistory:
+    """The recorded runs in the state database, with a cache for data derived from them."""
+
+    database: Database
+    clock: Clock
+    default_levels: tuple[tuple[str, str], ...]
+    cache: StampedCache = field(default_factory=StampedCache, repr=False, compare=False)
+    progress_cache: StampedCache = field(default_factory=StampedCache, repr=False, compare=False)
+    """Separate, so that no number of different queries can evict these costly entries."""
+
+    @cached_property
+    def runs(self) -> RunStore:
+        """The recorded runs."""
+        return RunStore(self.database, self.clock)
+
+    def get_addresses(
+        self, environment_id: int, get_client: Callable[[], ConfigDBClient] | None, cache_stamp: object
+    ) -> Addresses:
+        """Return the mapping from nodes to ConfigDB levels that the environment's runs recorded.
+
+        Uses ``default_levels`` if none is recorded or ConfigDB is unavailable. ``cache_stamp`` must change after a run.
+        """
+        levels = self.default_levels
+        if get_client is not None:
+            with contextlib.suppress(ConfigDBSyncError):
+                return self.cache.get_or_compute(
+                    ("levels", environment_id),
+                    cache_stamp,
+                    lambda: load_addresses(get_client(), environment_id, levels),
+                )
+        return Addresses(environment_id, levels)

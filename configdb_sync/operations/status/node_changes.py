@@ -1,0 +1,92 @@
+"""The recent changes that concern one node: of the rules in whose scope it is, and of its documents (U17)."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+from collections.abc import Iterable, Iterator
+from datetime import datetime
+
+from configdb_sync.basics.common.jsonvalues import ABSENT
+from configdb_sync.basics.common.masking import Masker
+from configdb_sync.basics.common.names import sanitize_line
+from configdb_sync.configdb.client.changes import list_versions
+from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.configdb.client.model import OVERRIDES, VALUES, DocumentAddress
+from configdb_sync.core.inventory.nodes import Node
+from configdb_sync.core.overrides.rules import Rule, RuleSet
+from configdb_sync.core.overrides.storage import RENDER_COMMENT
+from configdb_sync.errors import NotFoundError
+from configdb_sync.operations.status.queries import list_version_changes
+from configdb_sync.operations.status.representations import KeyChangeItem, NodeChangeItem, build_version_item
+
+MAX_CHANGES = 10
+_MAX_KEYS_PER_CHANGE = 5
+_MAX_VALUE_LENGTH = 100
+
+
+def iter_rule_changes(rule_set: RuleSet, node: Node, masker: Masker) -> Iterator[NodeChangeItem]:
+    """Yield the changes of the rules in whose scope a node is, newest first."""
+
+    def describe(rule: Rule | None) -> str | None:
+        if rule is None:
+            return None
+        value = masker.mask(rule.key, rule.target)
+        return (
+            "(no key)" if value is ABSENT else sanitize_line(json.dumps(value, ensure_ascii=False), _MAX_VALUE_LENGTH)
+        )
+
+    for change in reversed(rule_set.history):
+        old_rules, new_rules = (
+            {rule.id: rule for rule in rules if rule.scope.matches(node)} for rules in (change.removed, change.added)
+        )
+        if rules := old_rules | new_rules:
+            yield NodeChangeItem(
+                time=change.time,
+                kind="rules",
+                data_source=None,
+                author=change.author,
+                comment=change.reason,
+                changes=[
+                    KeyChangeItem(
+                        key=list(masker.mask_path(rule.key)),
+                        before=describe(old_rules.get(rule.id)),
+                        after=describe(new_rules.get(rule.id)),
+                    )
+                    for rule in list(rules.values())[:_MAX_KEYS_PER_CHANGE]
+                ],
+                omitted_change_count=max(0, len(rules) - _MAX_KEYS_PER_CHANGE),
+            )
+
+
+def iter_document_changes(
+    client: ConfigDBClient, addresses: Iterable[DocumentAddress], masker: Masker
+) -> Iterator[NodeChangeItem]:
+    """Yield the newest versions of these documents' values and raw overrides. Raises ``ConfigDBError``."""
+    if not client.keeps_versions:
+        return
+    versions = []
+    for address in addresses:
+        for kind in (VALUES, OVERRIDES):
+            with contextlib.suppress(NotFoundError):
+                versions += [
+                    (version, address, kind)
+                    for version in list_versions(client, address, kind)
+                    if version.comment != RENDER_COMMENT  # These repeat the changes of the rules.
+                ]
+    versions.sort(key=lambda entry: (datetime.fromisoformat(entry[0].time), entry[0].number), reverse=True)
+    for version, address, kind in versions[:MAX_CHANGES]:
+        page = list_version_changes(client, address, kind, masker=masker, before_version=version.number + 1, limit=1)
+        for item in map(build_version_item, page.items):
+            changes = item.changes or []
+            is_first_upload = kind == VALUES and item.version == 1
+            listed_changes = [] if is_first_upload else changes[:_MAX_KEYS_PER_CHANGE]
+            yield NodeChangeItem(
+                time=item.time,
+                kind="values" if kind == VALUES else "overrides",
+                data_source=address.data_source,
+                author=item.author,
+                comment=item.comment,
+                changes=listed_changes,
+                omitted_change_count=len(changes) - len(listed_changes) + item.omitted_change_count,
+            )

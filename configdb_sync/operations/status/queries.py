@@ -1,0 +1,183 @@
+"""Reads the status from the state database, the tenant registry and ConfigDB."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Sequence
+from dataclasses import dataclass
+
+import sqlalchemy as sa
+from sqlalchemy import Connection
+
+from configdb_sync.basics.common.masking import Masker
+from configdb_sync.configdb.client.changes import list_versions, read_version
+from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.configdb.client.model import DocumentAddress, DocumentVersion
+from configdb_sync.core.sync.diff import LeafChange, diff_documents
+from configdb_sync.infrastructure.store import tenant_schema
+from configdb_sync.infrastructure.store.runs import Problem
+from configdb_sync.infrastructure.store.sync_states import (
+    NodeRow,
+    SyncMatrix,
+    SyncState,
+    read_matrix,
+    read_matrix_version,
+)
+from configdb_sync.operations.findings.model import Finding, FindingKind
+from configdb_sync.operations.status.history import StatusHistory
+from configdb_sync.tenants.queries import Page, build_page
+from configdb_sync.tenants.rows import IS_LIVE, EnvironmentHolding, Resource, parse_holding, parse_resource
+from configdb_sync.tenants.status import StatusCounts
+
+TENANTS, HOLDINGS, RESOURCES = tenant_schema.TENANTS, tenant_schema.HOLDINGS, tenant_schema.RESOURCES
+MAX_LISTED_CHANGES = 200
+"""How many changes of a version are listed. The rest are only counted."""
+
+
+@dataclass(frozen=True)
+class EnvironmentHoldings:
+    """Each tenant's share of an environment, by tenant ID."""
+
+    environment_id: int
+    holdings: dict[str, EnvironmentHolding]
+
+    @property
+    def counts(self) -> StatusCounts:
+        """The number of data sources in each status, across these tenants."""
+        return sum((holding.counts for holding in self.holdings.values()), StatusCounts())
+
+
+@dataclass(frozen=True)
+class SourceOwner:
+    """The tenant that owns a data source, and the data source's entry in the registry."""
+
+    tenant: str
+    resource: Resource
+
+
+@dataclass(frozen=True)
+class VersionChanges:
+    """A version of a document with its changes, which are None if the previous version is no longer stored."""
+
+    version: DocumentVersion
+    changes: tuple[LeafChange, ...] | None
+    omitted_count: int = 0
+
+
+def list_environments(
+    connection: Connection,
+    marker: int | None,
+    limit: int,
+    only_environment_id: int | None = None,
+) -> Page[EnvironmentHoldings]:
+    """Return a page of environments, ordered by ID. ``only_environment_id`` restricts it to one environment."""
+    holdings_with_tenants = HOLDINGS.join(TENANTS, TENANTS.c.number == HOLDINGS.c.tenant)
+    conditions = [IS_LIVE, TENANTS.c.deleted.is_(None)]
+    if marker is not None:
+        conditions.append(HOLDINGS.c.environment > marker)
+    if only_environment_id is not None:
+        conditions.append(HOLDINGS.c.environment == only_environment_id)
+    id_query = sa.select(HOLDINGS.c.environment).select_from(holdings_with_tenants).where(*conditions).distinct()
+    page = build_page(list(connection.scalars(id_query.order_by(HOLDINGS.c.environment).limit(limit + 1))), limit, str)
+    holding_query = (
+        sa.select(TENANTS.c.id, HOLDINGS)
+        .select_from(holdings_with_tenants)
+        .where(*conditions, HOLDINGS.c.environment.in_(page.items))
+        .order_by(TENANTS.c.id)
+    )
+    holdings_by_environment: dict[int, dict[str, EnvironmentHolding]] = defaultdict(dict)
+    for owner_id, *holding_columns in connection.execute(holding_query):
+        holding = parse_holding(holding_columns)
+        holdings_by_environment[holding.environment][owner_id] = holding
+    return Page(
+        [EnvironmentHoldings(environment_id, holdings_by_environment[environment_id]) for environment_id in page.items],
+        page.marker,
+    )
+
+
+def read_owners(connection: Connection, environment_id: int) -> dict[str, SourceOwner]:
+    """Return the owners of an environment's data sources, by data source name.
+
+    Tenants that are marked for deletion are included.
+    """
+    query = (
+        sa.select(TENANTS.c.id, RESOURCES)
+        .select_from(RESOURCES)
+        .join(HOLDINGS, HOLDINGS.c.number == RESOURCES.c.holding)
+        .join(TENANTS, TENANTS.c.number == HOLDINGS.c.tenant)
+        .where(RESOURCES.c.environment == environment_id)
+    )
+    owners = [SourceOwner(owner_id, parse_resource(columns)) for owner_id, *columns in connection.execute(query)]
+    return {owner.resource.name: owner for owner in owners}
+
+
+def read_node_matrix(
+    history: StatusHistory, data_sources: Collection[str], environment_id: int, findings: Sequence[Finding]
+) -> tuple[SyncMatrix, object]:
+    """Return the state of each node and data source, and a stamp that changes whenever the matrix may have changed.
+
+    The columns are ``data_sources`` and all others that a run has recorded. ``findings`` are the open ones.
+    """
+    watch_problems = collect_watch_problems(findings)
+    cache_stamp = (read_matrix_version(history.database, history.runs, environment_id), watch_problems)
+    source_names = tuple(sorted(data_sources))
+    matrix = history.cache.get_or_compute(
+        ("matrix", environment_id, source_names),
+        cache_stamp,
+        lambda: read_matrix(history.database, history.runs, environment_id, source_names, watch_problems),
+    )
+    return matrix, cache_stamp
+
+
+def collect_watch_problems(findings: Iterable[Finding]) -> dict[str, list[Problem]]:
+    """Return the failures among open findings, by node ID."""
+    problems = defaultdict(list)
+    for finding in findings:
+        if finding.kind is FindingKind.NODE_FAILED and finding.node:
+            problems[finding.node].append(Problem(finding.data_source, finding.text))
+    return dict(problems)
+
+
+def filter_rows(rows: Sequence[NodeRow], node_text: str | None, status: str | None) -> Sequence[NodeRow]:
+    """Return the rows whose ID or FQDN contains ``node_text``, and that have a data source with ``status``."""
+    if node_text:
+        text = node_text.casefold()
+        rows = [row for row in rows if text in row.node.casefold() or text in (row.fqdn or "").casefold()]
+    if status:
+        state = None if status == "null" else SyncState(status)
+        rows = [row for row in rows if state in row.states]
+    return rows
+
+
+def list_version_changes(
+    client: ConfigDBClient,
+    address: DocumentAddress,
+    kind: str,
+    *,
+    masker: Masker,
+    before_version: int | None,
+    limit: int,
+) -> Page[VersionChanges]:
+    """Return a page of a document's versions with their changes, newest first, starting below ``before_version``.
+
+    Raises ``ConfigDBError``.
+    """
+    versions = list_versions(client, address, kind)
+    if versions:
+        masker = masker.with_keys_of_copies(read_version(client, address, kind, versions[0].number))
+    versions = [version for version in versions if before_version is None or version.number < before_version]
+    # One more version than the page holds is needed to compute the changes of the last one.
+    contents = [read_version(client, address, kind, version.number) for version in versions[: limit + 1]]
+    page = build_page(versions, limit, lambda version: str(version.number))
+    versions_with_changes = []
+    for index, version in enumerate(page.items):
+        has_previous = index + 1 < len(contents)
+        if has_previous or version.number == 1:
+            previous_content = contents[index + 1] if has_previous else {}
+            changes = diff_documents(previous_content, contents[index], masker)
+            versions_with_changes.append(
+                VersionChanges(version, changes[:MAX_LISTED_CHANGES], max(0, len(changes) - MAX_LISTED_CHANGES))
+            )
+        else:
+            versions_with_changes.append(VersionChanges(version, None))
+    return Page(versions_with_changes, page.marker)

@@ -1,0 +1,626 @@
+"""The status queries. The JSON routes return their results; the pages and the ``status`` command render them.
+
+The methods take validated queries and let domain errors propagate. The results cover all tenants, so only operators
+may see them (T12).
+"""
+
+from __future__ import annotations
+
+import contextlib
+import re
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass, field
+from itertools import islice
+from typing import TypeVar
+
+import msgspec
+
+from configdb_sync.basics.common.clock import Clock, SystemClock
+from configdb_sync.basics.common.hints import add_environment
+from configdb_sync.basics.hiera.keys import format_key
+from configdb_sync.configdb.client.addresses import Addresses
+from configdb_sync.configdb.client.model import DocumentAddress
+from configdb_sync.core.inventory.nodes import Node
+from configdb_sync.core.overrides.progress import KeyState
+from configdb_sync.core.overrides.results import OverrideStatus
+from configdb_sync.core.overrides.states import State
+from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.queries.results import SearchResult
+from configdb_sync.core.queries.search import KeyMatch, parse_pattern
+from configdb_sync.core.sync.effective_leaves import list_leaves, read_levels, restrict_overrides
+from configdb_sync.core.sync.render.outputs import ReportOutput
+from configdb_sync.errors import ConfigDBSyncError, NotFoundError, SettingsError
+from configdb_sync.infrastructure.store.records import load_fqdns
+from configdb_sync.infrastructure.store.runs import StoredRun
+from configdb_sync.infrastructure.store.sync_states import NodeRow, SyncMatrix
+from configdb_sync.operations.findings.model import Finding
+from configdb_sync.operations.findings.store import FORGOTTEN, FindingStore
+from configdb_sync.operations.status import environment_lists, overview, queries, representations
+from configdb_sync.operations.status.documents import DocumentReader
+from configdb_sync.operations.status.errors import StatusNotFoundError
+from configdb_sync.operations.status.file_states import (
+    OverrideProgress,
+    ProgressReader,
+    compute_file_states,
+    count_file_states,
+)
+from configdb_sync.operations.status.history import StatusHistory
+from configdb_sync.operations.status.node_changes import MAX_CHANGES, iter_document_changes, iter_rule_changes
+from configdb_sync.operations.status.parameters import (
+    DocumentQuery,
+    FindQuery,
+    LookupQuery,
+    MatrixQuery,
+    OverridesQuery,
+    SearchQuery,
+)
+from configdb_sync.operations.status.queries import SourceOwner
+from configdb_sync.operations.status.representations import (
+    EnvironmentPage,
+    FileStates,
+    FindingPage,
+    HistoryView,
+    KeyMatchItem,
+    LayersView,
+    LookupView,
+    MatrixRow,
+    MatrixView,
+    NodeChangeItem,
+    NodeFileItem,
+    NodeItem,
+    NodeView,
+    OverridePage,
+    RemovedOverrideItem,
+    RunItem,
+    RunPage,
+    RunView,
+    SearchView,
+    build_document_url,
+    build_environment_url,
+)
+from configdb_sync.tenants.parameters import NumberedPageQuery, PageLimits, Query, parse_level
+from configdb_sync.tenants.paths import ResourcePath
+from configdb_sync.tenants.queries import Page, build_document_address, build_page
+from configdb_sync.tenants.registry import Registry
+from configdb_sync.tenants.representations import DataSourceView, build_data_source_view
+from configdb_sync.tenants.status_chain import DriverChain
+from configdb_sync.tenants.urls import build_next_url
+
+_VERSIONS_PER_PAGE = 10
+_MAX_FOUND_NODES = 100
+_RUN_ID_LENGTH = len("req-00000000-0000-0000-0000-000000000000")
+_VERSION_NUMBER = re.compile("[0-9]{1,18}")
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True)
+class MatrixResult:
+    """A page of the node matrix.
+
+    Attributes:
+        view: The response body.
+        is_fresh: Whether all status drivers responded.
+        stamp: Changes whenever the rows may have changed.
+    """
+
+    view: MatrixView
+    is_fresh: bool
+    stamp: tuple[object, ...]
+
+
+@dataclass(frozen=True)
+class _EnvironmentFiles:
+    """The files of an environment's nodes. ``stamp`` changes whenever the other fields may have changed."""
+
+    owners: dict[str, SourceOwner]
+    matrix: SyncMatrix
+    addresses: Addresses
+    states_by_node: dict[str, FileStates]
+    roles_by_node: dict[str, tuple[str, ...]]
+    overridden_ids: set[str]
+    document_counts: dict[str, int]
+    state_counts: dict[str, int]
+    node_states: dict[str, set[State]]
+    node_state_counts: dict[str, int]
+    key_states: Sequence[KeyState] | None
+    stamp: object
+
+
+@dataclass(frozen=True)
+class StatusReader:
+    """Reads environments, nodes, runs, overrides, findings and documents.
+
+    Without ``documents``, only the state database is read. Without ``drivers``, the stored status is not refreshed.
+    Without ``always_wait``, the files of a large environment are "unknown" while its overrides are being read.
+    """
+
+    registry: Registry
+    history: StatusHistory
+    documents: DocumentReader | None = None
+    drivers: DriverChain | None = None
+    limits: PageLimits = field(default_factory=PageLimits)
+    clock: Clock = field(default_factory=SystemClock)
+    always_wait: bool = False
+
+    @property
+    def _findings(self) -> FindingStore:
+        return FindingStore(self.history.database, self.clock)
+
+    def list_environments(self, query: NumberedPageQuery) -> EnvironmentPage:
+        """Return a page of environments with their last runs. Forgotten ones are omitted."""
+        limit = self.limits.select_page_size(query.limit)
+        page = self.registry.read(lambda connection: queries.list_environments(connection, query.marker, limit))
+        last_runs = self._read_last_runs([environment.environment_id for environment in page.items])
+        deleted = self._findings.list_deleted()
+        environments = [
+            self._build_environment_status(
+                environment,
+                last_runs.get(environment.environment_id),
+                is_deleted=environment.environment_id in deleted,
+            )
+            for environment in page.items
+            if deleted.get(environment.environment_id) != FORGOTTEN
+        ]
+        return EnvironmentPage(
+            environments=environments, environments_next=build_next_url("/environments", page.marker, limit=limit)
+        )
+
+    def _build_environment_status(
+        self, environment: queries.EnvironmentHoldings, last_run: RunItem | None, *, is_deleted: bool
+    ) -> representations.EnvironmentStatus:
+        environment_id = environment.environment_id
+        findings = self._findings.list_open(environment_id)
+        edits = overview.list_uploaded_edits(self._findings, environment_id)
+        _, matrix, stamp = self._read_matrix(environment_id, findings)
+        nodes = self.history.cache.get_or_compute(
+            ("summary", environment_id),
+            (stamp, findings, edits),
+            lambda: overview.summarize_nodes(matrix, findings, edits),
+        )
+        return representations.build_environment_status(
+            environment,
+            self.history.runs.get_environment_name(environment_id),
+            last_run,
+            len(findings),
+            nodes=nodes,
+            failure_details=overview.describe_failures(matrix, findings),
+            is_deleted=is_deleted,
+        )
+
+    def get_matrix(self, environment_id: int, query: MatrixQuery) -> MatrixResult:
+        """Return the status of each node and data source. Without ``limit``, the largest allowed page is returned."""
+        limit = self.limits.select_page_size(query.limit, self.limits.max_page_size)
+        is_fresh = self._poll_status_drivers(environment_id)
+        files = self._read_files(environment_id)
+
+        def build_page_rows() -> tuple[list[MatrixRow], str | None]:
+            rows = [
+                row
+                for row in queries.filter_rows(files.matrix.rows, query.node, query.status)
+                if query.state is None or query.state in files.node_states[row.node]
+            ]
+            rows.sort(key=lambda row: _rank_node_by_urgency(row, files))
+            page = _paginate(rows, query.marker, limit, lambda row: row.node)
+            items = representations.build_matrix_rows(
+                page.items, files.addresses, files.overridden_ids, files.states_by_node, files.roles_by_node
+            )
+            return items, page.marker
+
+        nodes, next_marker = self.history.cache.get_or_compute(
+            ("nodes", environment_id, limit, query), files.stamp, build_page_rows
+        )
+        edited_ids = {edit.node for edit in overview.list_uploaded_edits(self._findings, environment_id)}
+        view = MatrixView(
+            environment=environment_id,
+            node_count=len(files.matrix.rows),
+            document_counts=files.document_counts,
+            state_counts=files.state_counts,
+            node_state_counts=files.node_state_counts,
+            edited_nodes=[row.node for row in files.matrix.rows if row.node in edited_ids],
+            last_run=self._read_last_runs([environment_id]).get(environment_id),
+            data_sources=[
+                representations.build_matrix_column(name, files.owners.get(name)) for name in files.matrix.data_sources
+            ],
+            nodes=nodes,
+            nodes_next=_build_next_url(f"{build_environment_url(environment_id)}/matrix", query, next_marker),
+        )
+        return MatrixResult(view, is_fresh, (files.stamp, limit, query))
+
+    def count_node_states(self, environment_id: int) -> dict[str, int]:
+        """Return the number of an environment's nodes in each state, as the matrix has them."""
+        return self._read_files(environment_id).node_state_counts
+
+    def get_node(self, environment_id: int, node_id: str) -> NodeView:
+        """Return a node with its files, overrides, findings and recent changes."""
+        files = self._read_files(environment_id)
+        stored_row = next((row for row in files.matrix.rows if row.node == node_id), None)
+        if stored_row is None:
+            raise StatusNotFoundError(f"node not found in environment {environment_id}")
+        (row,) = representations.build_matrix_rows(
+            [stored_row], files.addresses, files.overridden_ids, files.states_by_node, files.roles_by_node
+        )
+        owners = files.owners
+        file_items = [
+            NodeFileItem(data_source=name, tenant=owners[name].tenant if name in owners else None, states=states)
+            for name, states in zip(files.matrix.data_sources, row.states, strict=True)
+            if states
+        ]
+        node = self._load_nodes(environment_id).get(node_id)
+        overrides, changes = [], []
+        if node is not None:
+            statuses = self.require_document_reader().list_overrides(environment_id, expiring=None, node=node_id)
+            overrides = [environment_lists.build_override_item(status, owners) for status in statuses if status.nodes]
+            changes = self._list_node_changes(environment_id, node, file_items)
+        findings = [finding for finding in self._findings.list_open(environment_id) if finding.node == node_id]
+        edits = overview.list_uploaded_edits(self._findings, environment_id)
+        return NodeView(
+            **msgspec.structs.asdict(environment_lists.build_node_item(stored_row, node)),
+            environment=environment_id,
+            level=row.level,
+            run=row.run,
+            run_started_at=row.run_started_at,
+            problems=row.problems,
+            files=file_items,
+            overrides=overrides,
+            removed=self._list_removed_overrides(files, node_id),
+            findings=findings,
+            uploaded_edits=[edit for edit in edits if edit.node == node_id],
+            changes=changes,
+        )
+
+    def search(self, environment_id: int, query: FindQuery) -> SearchView:
+        """Return the nodes whose names or roles contain a text, and the keys that match it, on all nodes (U26)."""
+        _, matrix, _ = self._read_matrix(environment_id)
+        nodes: list[NodeItem] = []
+        if query.text and not query.value:
+            known_nodes = self._load_nodes(environment_id)
+            nodes = environment_lists.filter_nodes(
+                (environment_lists.build_node_item(row, known_nodes.get(row.node)) for row in matrix.rows),
+                query.text,
+            )
+        result: SearchResult[KeyMatch] = SearchResult(())
+        notes: Sequence[str] = ()
+        # Finding keys reads every node's documents, which a host name does not need.
+        is_host_name = any(query.text in {node.fqdn, (node.fqdn or "").partition(".")[0]} for node in nodes)
+        if (query.text or query.value) and not is_host_name and self.documents is not None:
+            try:
+                result = self.documents.find(environment_id, parse_pattern(query.text or "*", query.value))
+                notes = result.notes
+            except NotFoundError:
+                pass
+            except SettingsError as error:
+                notes = [f"The keys were not searched: {error.message}."]
+        matches = [
+            KeyMatchItem(
+                data_source=match.data_source, key=list(match.path), value=match.value, nodes=list(match.nodes)
+            )
+            for match in result.matches
+        ]
+        page = _paginate(
+            matches,
+            query.marker,
+            self.limits.select_page_size(query.limit),
+            lambda match: environment_lists.format_marker([match.data_source, match.key, match.nodes[0]]),
+        )
+        return SearchView(
+            environment=environment_id,
+            node_count=len(nodes),
+            nodes=nodes[:_MAX_FOUND_NODES],
+            key_count=len(matches),
+            keys=list(page.items),
+            keys_next=_build_next_url(f"{build_environment_url(environment_id)}/search", query, page.marker),
+            notes=[add_environment(note, environment_id) for note in notes],
+        )
+
+    def list_runs(self, environment_id: int, query: NumberedPageQuery) -> RunPage:
+        """Return a page of an environment's runs, newest first."""
+        limit = self.limits.select_page_size(query.limit)
+        runs = self.history.runs.list_recent(environment_id, limit + 1, query.marker)
+        page = build_page(runs, limit, lambda run: str(run.number))
+        if not page.items:
+            self._check_environment_exists(environment_id)
+        return RunPage(
+            runs=self._build_run_items(page.items),
+            runs_next=_build_next_url(f"{build_environment_url(environment_id)}/runs", query, page.marker),
+        )
+
+    def get_run(self, environment_id: int, run_id: str) -> RunView:
+        """Return one run of an environment."""
+        run = self._find_run(environment_id, run_id)
+        if run is None:
+            raise StatusNotFoundError(f"run not found in environment {environment_id}")
+        stored_report = self.history.runs.get_report(run_id)
+        report = None if stored_report is None else ReportOutput.from_stored(stored_report["json"], environment_id)
+        (run_item,) = self._build_run_items([run])
+        return representations.build_run_view(
+            run_item, self.history.runs.list_nodes(run_id), report, load_fqdns(self.history.database, environment_id)
+        )
+
+    def list_overrides(self, environment_id: int, query: OverridesQuery) -> OverridePage:
+        """Return a page of an environment's rules and raw overrides with their states (U25, U27).
+
+        This reads the documents of every node.
+        """
+        owners = self.read_owners(environment_id)
+        if not owners:
+            self._check_environment_exists(environment_id)
+        statuses: Sequence[OverrideStatus] = ()
+        changes = []
+        if self.documents is not None:
+            with contextlib.suppress(NotFoundError):
+                statuses = self.documents.list_overrides(environment_id, expiring=query.expiring or None)
+                history = OverrideStorage.open(self.documents.get_client(), environment_id).read_rules().history
+                changes = environment_lists.build_change_items(history, self.documents.load_masker(environment_id, ()))
+        overrides = environment_lists.filter_overrides(
+            (environment_lists.build_override_item(status, owners) for status in statuses),
+            query,
+        )
+        limit = self.limits.select_page_size(query.limit)
+        files = self._read_files(environment_id, wait=True)
+        removed = self._list_removed_overrides(files)
+        page = _paginate(overrides, query.marker, limit, environment_lists.format_override_marker)
+        return OverridePage(
+            environment=environment_id,
+            count=len(overrides),
+            overrides=list(page.items),
+            removed=[item for item in removed if environment_lists.matches_removed_override(item, query)],
+            changes=changes,
+            overrides_next=_build_next_url(f"{build_environment_url(environment_id)}/overrides", query, page.marker),
+        )
+
+    def list_findings(self, environment_id: int, query: SearchQuery) -> FindingPage:
+        """Return a page of open findings, and those resolved in the last seven days (U29)."""
+        owners = self.read_owners(environment_id)
+        last_round = self._findings.read_rounds().get(environment_id)
+        if not owners and last_round is None:
+            self._check_environment_exists(environment_id)
+        findings = environment_lists.filter_findings(self._findings.list_open(environment_id), query.text)
+        limit = self.limits.select_page_size(query.limit)
+        page = _paginate(findings, query.marker, limit, environment_lists.format_finding_marker)
+        since = self.clock.now() - overview.RECENT_PERIOD
+        resolved_findings = self._findings.list_resolved_since(since, environment_id)
+        return FindingPage(
+            environment=environment_id,
+            count=len(findings),
+            last_round=None if last_round is None else representations.build_round_item(last_round),
+            findings=list(page.items),
+            findings_next=_build_next_url(f"{build_environment_url(environment_id)}/findings", query, page.marker),
+            resolved=resolved_findings,
+        )
+
+    def lookup(self, environment_id: int, query: LookupQuery) -> LookupView:
+        """Return the value that Puppet reads for a key on a node, and where it comes from (U24)."""
+        explanation = self.require_document_reader().explain(environment_id, query)
+        return LookupView(**msgspec.structs.asdict(explanation), environment=environment_id)
+
+    def get_layers(self, environment_id: int, data_source: str, query: DocumentQuery) -> LayersView:
+        """Return a page of a data source's keys at a level, each with its value, override and effective value."""
+        owner, address = self._locate_document(environment_id, data_source, query)
+        client = self.require_document_reader().get_client()
+        all_leaves = list_leaves(*read_levels(client, address.env, address.levels, address.definition))
+        if any(leaf.override_level for leaf in all_leaves) and (node := self._find_node(address)):
+            statuses = self.require_document_reader().list_overrides(environment_id, expiring=None, node=node.id)
+            all_leaves = restrict_overrides(all_leaves, [status.key for status in statuses])
+        masker = self.require_document_reader().load_masker(address.env, address.levels)
+        # Paths are masked first, because they also appear in the marker and could be searched letter by letter.
+        leaves = [(masker.mask_path(leaf.path), leaf) for leaf in all_leaves]
+        if query.key:
+            leaves = [(key, leaf) for key, leaf in leaves if query.key.casefold() in format_key(key).casefold()]
+        limit = self.limits.select_page_size(query.limit, self.limits.max_page_size)
+        page = _paginate(leaves, query.marker, limit, lambda item: environment_lists.format_marker(item[0]))
+        return LayersView(
+            **msgspec.structs.asdict(self._build_document_view(owner, address)),
+            level=dict(address.levels),
+            key_count=len(all_leaves),
+            overridden_count=sum(leaf.is_overridden for leaf in all_leaves),
+            leaves=[representations.build_leaf_item(leaf, masker) for _, leaf in page.items],
+            leaves_next=_build_next_url(build_document_url(environment_id, data_source), query, page.marker),
+        )
+
+    def get_history(self, environment_id: int, data_source: str, query: DocumentQuery) -> HistoryView:
+        """Return a page of the versions of a data source's overrides or values at a level."""
+        owner, address = self._locate_document(environment_id, data_source, query)
+        if query.marker is not None and not _VERSION_NUMBER.fullmatch(query.marker):
+            raise SettingsError(
+                "the 'marker' parameter of a version history must be a version number",
+                hint="omit `marker` to start at the newest version",
+            )
+        client = self.require_document_reader().get_client()
+        if not client.keeps_versions:
+            raise StatusNotFoundError(f"{client.get_capabilities().server_name} keeps no versions of documents")
+        page = queries.list_version_changes(
+            client,
+            address,
+            query.kind,
+            masker=self.require_document_reader().load_masker(address.env, address.levels),
+            before_version=None if query.marker is None else int(query.marker),
+            limit=self.limits.select_page_size(query.limit, _VERSIONS_PER_PAGE),
+        )
+        return HistoryView(
+            **msgspec.structs.asdict(self._build_document_view(owner, address)),
+            level=dict(address.levels),
+            kind=query.kind,
+            versions=[representations.build_version_item(version) for version in page.items],
+            versions_next=_build_next_url(build_document_url(environment_id, data_source), query, page.marker),
+        )
+
+    def read_owners(self, environment_id: int) -> dict[str, SourceOwner]:
+        """Return the owners of an environment's data sources, by data source name."""
+        return self.registry.read(lambda connection: queries.read_owners(connection, environment_id))
+
+    def require_document_reader(self) -> DocumentReader:
+        """Return ``documents``. Raises ``StatusNotFoundError`` if there is no connection to ConfigDB."""
+        if self.documents is None:
+            raise StatusNotFoundError("this service is not connected to ConfigDB")
+        return self.documents
+
+    def _locate_document(
+        self, environment_id: int, data_source: str, query: DocumentQuery
+    ) -> tuple[SourceOwner, DocumentAddress]:
+        owner = self.read_owners(environment_id).get(data_source)
+        if owner is None:
+            raise StatusNotFoundError(f"data source not found in environment {environment_id}")
+        address = build_document_address(owner.resource, parse_level(query.level))
+        return owner, self.require_document_reader().resolve(address)
+
+    def _find_node(self, address: DocumentAddress) -> Node | None:
+        """Return the node that a document belongs to, or None for an outer level."""
+        nodes = self._load_nodes(address.env).values() if address.levels else ()
+        return next((node for node in nodes if node.levels[-1:] == address.levels[-1:]), None)
+
+    def _build_document_view(self, owner: SourceOwner, address: DocumentAddress) -> DataSourceView:
+        """Return a data source with its status on the address's node, or on all nodes for an outer level."""
+        view = build_data_source_view(owner.tenant, owner.resource)
+        if view.status != "ERROR" or (node := self._find_node(address)) is None:
+            return view
+        _, matrix, _ = self._read_matrix(address.env)
+        problems = (problem for row in matrix.rows if row.node == node.id for problem in row.problems)
+        details = "; ".join(problem.message for problem in problems if problem.data_source in {None, view.name})
+        return msgspec.structs.replace(view, status="ERROR" if details else "ACTIVE", status_details=details or None)
+
+    def _read_matrix(
+        self, environment_id: int, findings: Sequence[Finding] | None = None
+    ) -> tuple[dict[str, SourceOwner], SyncMatrix, object]:
+        """Return the owners by data source, the matrix, and its stamp. ``findings`` are the open ones, if known."""
+        if findings is None:
+            findings = self._findings.list_open(environment_id)
+        owners = self.read_owners(environment_id)
+        matrix, stamp = queries.read_node_matrix(self.history, owners, environment_id, findings)
+        if not matrix.data_sources and matrix.latest_run is None:
+            self._check_environment_exists(environment_id)
+        return owners, matrix, stamp
+
+    def _read_files(self, environment_id: int, *, wait: bool = False) -> _EnvironmentFiles:
+        findings = self._findings.list_open(environment_id)
+        owners, matrix, matrix_stamp = self._read_matrix(environment_id, findings)
+        get_client, progress = None, OverrideProgress()
+        if self.documents is not None:
+            get_client = self.documents.get_client
+            progress = ProgressReader(self.history, self.documents, self.clock, wait or self.always_wait).read(
+                matrix, matrix_stamp
+            )
+        addresses = self.history.get_addresses(environment_id, get_client, matrix_stamp)
+        stamp = (matrix_stamp, owners, addresses.levels, progress.stamp, findings)
+
+        def build() -> _EnvironmentFiles:
+            states_by_node = compute_file_states(matrix, progress.key_states, findings)
+            node_states = {row.node: overview.compute_node_states(row, states_by_node[row.node]) for row in matrix.rows}
+            nodes: dict[str, Node] = {}
+            if progress.stamp is not None:  # Otherwise ConfigDB is unavailable, and the matrix must do without it.
+                with contextlib.suppress(ConfigDBSyncError):
+                    nodes = self._load_nodes(environment_id)
+            return _EnvironmentFiles(
+                owners,
+                matrix,
+                addresses,
+                states_by_node,
+                {node.id: node.roles for node in nodes.values()},
+                environment_lists.find_overridden_ids(matrix.rows, progress.summaries, addresses),
+                representations.count_documents(matrix.rows),
+                count_file_states(states_by_node.values()),
+                node_states,
+                overview.count_node_states(node_states.values()),
+                progress.key_states,
+                stamp,
+            )
+
+        return self.history.cache.get_or_compute(("files", environment_id), stamp, build)
+
+    def _list_removed_overrides(
+        self, files: _EnvironmentFiles, node_id: str | None = None
+    ) -> list[RemovedOverrideItem]:
+        """Return the removed overrides that still need a sync or a deployment, on all nodes or on one."""
+        return environment_lists.build_removed_items(
+            key for key in files.key_states or () if key.is_removed and node_id in {None, key.node}
+        )
+
+    def _load_nodes(self, environment_id: int) -> dict[str, Node]:
+        """Return the nodes that ConfigDB has, by ID."""
+        if self.documents is not None:
+            with contextlib.suppress(NotFoundError):
+                return {node.id: node for node in self.documents.load_inventory(environment_id).nodes}
+        return {}
+
+    def _list_node_changes(
+        self, environment_id: int, node: Node, files: Iterable[NodeFileItem]
+    ) -> list[NodeChangeItem]:
+        """Return a node's newest changes."""
+        documents = self.require_document_reader()
+        storage = OverrideStorage.open(documents.get_client(), environment_id)
+        masker = documents.load_masker(environment_id, node.levels)
+        addresses = [
+            DocumentAddress(
+                environment_id, node.levels, file.data_source, storage.definitions[file.data_source], innermost=True
+            )
+            for file in files
+            if file.data_source in storage.definitions
+        ]
+        changes = [
+            *islice(iter_rule_changes(storage.read_rules(), node, masker), MAX_CHANGES),
+            *iter_document_changes(storage.client, addresses, masker),
+        ]
+        return sorted(changes, key=lambda change: change.time, reverse=True)[:MAX_CHANGES]
+
+    def _poll_status_drivers(self, environment_id: int) -> bool:
+        """Ask the status drivers about the environment, and return whether all of them responded."""
+        if self.drivers is None:
+            return True
+        owner_ids = self._list_owner_ids(environment_id)
+        # Build a list, so that all() cannot stop before every tenant has been refreshed.
+        refresh_results = [self.drivers.refresh(ResourcePath(owner_id, environment_id)) for owner_id in owner_ids]
+        return all(refresh_results)
+
+    def _list_owner_ids(self, environment_id: int) -> list[str]:
+        """Return the IDs of the tenants that own a share of an environment."""
+        page = self.registry.read(
+            lambda connection: queries.list_environments(
+                connection, marker=None, limit=1, only_environment_id=environment_id
+            )
+        )
+        return [owner_id for environment in page.items for owner_id in environment.holdings]
+
+    def _check_environment_exists(self, environment_id: int) -> None:
+        if not self._list_owner_ids(environment_id):
+            raise StatusNotFoundError(f"environment {environment_id} not found")
+
+    def _find_run(self, environment_id: int, run_id: str) -> StoredRun | None:
+        # The store also accepts ID prefixes and "last", but a URL must name the run exactly.
+        if not run_id.startswith("req-") or len(run_id) != _RUN_ID_LENGTH:
+            return None
+        try:
+            run = self.history.runs.find(run_id)
+        except SettingsError:
+            return None
+        return run if run.environment == environment_id else None
+
+    def _read_last_runs(self, environment_ids: list[int]) -> dict[int, RunItem]:
+        """Return the last run of each environment that has one."""
+        runs = list(self.history.runs.get_latest_by_environment(environment_ids).values())
+        return {item.environment: item for item in self._build_run_items(runs)}
+
+    def _build_run_items(self, runs: Sequence[StoredRun]) -> list[RunItem]:
+        failure_counts = self.history.runs.count_failed_nodes([run.id for run in runs])
+        return [representations.build_run_item(run, failure_counts.get(run.id, 0)) for run in runs]
+
+
+def _rank_node_by_urgency(row: NodeRow, files: _EnvironmentFiles) -> tuple[bool, ...]:
+    """Return a sort key that puts failed nodes first, then those with something outstanding, then overridden ones."""
+    states = files.node_states[row.node]
+    return (
+        *(state not in states for state in (State.FAILED, State.PENDING, State.DRIFTED, State.SYNCED)),
+        row.node not in files.overridden_ids,
+    )
+
+
+def _paginate(items: Sequence[T], marker: str | None, limit: int, get_marker: Callable[[T], str]) -> Page[T]:
+    """Return the page after the item that ``marker`` names, or the first page if there is no such item."""
+    markers = [] if marker is None else [get_marker(item) for item in items]
+    start = markers.index(marker) + 1 if marker in markers else 0
+    return build_page(items[start:], limit, get_marker)
+
+
+def _build_next_url(url: str, query: Query, marker: str | None) -> str | None:
+    """Return the URL of the page after ``marker`` with the same parameters, or None if there is no such page."""
+    parameters = {name: value for name, value in query.to_parameters().items() if name != "marker"}
+    return build_next_url(url, marker, **parameters)

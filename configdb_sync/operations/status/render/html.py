@@ -1,0 +1,294 @@
+"""Renders the Jinja templates. All values are escaped, and a page loads nothing from other URLs.
+
+Each page embeds the stylesheet and the script. The content security policy lists their hashes, so an injected style or
+script has no effect.
+"""
+
+from __future__ import annotations
+
+import base64
+import hashlib
+import json
+import re
+import shlex
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Sequence
+from datetime import UTC, datetime
+from functools import cache
+from pathlib import Path
+from typing import Any
+
+from jinja2 import Environment, FileSystemLoader, StrictUndefined
+from markupsafe import Markup
+from msgspec import UNSET
+
+from configdb_sync.basics.common.hints import add_environment
+from configdb_sync.basics.common.names import format_names, parse_level_path, sanitize_line
+from configdb_sync.basics.common.package import __version__
+from configdb_sync.basics.common.wording import format_count
+from configdb_sync.basics.hiera.keys import format_printable_key
+from configdb_sync.core.overrides.states import DeploymentState, State
+from configdb_sync.core.sync.render.outputs import ProblemOutput
+from configdb_sync.errors import identify_cause
+from configdb_sync.operations.findings.model import NEXT_COMMANDS
+from configdb_sync.operations.status.render.links import Links, Navigation, format_environment_title, quote_level
+from configdb_sync.operations.status.representations import FileStates, MatrixColumn, MatrixView
+
+TEMPLATE_DIRECTORY = Path(__file__).parent / "templates"
+MAX_VALUE_LENGTH = 400
+"""Longer values are truncated and followed by their length."""
+FILE_STATE_DESCRIPTIONS = {
+    State.FAILED: "A sync or the watch could not process a file.",
+    State.SYNCING: "A sync is in progress.",
+    State.PENDING: "A file is waiting for a sync.",
+    State.DRIFTED: "The watch found that a file was changed on the node.",
+    State.SYNCED: "An override is synced, but no deployment is known to have followed.",
+    State.UNKNOWN: "The node or its overrides could not be checked yet.",
+    State.CURRENT: "Nothing is known to need a sync or a deployment.",
+}
+_COMMANDS = {State.SYNCED.value: "deploy"} | {kind.value: command for kind, command in NEXT_COMMANDS.items()}
+"""The next step, by state or kind of finding. The findings ``pending`` and ``drifted`` are named after their states."""
+_MAX_NODES_IN_COMMAND = 10
+_AT_PUNCTUATION = re.compile(r"(?<=[/.,;=>@])|(?=\\)")
+_LONG_RUN = re.compile(r"(\S{25,})")
+_AFTER_SEPARATOR = re.compile(r"(?<=[/.])|(?<=::)")
+
+
+@cache
+def _read_asset(name: str) -> str:
+    return (TEMPLATE_DIRECTORY / name).read_text(encoding="utf-8").strip()
+
+
+def _compute_base64_sha256(text: str) -> str:
+    return base64.b64encode(hashlib.sha256(text.encode("utf-8")).digest()).decode("ascii")
+
+
+@cache
+def build_security_policy(*, is_served_over_http: bool = True) -> str:
+    """Return the content security policy. A standalone file has no forms and cannot use ``frame-ancestors``."""
+    directives = [
+        "default-src 'none'",
+        f"style-src 'sha256-{_compute_base64_sha256(_read_asset('style.css'))}'",
+        f"script-src 'sha256-{_compute_base64_sha256(_read_asset('script.js'))}'",
+        "img-src data:",
+        "base-uri 'none'",
+    ]
+    directives += ["form-action 'self'", "frame-ancestors 'none'"] if is_served_over_http else ["form-action 'none'"]
+    return "; ".join(directives)
+
+
+def escape_invisible(value: Any) -> Any:
+    """Escape control characters and text direction marks in a string. Other values are returned unchanged."""
+    if isinstance(value, str) and not isinstance(value, Markup) and not value.isprintable():
+        return sanitize_line(value)
+    return value
+
+
+def format_value(value: Any) -> str:
+    """Format a value as one line of JSON for display, truncating it if it is long."""
+    text = json.dumps(value, ensure_ascii=False)
+    if len(text) <= MAX_VALUE_LENGTH:
+        return text
+    return f"{text[:MAX_VALUE_LENGTH]}… ({len(text):,} characters)"
+
+
+def format_duration(seconds: float | None) -> str:
+    """Format a duration, such as ``0.4 s``, ``3 min 5 s`` or ``2 h 10 min``."""
+    if seconds is None:
+        return ""
+    if seconds < 10:
+        return f"{seconds:.1f} s"
+    minutes, seconds = divmod(round(seconds), 60)
+    hours, minutes = divmod(minutes, 60)
+    if hours:
+        return f"{hours} h {minutes} min"
+    return f"{minutes} min {seconds} s" if minutes else f"{seconds} s"
+
+
+def format_size(byte_count: int | None) -> str:
+    """Format a size, such as ``512 B`` or ``1.5 kB``."""
+    if byte_count is None:
+        return ""
+    size, unit = float(byte_count), "B"
+    for unit in ("B", "kB", "MB", "GB", "TB"):
+        if size < 1000 or unit == "TB":
+            break
+        size /= 1000
+    return f"{size:.0f} {unit}" if unit == "B" or size >= 100 else f"{size:.1f} {unit}"
+
+
+def _format_time(time: datetime | str) -> str:
+    """Format a time or an ISO 8601 string in UTC, to the second."""
+    time = datetime.fromisoformat(time) if isinstance(time, str) else time
+    return f"{time.astimezone(UTC):%Y-%m-%d %H:%M:%S}"
+
+
+def allow_breaks_between_words(name: str) -> Markup:
+    """Allow a line break after each slash, dot and double colon in a name."""
+    return Markup("<wbr>").join(escape_invisible(part) for part in _AFTER_SEPARATOR.split(name))
+
+
+def allow_breaks_in_long_runs(text: str) -> Markup:
+    """Allow a line break at punctuation where a phone would otherwise have to break a word, as in a URL."""
+    # The pattern's group puts the long runs at the odd indexes.
+    return Markup("").join(
+        Markup("<wbr>").join(map(escape_invisible, _AT_PUNCTUATION.split(part) if index % 2 else [part]))
+        for index, part in enumerate(_LONG_RUN.split(text))
+    )
+
+
+def format_age(time: datetime, now: datetime | None) -> str:
+    """Format how long ago a time was, such as ``5 min ago``.
+
+    Returns an empty string if ``now`` is None, as for a standalone file that will be read later.
+    """
+    if now is None:
+        return ""
+    seconds = int((now - time).total_seconds())
+    if seconds < 60:
+        return "just now"
+    minutes = seconds // 60
+    if minutes < 60:
+        return f"{minutes} min ago"
+    hours = minutes // 60
+    count, unit = (hours, "hour") if hours < 24 else (hours // 24, "day")
+    return f"{format_count(count, unit)} ago"
+
+
+def suggest_command(state: str, environment_id: int, node_ids: Sequence[str] = ()) -> str | None:
+    """Return the command that takes nodes out of a state or resolves a finding, or None. Many nodes count as all."""
+    if state not in _COMMANDS:
+        return None
+    selection = f" --node {shlex.quote(','.join(node_ids))}" if 0 < len(node_ids) <= _MAX_NODES_IN_COMMAND else ""
+    return f"configdb-sync {_COMMANDS[state]} --env {environment_id}{selection}"
+
+
+def format_state(state: str, deployment: str | None = None) -> str:
+    """Return the label of a state. The word "synced" alone would look finished."""
+    if deployment and deployment in {DeploymentState.RUNNING, DeploymentState.UNKNOWN}:
+        return deployment
+    return "not deployed yet" if state == State.SYNCED else state
+
+
+def group_by_cause(problems: Iterable[ProblemOutput]) -> list[list[ProblemOutput]]:
+    """Group the problems that differ only in where they occurred (U14)."""
+    problems_by_cause = defaultdict(list)
+    for problem in problems:
+        problems_by_cause[identify_cause(problem.message, problem.hint)].append(problem)
+    return list(problems_by_cause.values())
+
+
+def get_status_css_class(status: str | None) -> str:
+    """Return the CSS class for a status or for the outcome of a run."""
+    if status in {"OK", "done"}:
+        return "ok"
+    if status in {"BUILD", "RUNNING"}:
+        return "busy"
+    # ACTIVE only says that the last sync succeeded. Green would suggest that nothing is pending or has drifted.
+    return "none" if status in {None, "", "null", "ACTIVE"} else "bad"
+
+
+@cache
+def get_jinja_environment() -> Environment:
+    """Return the Jinja environment. It escapes all output and raises an error for an undefined name."""
+    environment = Environment(
+        loader=FileSystemLoader(TEMPLATE_DIRECTORY),
+        autoescape=True,
+        undefined=StrictUndefined,
+        finalize=escape_invisible,
+        trim_blocks=True,
+        lstrip_blocks=True,
+    )
+    environment.filters |= {
+        "value": format_value,
+        "key": format_printable_key,
+        "quote_level": quote_level,
+        "parse_level": lambda path: dict(parse_level_path(path)),
+        "names": format_names,
+        "by_cause": group_by_cause,
+        "count_of": format_count,
+        "breakable": allow_breaks_between_words,
+        "wrappable": allow_breaks_in_long_runs,
+        "duration": format_duration,
+        "size": format_size,
+        "time": _format_time,
+        "age": format_age,
+        "with_environment": add_environment,
+        "state_label": format_state,
+        "status_class": get_status_css_class,
+    }
+    # Unlike "is defined", this test fails for a misspelled field instead of silently returning false.
+    environment.tests["present"] = lambda value: value != UNSET
+    environment.globals |= {
+        "style": Markup(_read_asset("style.css")),  # noqa: S704  # shipped with the package
+        "script": Markup(_read_asset("script.js")),  # noqa: S704  # shipped with the package
+        "version": __version__,
+        "environment_title": format_environment_title,
+        "next_command": suggest_command,
+        "file_states": FILE_STATE_DESCRIPTIONS,
+    }
+    return environment
+
+
+def render(template: str, **variables: Any) -> str:
+    """Render a template."""
+    return get_jinja_environment().get_template(template).render(**variables)
+
+
+def _get_macro(template_name: str, macro_name: str) -> Any:
+    return getattr(get_jinja_environment().get_template(template_name).module, macro_name)
+
+
+def build_base_context(now: datetime, *, user: str = "", can_sign_out: bool = False) -> dict[str, Any]:
+    """Return the variables that ``base.html`` needs."""
+    return {
+        "policy": None,
+        "now": now,
+        "navigation": Navigation(),
+        "page_url": "",
+        "can_sign_out": can_sign_out,
+        "user": user,
+    }
+
+
+Column = tuple[MatrixColumn, "str | None"]
+"""A data source and the URL of its page, if it has one."""
+
+
+class CellRenderer:
+    """Renders the cells of matrix rows. Most nodes have the same states, so each combination is rendered only once.
+
+    ``columns`` has the data sources that occur in at least one row, and ``empty_columns`` has the others.
+    """
+
+    # NUL marks where each link needs the node's level. It is escaped everywhere else, so it cannot occur in the text.
+    _LEVEL_PLACEHOLDER = Markup("\0")
+
+    def __init__(self, columns: Sequence[Column], state_rows: Collection[FileStates], level_separator: str) -> None:
+        self._render_cells = _get_macro("cells.html", "cells")
+        self._used_indexes = [index for index in range(len(columns)) if any(states[index] for states in state_rows)]
+        self._level_separator = level_separator
+        self._cache: dict[tuple[object, ...], str] = {}
+        self.columns = [columns[index] for index in self._used_indexes]
+        self.empty_columns = [column for index, column in enumerate(columns) if index not in self._used_indexes]
+
+    def render(self, states: FileStates, encoded_level: str | None) -> Markup:
+        """Render the cells of a node. ``encoded_level`` is its percent-encoded level path, or None if unknown."""
+        cache_key = (*states, encoded_level is None)
+        if cache_key not in self._cache:
+            cells = [(*column, states[index]) for column, index in zip(self.columns, self._used_indexes, strict=True)]
+            placeholder = None if encoded_level is None else self._LEVEL_PLACEHOLDER
+            self._cache[cache_key] = str(self._render_cells(cells, placeholder, self._level_separator))
+        return Markup(self._cache[cache_key].replace("\0", encoded_level or ""))  # noqa: S704  # the level is percent-encoded
+
+
+def render_matrix(view: MatrixView, links: Links) -> Markup:
+    """Render the matrix as a table."""
+    columns: list[Column] = [
+        (source, None if source.tenant is None else links.data_source(view.environment, source.name))
+        for source in view.data_sources
+    ]
+    renderer = CellRenderer(columns, {row.states for row in view.nodes}, links.level_separator)
+    rows = [(row, renderer.render(row.states, quote_level(row.level))) for row in view.nodes]
+    table: Markup = _get_macro("macros.html", "matrix")(view, renderer, rows, links)
+    return table

@@ -1,0 +1,107 @@
+"""Links between the pages."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+
+from configdb_sync.basics.common.names import percent_encode
+from configdb_sync.tenants.urls import quote_path
+
+ROOT_URL = "/status"
+SIGN_IN_URL = f"{ROOT_URL}/sign-in"
+
+
+@dataclass(frozen=True)
+class Links:
+    """Builds the URLs that templates link to. A method returns None if there is no such page.
+
+    ``level_separator`` goes between a data source's URL and a level.
+    """
+
+    level_separator: str = "?level="
+
+    def environment(self, environment_id: int) -> str:
+        """Return the URL of an environment's node matrix."""
+        return f"{ROOT_URL}/environments/{environment_id}"
+
+    def node(self, environment_id: int, node_id: str) -> str | None:
+        """Return the URL of a node."""
+        return self._build_subpage_url(environment_id, f"nodes/{percent_encode(node_id)}")
+
+    def search(self, environment_id: int) -> str:
+        """Return the URL of the search over an environment's nodes."""
+        return self._build_subpage_url(environment_id, "search")
+
+    def runs(self, environment_id: int) -> str:
+        """Return the URL of an environment's runs."""
+        return self._build_subpage_url(environment_id, "runs")
+
+    def run(self, environment_id: int, run_id: str) -> str | None:
+        """Return the URL of a run."""
+        return self._build_subpage_url(environment_id, f"runs/{percent_encode(run_id)}")
+
+    def overrides(self, environment_id: int) -> str:
+        """Return the URL of an environment's overrides."""
+        return self._build_subpage_url(environment_id, "overrides")
+
+    def findings(self, environment_id: int) -> str:
+        """Return the URL of an environment's findings."""
+        return self._build_subpage_url(environment_id, "findings")
+
+    def lookup(self, environment_id: int) -> str:
+        """Return the URL of the lookup form."""
+        return self._build_subpage_url(environment_id, "lookup")
+
+    def data_source(self, environment_id: int, name: str) -> str | None:
+        """Return the URL of a data source. Append ``level_separator`` and a level to it."""
+        return self._build_subpage_url(environment_id, f"resources/{quote_path(name)}")
+
+    def _build_subpage_url(self, environment_id: int, subpage: str) -> str:
+        return f"{ROOT_URL}/environments/{environment_id}/{subpage}"
+
+
+@dataclass(frozen=True)
+class Navigation:
+    """The menus at the top of a page, as URLs by label. ``title`` and ``search_url`` belong to ``environment``."""
+
+    site: Mapping[str, str] = field(default_factory=dict)
+    environment: Mapping[str, str] = field(default_factory=dict)
+    title: str = ""
+    search_url: str = ""
+
+
+def format_environment_title(environment_id: int, name: str | None) -> str:
+    """Return how a page names an environment, given its name in the Fuel UI. Commands need the ID, so it stays."""
+    return f"{name} (environment {environment_id})" if name else f"Environment {environment_id}"
+
+
+def build_navigation(environment_id: int | None, name: str | None = None) -> Navigation:
+    """Return the menus of a page, given the environment in its URL and that environment's name."""
+    site = {"Environments": ROOT_URL, "Tenants": f"{ROOT_URL}/tenants", "Audit trail": f"{ROOT_URL}/audit"}
+    if environment_id is None:
+        return Navigation(site)
+    links = Links()
+    urls = {
+        "Nodes": links.environment(environment_id),
+        "Overrides": links.overrides(environment_id),
+        "Findings": links.findings(environment_id),
+        "Runs": links.runs(environment_id),
+        "Lookup": links.lookup(environment_id),
+    }
+    return Navigation(site, urls, format_environment_title(environment_id, name), links.search(environment_id))
+
+
+def format_level(level: Mapping[str, str]) -> str:
+    """Format a level path, such as ``nodes=46``."""
+    return ",".join(f"{name}={value}" for name, value in level.items())
+
+
+def quote_level(level: Mapping[str, str] | None) -> str | None:
+    """Return a level path as a query value, such as ``nodes%3D46``, or None if the level is unknown."""
+    if level is None:
+        return None
+    text = format_level(level)
+    name, _, value = text.partition("=")
+    # A shortcut for the usual case, which a large matrix has thousands of times.
+    return f"{name}%3D{value}" if (name + value).isalnum() and text.isascii() else percent_encode(text)

@@ -1,0 +1,171 @@
+"""The status page as a standalone HTML file with environments, nodes, overrides, runs and documents."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+from datetime import datetime
+
+from configdb_sync.basics.common.names import parse_level_path, percent_encode
+from configdb_sync.core.inventory.nodes import UnknownNodeError
+from configdb_sync.errors import ConfigDBSyncError, NotFoundError, UnsupportedError
+from configdb_sync.operations.status.parameters import DocumentQuery, MatrixQuery, OverridesQuery
+from configdb_sync.operations.status.queries import SourceOwner
+from configdb_sync.operations.status.reader import StatusReader
+from configdb_sync.operations.status.render import html
+from configdb_sync.operations.status.render.links import Links, Navigation, format_environment_title, format_level
+from configdb_sync.operations.status.representations import (
+    EnvironmentStatus,
+    LayersView,
+    MatrixView,
+    OverridePage,
+    RunItem,
+    VersionItem,
+)
+from configdb_sync.tenants.errors import ResourceNotFoundError
+from configdb_sync.tenants.parameters import NumberedPageQuery
+
+MAX_DOCUMENTS = 100
+MAX_LEAVES = 5000
+"""The limits per environment. Overridden documents are included first, and the omitted ones are counted."""
+_MAX_RUNS = 50
+
+
+@dataclass(frozen=True)
+class FileLinks(Links):
+    """Links to anchors within the file. ``complete_environments`` are those whose documents are all included."""
+
+    level_separator: str = "-"
+    complete_environments: set[int] = field(default_factory=set)
+
+    def environment(self, environment_id: int) -> str:
+        """Return the anchor of an environment."""
+        return f"#e-{environment_id}"
+
+    def runs(self, environment_id: int) -> str:
+        """Return the anchor of an environment's runs."""
+        return f"#r-{environment_id}"
+
+    def run(self, environment_id: int, run_id: str) -> str | None:
+        """Return None, because the file has no section for a single run."""
+        del environment_id, run_id
+        return None
+
+    def node(self, environment_id: int, node_id: str) -> str | None:
+        """Return None, because the file has no section for a single node."""
+        del environment_id, node_id
+        return None
+
+    def findings(self, environment_id: int) -> str:
+        """Return an empty string, because the file does not include findings."""
+        del environment_id
+        return ""
+
+    def data_source(self, environment_id: int, name: str) -> str | None:
+        """Return the anchor prefix of a data source's documents, unless some of them may be missing."""
+        return f"#d-{environment_id}-{percent_encode(name)}" if environment_id in self.complete_environments else None
+
+
+@dataclass(frozen=True)
+class _FileDocument:
+    anchor: str
+    level: str
+    layers: LayersView
+    override_versions: list[VersionItem]
+
+
+@dataclass
+class _EnvironmentSection:
+    matrix: MatrixView
+    runs: list[RunItem]
+    table: str = ""
+    overrides: OverridePage | None = None
+    documents: list[_FileDocument] = field(default_factory=list)
+    omitted_count: int = 0
+    error_message: str = ""
+
+
+def render_single_file(reader: StatusReader, environments: Sequence[EnvironmentStatus], now: datetime) -> str:
+    """Render the file for the given environments."""
+    links = FileLinks()
+    sections = [_build_section(reader, environment.environment, links) for environment in environments]
+    anchors = {
+        format_environment_title(item.environment, item.name): links.environment(item.environment)
+        for item in environments
+    }
+    variables = html.build_base_context(now) | {
+        "policy": html.build_security_policy(is_served_over_http=False),
+        "navigation": Navigation(anchors),
+        "state_counts": {section.matrix.environment: section.matrix.node_state_counts for section in sections},
+    }
+    return html.render("file.html", **variables, environments=environments, links=links, sections=sections)
+
+
+def _build_section(reader: StatusReader, environment_id: int, links: FileLinks) -> _EnvironmentSection:
+    section = _EnvironmentSection(
+        matrix=reader.get_matrix(environment_id, MatrixQuery()).view,
+        runs=reader.list_runs(environment_id, NumberedPageQuery(limit=_MAX_RUNS)).runs,
+    )
+    try:
+        section.overrides = reader.list_overrides(environment_id, OverridesQuery(limit=reader.limits.max_page_size))
+        _add_documents(reader, section)
+    except ConfigDBSyncError as error:
+        section.error_message = str(error)
+    if not section.omitted_count and not section.error_message:
+        links.complete_environments.add(environment_id)
+    section.table = html.render_matrix(section.matrix, links)
+    return section
+
+
+def _add_documents(reader: StatusReader, section: _EnvironmentSection) -> None:
+    """Add an environment's documents to its section until the size limits are reached, and count the omitted ones."""
+    leaf_count = 0
+    for owner, level in _select_documents(reader, section.matrix):
+        has_room = len(section.documents) < MAX_DOCUMENTS and leaf_count < MAX_LEAVES
+        document = _read_document(reader, owner, level) if has_room else None
+        if document is None:
+            section.omitted_count += 1
+        else:
+            section.documents.append(document)
+            leaf_count += len(document.layers.leaves)
+
+
+def _read_document(reader: StatusReader, owner: SourceOwner, level: str) -> _FileDocument | None:
+    """Return a data source's keys and override history at a level, or None if ConfigDB has no such document."""
+    resource = owner.resource
+    try:
+        layers = reader.get_layers(resource.environment, resource.name, DocumentQuery(level=level, limit=MAX_LEAVES))
+    except (NotFoundError, ResourceNotFoundError, UnknownNodeError):
+        return None  # The node failed before its first upload.
+    client = reader.require_document_reader().get_client()
+    has_versions = client.keeps_versions and any(leaf.override_level for leaf in layers.leaves)
+    versions = (
+        reader.get_history(resource.environment, resource.name, DocumentQuery(level=level)).versions
+        if has_versions
+        else []
+    )
+    anchor = f"d-{resource.environment}-{percent_encode(resource.name)}-{percent_encode(level)}"
+    return _FileDocument(anchor, level, layers, versions)
+
+
+def _select_documents(reader: StatusReader, matrix: MatrixView) -> Iterator[tuple[SourceOwner, str]]:
+    """Yield the owner and level of each owned document: first those with overrides, then those of the nodes."""
+    owners = {
+        name: owner for name, owner in reader.read_owners(matrix.environment).items() if owner.resource.definition
+    }
+    try:
+        overrides = reader.require_document_reader().get_client().list_overrides(matrix.environment)
+    except UnsupportedError:
+        overrides = []  # This server cannot list overrides, but the nodes' documents still show them.
+    sources_and_levels = [
+        (override.data_source, format_level(dict(parse_level_path(override.level_path)))) for override in overrides
+    ]
+    sources_and_levels += [
+        (column.name, format_level(row.level))
+        for row in matrix.nodes
+        for column, status in zip(matrix.data_sources, row.statuses, strict=True)
+        if row.level is not None and status is not None
+    ]
+    for name, level in dict.fromkeys(sources_and_levels):
+        if name in owners:
+            yield owners[name], level

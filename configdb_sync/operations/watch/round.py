@@ -1,0 +1,232 @@
+"""One round of the watch: plan an environment without changing it, and store the findings (U29).
+
+A round does not lock the environment, so it never delays a sync. A plan would mistake a half-finished sync for drift,
+so the environment is skipped if a sync is running or starts during the round. The same goes for the files that Fuel
+writes between the stages of a deployment.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable, Collection, Iterator, Sequence
+from contextlib import AbstractContextManager, contextmanager
+from dataclasses import dataclass, replace
+from datetime import datetime, timedelta
+from typing import Any
+
+from configdb_sync.basics.common.clock import Clock
+from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.core.deploy.tracker import DeploymentTracker
+from configdb_sync.core.overrides.progress import DeploymentSummary, KeyCheck, KeyState
+from configdb_sync.core.overrides.view import OverrideView
+from configdb_sync.core.sync.plan import Plan
+from configdb_sync.core.sync.run import Run
+from configdb_sync.errors import ConfigDBSyncError
+from configdb_sync.infrastructure.store.approvals import Approvals
+from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.lease import Lease
+from configdb_sync.infrastructure.store.runs import RUNNING, RunStore, StoredRun
+from configdb_sync.operations.findings.detection import (
+    FIXED_BY_SYNC_KINDS,
+    build_error_finding,
+    collect_deployment_findings,
+    collect_missing_node_findings,
+    collect_plan_findings,
+    collect_run_findings,
+    get_findings_exit_code,
+    is_unreadable,
+)
+from configdb_sync.operations.findings.lifecycle import can_judge_nodes, record_check
+from configdb_sync.operations.findings.model import Finding, FindingKind, StoredFinding
+from configdb_sync.operations.findings.overrides import OverrideFindings
+from configdb_sync.operations.findings.store import SKIPPED, FindingStore, WatchRound
+
+LEASE_NAME = "the watch"
+_LOG = logging.getLogger(__name__)
+
+
+@dataclass(frozen=True)
+class WatchLimits:
+    """Thresholds of the watch.
+
+    Attributes:
+        max_run_age: An environment or node that has not been synced for this long is reported.
+        expiry_window: An override that expires within this time is counted as expiring.
+    """
+
+    max_run_age: timedelta = timedelta(days=30)
+    expiry_window: timedelta = timedelta(days=7)
+
+
+@dataclass(frozen=True)
+class WatchResult:
+    """The stored round of an environment, its open findings, and the exit code for them."""
+
+    round: WatchRound
+    findings: tuple[StoredFinding, ...]
+    exit_code: ExitCode
+    has_plan: bool = False
+
+    @property
+    def needs_sync(self) -> bool:
+        """Whether something is waiting for a sync."""
+        return self.has_plan and any(finding.kind in FIXED_BY_SYNC_KINDS for finding in self.findings)
+
+    @property
+    def pending_ids(self) -> set[str]:
+        """The IDs of the nodes with files that are waiting for a sync."""
+        return {finding.node for finding in self.findings if finding.kind is FindingKind.PENDING and finding.node}
+
+
+@dataclass(frozen=True)
+class _PlanFindings:
+    """The findings of a plan and the overrides that it was checked against, or what prevented planning."""
+
+    findings: list[Finding]
+    overrides: OverrideFindings | None = None
+    failure: ConfigDBSyncError | None = None
+    skip_reason: str | None = None
+    has_judged_nodes: bool = False
+
+
+@dataclass(frozen=True)
+class Watch:
+    """Checks environments. ``open_run`` opens a run, which is only used for planning, by environment ID.
+
+    ``refresh_deployments`` brings an environment's tracked keys up to date, and resolves their findings.
+    ``open_view`` opens an environment's overrides for reading. ``check_outages`` looks again at what
+    rollouts have left down, and returns its findings. ``check_options`` marks the service options that were edited
+    on some nodes as undeployed.
+    """
+
+    database: Database
+    open_run: Callable[[int], AbstractContextManager[Run]]
+    clock: Clock
+    limits: WatchLimits
+    refresh_deployments: Callable[[int], DeploymentSummary]
+    open_view: Callable[[int], AbstractContextManager[OverrideView]]
+    check_outages: Callable[[int], list[Finding]]
+    check_options: Callable[[int, Collection[str]], None]
+
+    @contextmanager
+    def lock(self, holder: str, host: str) -> Iterator[None]:
+        """Hold the lease that allows one watch per database. Raises ``BusyError`` if another watch has it."""
+        lease = Lease(self.database, LEASE_NAME, holder, host, self.clock, trust_expiry=True)
+        lease.acquire(0.0)
+        with lease.keep_alive():
+            yield
+
+    def check(self, environment_id: int) -> WatchResult:
+        """Check an environment and store its findings. Failures of ConfigDB, Nailgun or nodes are findings too.
+
+        Raises ``StateError`` if the database is unavailable.
+        """
+        started_at = self.clock.now()
+        run_store = RunStore(self.database, self.clock)
+        run_before = _get_latest_run(run_store, environment_id)
+        if run_before is not None and run_before.outcome == RUNNING:
+            return self._save_skipped_round(environment_id, started_at, _describe_run(run_before))
+        plan_findings = self._plan_and_collect_findings(environment_id, run_before)
+        last_run = _get_latest_run(run_store, environment_id)
+        if last_run is not None and last_run != run_before:
+            return self._save_skipped_round(environment_id, started_at, _describe_run(last_run))
+        if plan_findings.skip_reason is not None:
+            return self._save_skipped_round(environment_id, started_at, plan_findings.skip_reason)
+
+        now = self.clock.now()
+        sync_times = run_store.get_last_sync_times(environment_id)
+        overrides = plan_findings.overrides
+        nodes = () if overrides is None else overrides.plan.nodes
+        node_sync_times = {
+            node.node: sync_times.get(node.node) for node in nodes if not node.is_skipped and not is_unreadable(node)
+        }
+        run_findings = collect_run_findings(environment_id, last_run, node_sync_times, now, self.limits.max_run_age)
+        # A node that has just failed to respond would cost a second timeout.
+        self.check_options(environment_id, node_sync_times.keys())
+        deployment_findings = collect_deployment_findings(environment_id, self.refresh_deployments(environment_id))
+        findings = [*plan_findings.findings, *run_findings, *deployment_findings]
+        if overrides is not None:
+            Approvals(self.database, self.clock).record_planned(environment_id, overrides.plan.unsafe_changes)
+        record_check(self._store, environment_id, findings, overrides, has_judged_nodes=plan_findings.has_judged_nodes)
+
+        exit_code = get_findings_exit_code([*findings, *self.check_outages(environment_id)], plan_findings.failure)
+        failure_text = "" if plan_findings.failure is None else findings[0].text
+        watch_round = WatchRound(environment_id, started_at, now, exit_code.name, failure_text)
+        if overrides is not None:
+            watch_round = replace(watch_round, last_completed=now, **self._count_nodes_and_overrides(overrides))
+        return self._save_round(watch_round, exit_code)
+
+    @property
+    def _store(self) -> FindingStore:
+        return FindingStore(self.database, self.clock)
+
+    def _plan_and_collect_findings(self, environment_id: int, run_before: StoredRun | None) -> _PlanFindings:
+        """Plan an environment. A failure to do so becomes a finding."""
+        try:
+            with self.open_run(environment_id) as run:
+                if run.roster is not None and run.roster.has_running_deployment:
+                    return _PlanFindings([], skip_reason="Fuel is deploying nodes")
+                plan = run.plan()
+                if _get_latest_run(RunStore(self.database, self.clock), environment_id) != run_before:
+                    return _PlanFindings([])  # What the plan saw is outdated, and the round is skipped.
+                overrides, key_states = self._check_overrides(run, plan)
+                findings = [*collect_plan_findings(plan, key_states), *overrides.collect()]
+                if run.roster is None:  # A node that Nailgun no longer lists was removed on purpose.
+                    findings += collect_missing_node_findings(plan, can_forget=run.can_forget_nodes)
+                return _PlanFindings(findings, overrides, has_judged_nodes=can_judge_nodes(run))
+        except ConfigDBSyncError as error:
+            failure = error.detach()
+        except Exception as error:
+            # Continue with the other environments. The error's message is left out because it may contain a secret.
+            _LOG.debug("environment %s", environment_id, exc_info=True)
+            hint = f"run `configdb-sync plan --env {environment_id}` for details"
+            failure = ConfigDBSyncError(f"internal error: {type(error).__name__}", hint=hint)
+        return _PlanFindings([build_error_finding(environment_id, failure)], failure=failure)
+
+    def _check_overrides(self, run: Run, plan: Plan) -> tuple[OverrideFindings, Sequence[KeyState]]:
+        """Store what a plan saw in the files. Return the overrides, and the key states as all outputs now have them."""
+        if plan.environment_change.creates_environment:
+            return OverrideFindings(plan), ()
+        tracker = DeploymentTracker(self.database, plan.environment)
+        tracker_stamp = tracker.store.read_stamp()
+        read_ids = {node.node for node in plan.nodes if node.inventory_node and run.source.supports_writes}
+        tracker.record_seen({node_id: plan.seen_digests.get(node_id) for node_id in read_ids})
+        if run.roster is not None:
+            tracker.record_checks(dict.fromkeys({*plan.missing_ids} - {*run.roster.by_id}, KeyCheck(is_removed=True)))
+        with self.open_view(plan.environment) as view:
+            # The other nodes that were read have no overrides, or are just as a complete sync left them.
+            key_states = view.list_key_states(skipped_ids=read_ids - plan.seen_digests.keys())
+            tracker.record_states(key_states, view.inventory.missing_ids)
+            if tracker.store.read_stamp() != tracker_stamp:
+                # The watch holds no lock, so it may have overwritten what a change of the overrides has just stored.
+                tracker.store.save_count_stamp(None)
+            storage, inventory = view.storage, view.inventory
+            rules, raw_addresses = storage.read_rules().rules, storage.list_raw_addresses(inventory)
+        return OverrideFindings(plan, rules, raw_addresses, inventory.nodes), key_states
+
+    def _save_skipped_round(self, environment_id: int, started_at: datetime, text: str) -> WatchResult:
+        return self._save_round(WatchRound(environment_id, started_at, self.clock.now(), SKIPPED, text), ExitCode.OK)
+
+    def _save_round(self, watch_round: WatchRound, exit_code: ExitCode) -> WatchResult:
+        self._store.save_round(watch_round)
+        # Read the round back: if this one had no plan, the store keeps the counts of the last round that did.
+        stored_round = self._store.read_rounds()[watch_round.environment]
+        open_findings = tuple(self._store.list_open(watch_round.environment))
+        return WatchResult(stored_round, open_findings, exit_code, has_plan=watch_round.last_completed is not None)
+
+    def _count_nodes_and_overrides(self, overrides: OverrideFindings) -> dict[str, Any]:
+        now = self.clock.now()
+        active_rules = [rule for rule in overrides.rules if not rule.is_expired(now)]
+        return {
+            "nodes": len(overrides.plan.nodes),
+            "overrides": len(active_rules) + len(overrides.raw),
+            "expiring": sum(rule.is_expired(now + self.limits.expiry_window) for rule in active_rules),
+        }
+
+
+def _describe_run(run: StoredRun) -> str:
+    return f"run {run.id} is in progress" if run.outcome == RUNNING else f"run {run.id} started during the check"
+
+
+def _get_latest_run(run_store: RunStore, environment_id: int) -> StoredRun | None:
+    return next(iter(run_store.list_recent(environment_id, 1)), None)

@@ -1,0 +1,512 @@
+"""Rewrites change as little as possible and can be reverted byte for byte (U10, U18)."""
+
+from __future__ import annotations
+
+import hashlib
+import random
+from collections.abc import Mapping
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from configdb_sync.basics.common.jsonvalues import is_json_equal
+from configdb_sync.basics.hiera.documents import HieraReader
+from configdb_sync.basics.hiera.dumper import YamlStyle, dump_block
+from configdb_sync.basics.hiera.file_text import FileText
+from configdb_sync.basics.hiera.writer import (
+    ENTIRE_FILE,
+    OriginalText,
+    Rewrite,
+    merge_original_texts,
+    render_new_file,
+    rewrite_document,
+)
+from configdb_sync.errors import DocumentError
+from tests.basics.hiera.ruby_oracle import read_or_error
+from tests.basics.hiera.yaml_generation import generate_yaml_document
+
+FILE = b"""# The settings of node 7
+---
+a: 1  # one
+# about b
+b:
+    x: [1, 2]   # kept as it is
+    list:
+      - p
+      - q
+
+# about c
+c: "text"
+# the end
+"""
+
+
+def get_original_texts(rewrite: Rewrite) -> dict[str, str]:
+    """Return the original texts that a rewrite saved."""
+    return {key: original.text for key, original in rewrite.original_texts.items()}
+
+
+def rewrite_and_check(
+    raw: bytes, changes: Mapping[str, Any], original_texts: Mapping[str, OriginalText] | None = None, **options: Any
+) -> Rewrite:
+    """Apply ``changes`` (``...`` removes a key), and check that the rewrite is correct, idempotent and revertible."""
+    reader = HieraReader()
+    document = reader.read(raw)
+    target = {key: value for key, value in {**document.values, **changes}.items() if value is not ...}
+    rewrite = rewrite_document(document, target, original_texts, **options)
+    new_document = reader.read(rewrite.raw)
+    assert is_json_equal(dict(new_document.values), target)
+    assert rewrite_document(new_document, target, rewrite.original_texts) == rewrite
+    if original_texts is None:
+        assert rewrite_document(new_document, document.values, rewrite.original_texts) == Rewrite(raw, {})
+    return rewrite
+
+
+def test_unchanged_target_leaves_the_file_unchanged() -> None:
+    document = HieraReader().read(FILE)
+    assert rewrite_document(document, dict(document.values)) == Rewrite(FILE, {})
+    reversed_values = dict(reversed(list(document.values.items())))
+    assert rewrite_document(document, reversed_values) == Rewrite(FILE, {})
+
+
+def test_other_keys_keep_their_bytes() -> None:
+    rewrite = rewrite_and_check(FILE, {"a": {"new": [1, {"deep": "x"}]}})
+    block = b'a:\n    new:\n      - 1\n      - deep: "x"\n'
+    assert rewrite.raw == FILE.replace(b"a: 1  # one\n", block)
+    assert get_original_texts(rewrite) == {"a": "a: 1  # one"}
+    rewrite = rewrite_and_check(FILE, {"c": None})
+    assert rewrite.raw == FILE.replace(b'c: "text"', b"c: null")
+    assert get_original_texts(rewrite) == {"c": 'c: "text"'}
+
+
+def test_comments_between_keys_stay_and_inner_comments_are_saved() -> None:
+    rewrite = rewrite_and_check(FILE, {"b": {"x": [3]}})
+    assert b"# about b\nb:\n    x:\n      - 3\n\n# about c\n" in rewrite.raw
+    assert get_original_texts(rewrite) == {"b": "b:\n    x: [1, 2]   # kept as it is\n    list:\n      - p\n      - q"}
+
+
+def test_new_keys_are_appended_and_can_be_removed_separately() -> None:
+    rewrite = rewrite_and_check(FILE, {"new": 1, "other": {"x": 2}})
+    assert rewrite.raw == FILE + b"new: 1\nother:\n    x: 2\n"
+    assert get_original_texts(rewrite) == {"new": "", "other": ""}
+    second_rewrite = rewrite_document(
+        HieraReader().read(rewrite.raw), {**HieraReader().read(FILE).values, "other": {"x": 2}}, rewrite.original_texts
+    )
+    assert (second_rewrite.raw, get_original_texts(second_rewrite)) == (FILE + b"other:\n    x: 2\n", {"other": ""})
+
+
+@pytest.mark.parametrize(
+    "raw",
+    [
+        b"a: 1",
+        b"a: 1\nb: 2",
+        b"a: 1\r\nb: 2",
+        b"a: 1\nb: 2\n# no end",
+        b"\xef\xbb\xbfa: 1\n",
+        b"--- \n  a: 1\n  b: x",
+        b"",
+        b"# c",
+        b"a: 1\n...\n",
+        b"a: 1\n# x\n...\n# y\n",
+        b"---\n",
+        b"---",
+        b"a: |\n  x\n",
+        b"a: |+\n  x\n\n\nb: 1",
+        b"a: |\n  x",
+        b"a: 'x\n  y'",
+    ],
+)
+def test_any_file_ending_is_restored(raw: bytes) -> None:
+    rewrite_and_check(raw, {"n": 1})
+    rewrite_and_check(raw, {"n": 1, "m": {"x": [1]}})
+    rewrite_and_check(raw, {"a": {"x": 1}})
+    rewrite_and_check(raw, {"a": {"x": 1}, "n": 1})
+    first_rewrite = rewrite_and_check(raw, {"a": [1], "n": 1})
+    values = HieraReader().read(raw).values
+    second_rewrite = rewrite_document(
+        HieraReader().read(first_rewrite.raw), {**values, "n": 1}, first_rewrite.original_texts
+    )
+    assert is_json_equal(dict(HieraReader().read(second_rewrite.raw).values), {**values, "n": 1})
+    assert rewrite_document(HieraReader().read(second_rewrite.raw), values, second_rewrite.original_texts) == Rewrite(
+        raw, {}
+    )
+
+
+@pytest.mark.parametrize("end", [b"", b"  ", b"\n", b"\n\n    \n", b"\n\n    "])
+@pytest.mark.parametrize("newline", [b"\n", b"\r\n"])
+def test_blank_lines_after_a_block_scalar_do_not_affect_its_saved_text(end: bytes, newline: bytes) -> None:
+    """The saved text must still match after a write is lost and the node appends keys."""
+    raw = (b"a: |+\n  x\n" + end).replace(b"\n", newline)
+    reader = HieraReader()
+    first_rewrite = rewrite_and_check(raw, {"a": ["p"]})
+    suffix = newline + b"fresh: 1" + newline
+    target = {**reader.read(raw + suffix).values, "a": ["p"]}
+    lost_rewrite = rewrite_document(
+        reader.read(first_rewrite.raw + suffix), {**target, "fresh": 2}, first_rewrite.original_texts
+    )
+    reverted = rewrite_document(
+        reader.read(first_rewrite.raw + suffix),
+        reader.read(raw + suffix).values,
+        merge_original_texts(first_rewrite.original_texts, lost_rewrite.original_texts),
+    )
+    assert reverted == Rewrite(raw + suffix, {})
+
+
+def test_missing_final_newline_is_preserved() -> None:
+    assert rewrite_and_check(b"a: 1\nb: 2", {"b": 3}).raw == b"a: 1\nb: 3"
+    assert rewrite_and_check(b"a: 1", {"b": 3}).raw == b"a: 1\nb: 3"
+    assert rewrite_and_check(b"a: 1\r\nb: 2", {"c": [1]}).raw == b"a: 1\r\nb: 2\r\nc:\r\n- 1"
+
+
+def test_indentation_follows_the_file() -> None:
+    raw = b"--- \n  a: \n    b: 1\n  c: \n    - x\n"
+    assert rewrite_and_check(raw, {"a": {"b": [2]}}).raw == b"--- \n  a:\n    b:\n      - 2\n  c: \n    - x\n"
+
+
+def test_aliases_to_a_changed_key_are_expanded() -> None:
+    raw = b"a: &x\n  k: 1\nb:\n  <<: *x\n  l: 2\nc: &y [*x]\nd: *y\ne: &x 5\nf: *x\n"
+    rewrite = rewrite_and_check(raw, {"a": 7})
+    assert rewrite.raw == (b"a: 7\nb:\n  k: 1\n  l: 2\nc:\n- k: 1\nd:\n- k: 1\ne: &x 5\nf: *x\n")
+    assert get_original_texts(rewrite) == {
+        "a": "a: &x\n  k: 1",
+        "b": "b:\n  <<: *x\n  l: 2",
+        "c": "c: &y [*x]",
+        "d": "d: *y",
+    }
+    assert rewrite_and_check(raw, {"e": 6}).original_texts.keys() == {"e", "f"}
+    assert rewrite_and_check(raw, {"f": 6}).raw == raw.replace(b"f: *x", b"f: 6")
+
+
+@pytest.mark.parametrize(
+    "raw",
+    [
+        b"{a: 1, b: 2}\n",
+        b"? a\n: 1\nb: 2\n",
+        b"a: 1\nb: 2\na: 3\n",
+        b"--- {}\n",
+        b"b: &b {a: 1}\n<<: *b\n",
+        b"a: 1\rb: 2\r",
+        b"a: 1\nb: \xe2\x80\xa8\nc: d\xc2\x85e: f\n",
+        b"a: 1 \x85\n".decode("latin-1").encode(),
+    ],
+)
+def test_file_without_separable_keys_is_saved_entirely(raw: bytes) -> None:
+    rewrite = rewrite_and_check(raw, {"a": [1]})
+    assert get_original_texts(rewrite) in ({ENTIRE_FILE: raw.decode()}, {"a": ""})
+    document = HieraReader().read(rewrite.raw)
+    second_rewrite = rewrite_document(document, {**document.values, "c": 2}, rewrite.original_texts)
+    assert get_original_texts(second_rewrite) == {
+        **get_original_texts(rewrite),
+        **({} if ENTIRE_FILE in rewrite.original_texts else {"c": ""}),
+    }
+    assert rewrite_document(
+        HieraReader().read(second_rewrite.raw), HieraReader().read(raw).values, second_rewrite.original_texts
+    ) == Rewrite(raw, {})
+
+
+def test_removing_a_key_saves_the_entire_text() -> None:
+    rewrite = rewrite_and_check(FILE, {"b": ..., "c": "x"})
+    assert rewrite.raw == b'# The settings of node 7\n---\na: 1  # one\n# about b\n\n# about c\nc: "x"\n# the end\n'
+    assert get_original_texts(rewrite) == {ENTIRE_FILE: FILE.decode()}
+    empty_rewrite = rewrite_and_check(b"a: 1\n", {"a": ...})
+    assert empty_rewrite.raw == b"--- {}\n"
+    assert get_original_texts(empty_rewrite) == {ENTIRE_FILE: "a: 1\n"}
+
+
+def test_empty_key_is_not_confused_with_the_entire_file() -> None:
+    rewrite = rewrite_and_check(b'"": 1\na: 2\n', {"": 3})
+    assert get_original_texts(rewrite) == {ENTIRE_FILE: '"": 1\na: 2\n'}
+    assert get_original_texts(rewrite_and_check(b"a: 2\n", {"": 3})) == {ENTIRE_FILE: "a: 2\n"}
+    assert get_original_texts(rewrite_and_check(b'"": 1\na: 2\n', {"a": 3})) == {"a": "a: 2"}
+
+
+def test_second_override_keeps_the_original_text() -> None:
+    first_write = rewrite_and_check(FILE, {"a": 2})
+    second_write = rewrite_document(
+        HieraReader().read(first_write.raw),
+        {**HieraReader().read(first_write.raw).values, "a": 3, "c": 1},
+        first_write.original_texts,
+    )
+    assert get_original_texts(second_write) == {"a": "a: 1  # one", "c": 'c: "text"'}
+    assert second_write.raw == FILE.replace(b"a: 1  # one", b"a: 3").replace(b'c: "text"', b"c: 1")
+    target = {**HieraReader().read(second_write.raw).values, "a": 1}
+    third_write = rewrite_document(HieraReader().read(second_write.raw), target, second_write.original_texts)
+    assert (third_write.raw, get_original_texts(third_write)) == (
+        FILE.replace(b'c: "text"', b"c: 1"),
+        {"c": 'c: "text"'},
+    )
+
+
+def test_key_rewritten_by_the_node_becomes_the_new_original() -> None:
+    first_write = rewrite_and_check(FILE, {"a": 2, "c": 3, "new": 4})
+    node_raw = first_write.raw.replace(b"a: 2", b"a: {z: 5} # again").replace(b"new: 4", b"new: 4 # mine")
+    document = HieraReader().read(node_raw)
+    node_values = {**document.values, "c": "text"}
+    second_write = rewrite_document(document, {**node_values, "a": 6, "c": 4}, first_write.original_texts)
+    assert get_original_texts(second_write) == {"a": "a: {z: 5} # again", "c": 'c: "text"'}
+    third_write = rewrite_document(HieraReader().read(second_write.raw), node_values, second_write.original_texts)
+    assert third_write == Rewrite(node_raw.replace(b"c: 3", b'c: "text"'), {})
+
+
+def test_file_rewritten_by_the_node_becomes_the_new_original() -> None:
+    for raw in (b"{a: 1, b: 2}\n", FILE):
+        first = rewrite_and_check(raw, {"a": ...} if raw is FILE else {"a": 3})
+        assert get_original_texts(first) == {ENTIRE_FILE: raw.decode()}
+        for node_raw in (b"a: 1 # again\nb: 2\n", b"{a: 1, b: 2, c: 3}\n", first.raw + b"# again\n"):
+            document = HieraReader().read(node_raw)
+            second = rewrite_document(document, {**document.values, "b": 5}, first.original_texts)
+            assert rewrite_document(HieraReader().read(second.raw), document.values, second.original_texts) == Rewrite(
+                node_raw, {}
+            )
+
+
+def test_merged_original_texts_revert_either_state() -> None:
+    """After an unconfirmed write, the file may be in the old or the new state."""
+    values = HieraReader().read(FILE).values
+    changes: list[dict[str, Any]] = [{}, {"a": 2}, {"c": 4}, {"b": ...}, {"a": 2, "new": 1}]
+    for first_change in changes:
+        first = rewrite_and_check(FILE, first_change)
+        for second_change in changes:
+            target = {key: value for key, value in {**values, **second_change}.items() if value is not ...}
+            second = rewrite_document(HieraReader().read(first.raw), target, first.original_texts)
+            for raw in (first.raw, second.raw):
+                reverted = rewrite_document(
+                    HieraReader().read(raw), values, merge_original_texts(first.original_texts, second.original_texts)
+                )
+                assert reverted == Rewrite(FILE, {}), (first_change, second_change)
+
+
+@pytest.mark.parametrize(
+    "original_texts",
+    [{"a": "]["}, {"a": "zzz: 1"}, {"": "]["}, {"": "- 1"}, {"q": "q: 1"}, {"a": "\ud800"}, {"a": "a: *gone"}],
+)
+def test_invalid_original_texts_do_not_affect_values(original_texts: dict[str, str]) -> None:
+    document = HieraReader().read(FILE)
+    target = {**document.values, "b": 1}
+    digests = tuple(hashlib.sha256(text).hexdigest() for text in (FILE, b"a: 1  # one"))
+    rewrite = rewrite_document(
+        document, target, {key: OriginalText(text, digests) for key, text in original_texts.items()}
+    )
+    assert is_json_equal(dict(HieraReader().read(rewrite.raw).values), target)
+
+
+def test_overridden_key_takes_its_ruby_types_from_the_original_text() -> None:
+    raw = b"s: :sym\nt: 2016-01-01\nm:\n  1: :a\n:k: 1\n"
+    first = rewrite_and_check(raw, {"s": "plain", "m": {"1": "x"}, ":k": 2})
+    assert first.raw == b's: "plain"\nt: 2016-01-01\nm:\n  1: "x"\n:k: 2\n'
+    reader = HieraReader()
+    second = rewrite_document(
+        reader.read(first.raw), {"s": ":other", "t": "x", "m": {"1": ":b", "2": ":c"}, ":k": 3}, first.original_texts
+    )
+    assert second.raw == b's: :other\nt: "x"\nm:\n  1: :b\n  2: ":c"\n:k: 3\n'
+
+
+def test_new_key_takes_its_ruby_types_from_the_given_marks() -> None:
+    marks = HieraReader().read(b"s:\n- :a\n:k: 2016-01-01\n").get_type_marks()
+    rewrite = rewrite_and_check(b"a: 1\n", {"s": [":x", ":y"], ":k": "2017-01-01"}, marks=marks)
+    assert rewrite.raw == b"a: 1\ns:\n- :x\n- :y\n:k: 2017-01-01\n"
+    assert render_new_file({"s": [":x", "z"], ":k": "none"}, marks) == b'---\ns:\n- :x\n- "z"\n:k: "none"\n'
+
+
+def test_nested_keys_follow_the_target_order() -> None:
+    assert (
+        rewrite_and_check(b"a: {x: 1, y: 2}\n", {"a": {"y": 2, "b": 0, "x": 3}}).raw == b"a:\n  y: 2\n  b: 0\n  x: 3\n"
+    )
+
+
+def test_created_files_hold_at_least_an_empty_mapping() -> None:
+    assert render_new_file({}) == b"--- {}\n"
+    assert render_new_file({"a": {}, "b": [[], [[1]], {"x": [2]}]}) == b"---\na: {}\nb:\n- []\n- - - 1\n- x:\n  - 2\n"
+
+
+def test_very_long_keys_round_trip() -> None:
+    values = {"k" * 2000: {"é" * 1200: [{"x" * 1030: "y"}]}, "a": 1}
+    assert HieraReader().read(render_new_file(values)).values == values
+    assert (
+        rewrite_document(HieraReader().read(render_new_file({"a": 1})), values).original_texts[ENTIRE_FILE].text
+        == "---\na: 1\n"
+    )
+
+
+@pytest.mark.parametrize(
+    ("value", "reason"),
+    [
+        ("a\0", "NUL"),
+        ("\ud83d", "surrogate"),
+        (float("nan"), "infinite or NaN"),
+        (float("inf"), "infinite or NaN"),
+        pytest.param(10**4300, "digits", id="long integer"),
+        ({1: 2}, "key"),
+        ({"\udc00": 1}, "surrogate"),
+        ((1,), "type"),
+        (b"x", "type"),
+    ],
+)
+def test_unsupported_value_is_rejected(value: Any, reason: str) -> None:
+    with pytest.raises(DocumentError, match=reason):
+        rewrite_document(HieraReader().read(FILE), {"a": [value]})
+    with pytest.raises(DocumentError, match=reason):
+        render_new_file({"a": {"b": value}})
+
+
+def test_write_depth_limit_matches_read_limit() -> None:
+    nested_list: Any = 1
+    for _ in range(199):
+        nested_list = [nested_list]
+    assert HieraReader().read(render_new_file({"a": nested_list})).values == {"a": nested_list}
+    with pytest.raises(DocumentError, match="200 levels"):
+        render_new_file({"a": [nested_list]})
+
+
+def _assert_random_history_is_revertible(seed: int, steps: int) -> None:
+    """Randomly add and remove overrides, edit the file as the node, and lose writes. Then revert to the original."""
+    rng = random.Random(seed)
+    reader = HieraReader()
+    node_raw = raw = _generate_valid_file(rng, reader)
+    overrides: dict[str, Any] = {}
+    original_texts: dict[str, OriginalText] = {}
+    for _ in range(steps):
+        action = rng.random()
+        if action < 0.5:
+            key = rng.choice([*reader.read(node_raw).values, "new", "other", "a"])
+            overrides[key] = rng.choice((1, "x", {"y": [1]}, None, ["p"]))
+        elif action < 0.8 and overrides:
+            del overrides[rng.choice(list(overrides))]
+        elif action < 0.87:
+            node_raw = raw = _generate_valid_file(rng, reader, original_texts)
+        else:
+            node_raw, raw = _edit_as_node(rng, reader, node_raw, raw, original_texts)
+        target = {**reader.read(node_raw).values, **overrides}
+        rewrite = rewrite_document(reader.read(raw), target, original_texts)
+        assert is_json_equal(dict(reader.read(rewrite.raw).values), target), (seed, node_raw)
+        is_write_lost = rng.random() < 0.1
+        original_texts = (
+            merge_original_texts(original_texts, rewrite.original_texts)
+            if is_write_lost or rng.random() < 0.1
+            else dict(rewrite.original_texts)
+        )
+        raw = raw if is_write_lost else rewrite.raw
+    reverted = rewrite_document(reader.read(raw), reader.read(node_raw).values, original_texts)
+    assert reverted.raw == node_raw, (seed, node_raw)
+
+
+def _generate_valid_file(
+    rng: random.Random, reader: HieraReader, original_texts: Mapping[str, OriginalText] | None = None
+) -> bytes:
+    """Generate a valid file in which no key could be mistaken for one of our earlier replacements."""
+    while True:
+        raw = generate_yaml_document(rng).encode()
+        document = read_or_error(reader, raw)
+        if isinstance(document, DocumentError):
+            continue
+        file_text = reader.parse_file_text(raw)
+        texts_by_key = {section.key: section.text for section in file_text.sections} if file_text is not None else {}
+        if not any(
+            original.is_replaced_by(texts_by_key[key])
+            for key, original in (original_texts or {}).items()
+            if key in texts_by_key
+        ):
+            return raw
+
+
+def _edit_as_node(
+    rng: random.Random, reader: HieraReader, node_raw: bytes, raw: bytes, original_texts: Mapping[str, OriginalText]
+) -> tuple[bytes, bytes]:
+    """Apply one random edit by the node to both its original file and the current file, avoiding replaced keys.
+
+    Returns the two new contents, or the old ones if the edit does not have the same effect on both.
+    """
+    file_texts = reader.parse_file_text(node_raw), reader.parse_file_text(raw)
+    if ENTIRE_FILE in original_texts or None in file_texts:
+        return node_raw, raw
+    edit = rng.choice((_rewrite_random_key, _add_random_comment, _swap_random_keys, _append_random_key))
+    seed = rng.random()
+    edited_texts = [
+        edit(random.Random(seed), file_text, original_texts) for file_text in file_texts if file_text is not None
+    ]
+    contents = [file_text.render().encode() for file_text in edited_texts if file_text is not None]
+    if len(contents) < 2:
+        return node_raw, raw
+    parsed_values = [
+        document.values for text in contents if not isinstance(document := read_or_error(reader, text), DocumentError)
+    ]
+    replaced_values = {key: value for key, value in reader.read(raw).values.items() if key in original_texts}
+    is_consistent = len(parsed_values) > 1 and is_json_equal(
+        dict(parsed_values[1]), {**parsed_values[0], **replaced_values}
+    )
+    return (contents[0], contents[1]) if is_consistent else (node_raw, raw)
+
+
+def _list_editable_section_indexes(file_text: FileText, original_texts: Mapping[str, OriginalText]) -> list[int]:
+    """Return the indexes of the sections that we have not replaced, that are unique, and that use no anchors."""
+    return [
+        index
+        for index, section in enumerate(file_text.sections)
+        if section.key not in original_texts and section.key and len(file_text.find_section_indexes(section.key)) == 1
+        if "&" not in section.text and "*" not in section.text
+    ]
+
+
+def _rewrite_random_key(
+    rng: random.Random, file_text: FileText, original_texts: Mapping[str, OriginalText]
+) -> FileText | None:
+    indexes = _list_editable_section_indexes(file_text, original_texts)
+    if not indexes:
+        return None
+    index = rng.choice(indexes)
+    style = YamlStyle(rng.choice((1, 2, 3, 4)), rng.choice((0, 2)), file_text.style.newline)
+    text = dump_block(
+        str(file_text.sections[index].key), {"s": rng.randint(0, 9), "l": [1]}, style, file_text.key_column
+    )
+    return file_text.replace_sections({index: text})
+
+
+def _add_random_comment(
+    rng: random.Random, file_text: FileText, original_texts: Mapping[str, OriginalText]
+) -> FileText | None:
+    indexes = _list_editable_section_indexes(file_text, original_texts)
+    if not indexes:
+        return None
+    index = rng.choice(indexes)
+    sections = list(file_text.sections)
+    sections[index] = replace(sections[index], gap=f"{file_text.style.newline}# by the node{sections[index].gap}")
+    return replace(file_text, sections=tuple(sections))
+
+
+def _swap_random_keys(
+    rng: random.Random, file_text: FileText, original_texts: Mapping[str, OriginalText]
+) -> FileText | None:
+    indexes = _list_editable_section_indexes(file_text, original_texts)
+    if len(indexes) < 2:
+        return None
+    first, second = rng.sample(indexes, 2)
+    sections = list(file_text.sections)
+    sections[first], sections[second] = (
+        replace(sections[first], text=sections[second].text, key=sections[second].key),
+        replace(sections[second], text=sections[first].text, key=sections[first].key),
+    )
+    return replace(file_text, sections=tuple(sections))
+
+
+def _append_random_key(
+    rng: random.Random, file_text: FileText, _original_texts: Mapping[str, OriginalText]
+) -> FileText | None:
+    key = rng.choice(("fresh", "fresher"))
+    if file_text.find_section_indexes(key) or file_text.tail:
+        return None
+    style = YamlStyle(rng.choice((2, 3)), 0, file_text.style.newline)
+    return file_text.append_section(key, dump_block(key, {"s": rng.randint(0, 9)}, style, file_text.key_column))
+
+
+@pytest.mark.slow
+def test_random_file_history_reverts_to_the_original() -> None:
+    for seed in (*range(100), 3640):  # 3640 is kept as a regression case.
+        _assert_random_history_is_revertible(seed, 12)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("start", range(1000, 41_000, 2000))
+def test_many_random_file_histories_revert_to_the_original(start: int) -> None:
+    for seed in range(start, start + 2000):
+        _assert_random_history_is_revertible(seed, 12)

@@ -1,0 +1,325 @@
+"""U38: an option goes live without Fuel's tasks, and a node on which it fails gets its old lines back."""
+
+from __future__ import annotations
+
+import json
+from typing import Any
+
+import pytest
+
+from configdb_sync.api import BusyError, DegradedClusterError, ExitCode, SettingsError
+from configdb_sync.core.deploy.services import ServiceSupervisor
+from configdb_sync.errors import UnsafeError
+from tests.core.deploy.conftest import MANAGED_OPTION, NEW_OPTION, NOVA, FuelCloud, format_option_key
+from tests.core.deploy.controllers import (
+    BAD_VALUES,
+    GOOD_OPTION,
+    list_outages,
+    list_serving,
+    set_online,
+    start_controllers,
+)
+
+pytestmark = pytest.mark.slow
+
+NEW_KEY, MANAGED_KEY = map(format_option_key, (NEW_OPTION, MANAGED_OPTION))
+BAD_KEY, BAD_VALUE, _ = BAD_VALUES[0]
+
+
+@pytest.fixture
+def node_count() -> int:
+    return 4
+
+
+@pytest.fixture
+def controller_count() -> int:
+    return 3
+
+
+@pytest.fixture(autouse=True)
+def _run_controllers(fuel: FuelCloud, monkeypatch: pytest.MonkeyPatch) -> None:
+    # The health checks advance the test's clock, while the lock is renewed in real time.
+    monkeypatch.setattr("configdb_sync.infrastructure.store.lease.LEASE_SECONDS", 3600)
+    start_controllers(fuel)
+
+
+def list_writes(fuel: FuelCloud) -> list[str]:
+    return [",".join(node_ids) for script, node_ids in fuel.bus.calls if script == "options-write"]
+
+
+def interrupt_after(fuel: FuelCloud, step: str, **options: Any) -> None:
+    """Run a rollout that ends abruptly after a method of ``ServiceSupervisor``."""
+    method = getattr(ServiceSupervisor, step)
+
+    def run_and_interrupt(supervisor: ServiceSupervisor, work: Any, *arguments: Any) -> Any:
+        result = method(supervisor, work, *arguments)
+        if work:
+            raise KeyboardInterrupt
+        return result
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(ServiceSupervisor, step, run_and_interrupt)
+        with pytest.raises(KeyboardInterrupt):
+            fuel.env.deploy(**options)
+
+
+def test_options_go_live_one_controller_at_a_time_and_outlast_a_redeployment(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set(GOOD_OPTION, 7200, role="controller")
+    fuel.env.overrides.set_many({NEW_KEY: 600, MANAGED_KEY: 9}, role="compute")
+    result = fuel.cloud.cli("deploy", "--yes")
+    assert (result.code, fuel.list_batches(), list_writes(fuel)) == (ExitCode.OK, [], ["1", "2", "3", "4"])
+    assert "1. write the options on node 1 (control plane)" in result.out
+    assert fuel.get_node(3).processes["keystone-main"].options == {"token/expiration": 7200}
+    assert fuel.read_nova(4).items() >= {NEW_OPTION: 600, MANAGED_OPTION: 9}.items()
+    changed_at = fuel.get_node(4).changed_at
+    fuel.engine.deploy_changes(force=True)
+    assert (fuel.get_node(4).changed_at, fuel.list_remaining()) == (changed_at, [])
+    assert not any(node.saved_options for node in fuel.bus.nodes.values())
+
+
+@pytest.mark.parametrize(("key", "value", "item"), BAD_VALUES)
+def test_bad_value_is_rolled_back_without_help(fuel: FuelCloud, key: str, value: str, item: str) -> None:
+    fuel.env.overrides.set(key, value, role="controller")
+    result = fuel.cloud.cli("deploy", "--yes")
+    assert (result.code, list_serving(fuel), list_writes(fuel)) == (ExitCode.PARTIAL, [1, 2, 3], ["1"])
+    for text in (item, "healthy again: node 1", "The override is still set", "history undo", "Not started: nodes 2, 3"):
+        assert text in result.out
+    assert (fuel.get_node(1).options, list_outages(fuel, "--last"), fuel.list_remaining()) == ({}, [], ["1", "2", "3"])
+
+
+def test_rollback_restores_the_previous_override_and_a_correction_needs_no_task(fuel: FuelCloud) -> None:
+    fuel.get_node(4).bad_values = {"many": NOVA}
+    fuel.env.overrides.set(MANAGED_KEY, "few", node=4)
+    fuel.deploy()
+    fuel.env.overrides.set(MANAGED_KEY, "many", node=4)
+    report = json.loads(fuel.cloud.cli("deploy", "--yes", "--format", "json").out)
+    assert (report["rolled_back"], report["undeployed"], fuel.read_nova(4)[MANAGED_OPTION]) == (["4"], {}, "few")
+    fuel.cloud.cli("history", "undo", "last")
+    assert (fuel.deploy().deployed_ids, fuel.list_batches()) == (("4",), [])
+
+
+@pytest.mark.parametrize("node_count", [6])
+def test_only_the_failed_compute_of_a_batch_is_rolled_back(fuel: FuelCloud) -> None:
+    fuel.get_node(6).bad_values = {"big": NOVA}
+    fuel.env.overrides.set(NEW_KEY, "big", role="compute")
+    report = fuel.env.deploy(batch=2)
+    assert (report.deployed_ids, report.rolled_back_ids, fuel.list_remaining()) == (("4", "5"), ("6",), ["6"])
+
+
+def test_controllers_that_must_agree_go_back_together(fuel: FuelCloud) -> None:
+    fuel.get_node(1).bad_values = {}
+    fuel.env.overrides.set(BAD_KEY, BAD_VALUE, role="controller")
+    assert (fuel.env.deploy(together="controller").rolled_back_ids, list_serving(fuel)) == (("1", "2", "3"), [1, 2, 3])
+
+
+@pytest.mark.parametrize("fault", ["crash", "probe"])
+def test_rollback_that_does_not_help_is_not_called_a_recovery(fuel: FuelCloud, fault: str) -> None:
+    fuel.get_node(4).crashing = {NOVA} if fault == "crash" else set()
+    fuel.env.overrides.set(NEW_KEY, 600, node=4)
+    report = fuel.env.deploy(check="false")
+    assert (report.rolled_back_ids, list(report.undeployed), NEW_OPTION in fuel.read_nova(4)) == ((), ["4"], False)
+    assert list_outages(fuel, "--last")
+
+
+def test_file_is_judged_against_the_rule_before_anything_restarts(fuel: FuelCloud) -> None:
+    node = fuel.get_node(4)
+    node.read_hiera = lambda: {"nova_config": {MANAGED_OPTION: {"value": 2}}}
+    process = node.processes[NOVA]
+    fuel.env.overrides.set(MANAGED_KEY, 9, node=4)
+    (error,) = fuel.env.deploy().errors
+    assert (f"did not write {MANAGED_OPTION}" in error.message, node.processes[NOVA]) == (True, process)
+
+
+@pytest.mark.parametrize("redeploy", [False, True])
+def test_several_values_need_a_provider_that_writes_them_all(fuel: FuelCloud, redeploy: bool) -> None:
+    fuel.env.overrides.set("nova.conf:DEFAULT/pci_alias", ["a", "b"], node=4, new_key=True, change_type=True)
+    with pytest.raises(SettingsError, match="only one line per option"):
+        fuel.env.deploy(redeploy=redeploy)
+    fuel.get_node(4).writes_lists = True
+    fuel.deploy(redeploy=redeploy)
+    assert (fuel.read_nova(4)["DEFAULT/pci_alias"], len(fuel.list_batches())) == (["a", "b"], redeploy)
+
+
+@pytest.mark.parametrize(
+    ("settings", "reason"),
+    [
+        ({"configuration": {"nova_config": {NEW_OPTION: {"value": 1, "notify": "Service[nova-compute]"}}}}, None),
+        ({"configuration": {"mysql": {"mysqld": {"max_connections": 1}}}}, None),
+        ({"configuration": {"rabbitmq": {"port": 5673}}}, "configuration.rabbitmq"),
+        ({"configuration": {"cinder": {"a/b": {"value": 1}}}}, "configuration.cinder"),
+        ({"configuration": {"nova_config": {"a/b": {"valeu": 1}}}}, "valeu"),
+        ({"configuration_options": {"types_filter": ["package"]}}, "configuration_options"),
+    ],
+)
+def test_plan_says_why_fuel_might_change_the_lines(
+    fuel: FuelCloud, settings: dict[str, Any], reason: str | None
+) -> None:
+    fuel.cloud.rewrite(4, **settings)
+    fuel.cloud.sync()
+    fuel.env.overrides.set(NEW_KEY, 600, node=4)
+    plan = fuel.env.plan_rollout()
+    assert plan.runs_tasks == bool(reason)
+    assert reason is None or reason in plan.task_reasons["4"]
+
+
+@pytest.mark.parametrize("own_entry", [{"value": "ext4"}, {"ensure": "absent"}])
+def test_options_that_fuels_task_skips_are_written_and_reverted(fuel: FuelCloud, own_entry: dict[str, str]) -> None:
+    """One entry with ``notify`` makes the task ``create_resources`` write nothing."""
+    entries = {NEW_OPTION: own_entry, "a/b": {"value": 1, "notify": "Service[nova-compute]"}}
+    fuel.cloud.rewrite(4, configuration={"nova_config": entries})
+    fuel.cloud.sync()
+    fuel.engine.actions["create_resources"] = lambda _: None
+    fuel.env.overrides.set(NEW_KEY, "xfs", node=4)
+    fuel.deploy(redeploy=True)
+    assert fuel.read_nova(4)[NEW_OPTION] == "xfs"
+    fuel.env.overrides.unset(NEW_KEY, node=4)
+    fuel.deploy()
+    assert fuel.read_nova(4).get(NEW_OPTION) == own_entry.get("value")
+
+
+def test_other_keys_removals_and_older_releases_run_tasks(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set(MANAGED_KEY, 9, node=2)
+    fuel.cloud.sync()
+    fuel.env.overrides.unset(MANAGED_KEY, node=2)
+    fuel.env.overrides.set(NEW_KEY, 600, all_nodes=True)
+    fuel.env.overrides.set("workers", 5, node=1)
+    fuel.env.overrides.set(f"{MANAGED_KEY}.ensure", "absent", node=4)
+    assert list(fuel.env.plan_rollout().task_reasons) == ["1", "2", "4"]
+    assert "another node of its batch" in fuel.env.plan_rollout(together="controller").task_reasons["3"]
+    assert fuel.env.plan_rollout(node=3, noop=True).runs_tasks
+    fuel.remove_task("create_resources")
+    assert "Needs tasks: before Fuel 9.2" in fuel.cloud.cli("deploy", "--dry-run").out
+
+
+def test_unsafe_rollout_is_refused_before_any_write(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set("neutron.conf:DEFAULT/agent_down_time", 90, role="controller")
+    result = fuel.cloud.cli("deploy", "--yes")
+    assert (result.code, "--allow-agent-restart" in result.err) == (ExitCode.UNSAFE, True)
+    set_online(fuel, 3, is_online=False)
+    with pytest.raises(DegradedClusterError):
+        fuel.env.deploy(allow_agent_restart=True)
+    fuel.engine.add_transaction("deployment", "running")
+    with fuel.engine.hold(), pytest.raises(BusyError):
+        fuel.env.deploy(allow_agent_restart=True, allow_degraded=True)
+    assert list_writes(fuel) == []
+
+
+@pytest.mark.parametrize("between", ["nothing", "another bad value", "a deployment"])
+def test_removal_after_a_rollback_needs_tasks_only_if_fuel_may_have_written_the_value(
+    fuel: FuelCloud, between: str
+) -> None:
+    node = fuel.get_node(4)
+    node.write_options({NEW_OPTION: "by hand"})
+    node.bad_values = {"bad": NOVA, "worse": NOVA}
+    for value in ["bad", "worse"] if between == "another bad value" else ["bad"]:
+        fuel.env.overrides.set(NEW_KEY, value, node=4)
+        assert fuel.env.deploy().rolled_back_ids == ("4",)
+    if between == "a deployment":
+        fuel.run_by_hand("4", "create_resources")
+    fuel.env.overrides.unset(NEW_KEY, node=4)
+    if between != "nothing":
+        fuel.cloud.sync()
+    outcome = len(fuel.deploy().transactions), fuel.read_nova(4).get(NEW_OPTION)
+    assert outcome == ((1, None) if between == "a deployment" else (0, "by hand"))
+    assert (fuel.read_configuration(4), fuel.list_remaining()) == ({}, [])
+    assert "not deployed" not in fuel.cloud.cli("override", "list").out
+
+
+def test_service_that_is_already_down_is_started_by_the_tasks(fuel: FuelCloud) -> None:
+    fuel.get_node(4).stop(NOVA)
+    fuel.env.overrides.set(NEW_KEY, 600, node=4)
+    assert ("no service that reads" in fuel.deploy().plan.task_reasons["4"], fuel.read_nova(4)[NEW_OPTION]) == (
+        True,
+        600,
+    )
+
+
+class TestInterruption:
+    @pytest.mark.parametrize("missing", ["peer", "check", "consent"])
+    def test_batch_stays_open_until_it_is_safe(self, fuel: FuelCloud, missing: str) -> None:
+        fuel.env.overrides.set("neutron.conf:DEFAULT/agent_down_time", 90, node=1)
+        interrupt_after(fuel, "ensure_options", check="true", allow_agent_restart=True)
+        processes = dict(fuel.get_node(1).processes)
+        set_online(fuel, 3, is_online=missing != "peer")
+        with pytest.raises(UnsafeError):
+            fuel.env.deploy(check=None if missing == "check" else "true", allow_agent_restart=missing != "consent")
+        assert fuel.get_node(1).processes == processes
+        assert fuel.deploy(check="true", allow_agent_restart=True, allow_degraded=True).deployed_ids == ("1",)
+
+    def test_old_lines_outlast_a_rollback_that_could_not_reach_the_node(self, fuel: FuelCloud) -> None:
+        fuel.env.overrides.set(BAD_KEY, BAD_VALUE, node=1)
+        interrupt_after(fuel, "ensure_options")
+        fuel.get_node(1).is_reachable = False
+        assert fuel.env.deploy().rolled_back_ids == ()
+        fuel.get_node(1).is_reachable = True
+        assert (fuel.env.deploy().rolled_back_ids, list_serving(fuel)) == (("1",), [1, 2, 3])
+
+    def test_old_lines_do_not_replace_newer_ones_of_fuel(self, fuel: FuelCloud) -> None:
+        fuel.env.overrides.set(MANAGED_KEY, 9, node=4)
+        interrupt_after(fuel, "ensure_options")
+        fuel.env.overrides.unset(MANAGED_KEY, node=4)
+        fuel.cloud.rewrite(4, workers=7)
+        fuel.engine.deploy_changes(force=True)
+        fuel.env.deploy(confirm=lambda _: False)
+        assert fuel.read_nova(4)[MANAGED_OPTION] == 7
+
+    @pytest.mark.parametrize("step", ["save_options", "ensure_options", "reload_options"])
+    def test_good_value_is_finished(self, fuel: FuelCloud, step: str) -> None:
+        fuel.env.overrides.set(NEW_KEY, 600, node=4)
+        interrupt_after(fuel, step)
+        assert fuel.list_remaining() == ["4"]
+        assert fuel.cloud.cli("deploy", "--yes").out.endswith("Deployed node 4.\n")
+        assert (fuel.read_nova(4)[NEW_OPTION], fuel.list_batches()) == (600, [])
+
+    @pytest.mark.parametrize("step", ["ensure_options", "reload_options", "restore_options"])
+    def test_bad_value_is_still_rolled_back(self, fuel: FuelCloud, step: str) -> None:
+        fuel.env.overrides.set(BAD_KEY, BAD_VALUE, role="controller")
+        interrupt_after(fuel, step)
+        report = fuel.env.deploy()
+        assert (report.exit_code, report.rolled_back_ids, list_serving(fuel)) == (ExitCode.PARTIAL, ("1",), [1, 2, 3])
+        assert list_writes(fuel) == ["1"]
+
+    def test_value_that_was_replaced_meanwhile_is_never_read(self, fuel: FuelCloud) -> None:
+        fuel.env.overrides.set(BAD_KEY, BAD_VALUE, node=1)
+        interrupt_after(fuel, "ensure_options")
+        fuel.env.overrides.set(BAD_KEY, "good", node=1)
+        report = fuel.deploy()
+        assert (report.deployed_ids, report.rolled_back_ids) == (("1",), ())
+
+
+@pytest.mark.parametrize("node_count", [6])
+class TestNewNodes:
+    def install(self, fuel: FuelCloud, *node_ids: int, time_limit: int = 1740) -> None:
+        """Deploy all nodes. Fuel has not yet run ``globals`` on those that are named, as on a new node."""
+        fuel.cloud.settings["time_limit"] = time_limit
+        fuel.env.overrides.set(NEW_KEY, "long", all_nodes=True)
+        for node_id in node_ids:
+            fuel.cloud.path(node_id, "globals").unlink()
+        fuel.engine.deploy_changes(force=True)
+        assert not fuel.stage_reports[-1].failures
+
+    def test_new_computes_have_read_their_options_and_no_other_node_is_restarted(self, fuel: FuelCloud) -> None:
+        self.install(fuel, 3, 5, 6)
+        assert [fuel.read_nova(node_id).get(NEW_OPTION) for node_id in (4, 5, 6)] == [None, "long", "long"]
+        assert fuel.list_remaining() == ["1", "2", "3", "4"]
+
+    def test_bad_value_costs_one_new_node_and_is_a_finding(self, fuel: FuelCloud) -> None:
+        fuel.get_node(5).bad_values = fuel.get_node(6).bad_values = {"long": NOVA}
+        self.install(fuel, 5, 6)
+        assert (list_outages(fuel, "--last"), NEW_OPTION in fuel.read_nova(6)) == (
+            [f"down since a rollout: {NOVA}"],
+            False,
+        )
+
+    def test_stage_without_time_leaves_the_node_to_deploy_for_good(self, fuel: FuelCloud) -> None:
+        self.install(fuel, 6, time_limit=280)
+        fuel.cloud.settings["time_limit"] = 1740
+        fuel.engine.deploy_changes()
+        assert (NEW_OPTION in fuel.read_nova(6), "6" in fuel.list_remaining()) == (False, True)
+
+    def test_node_is_no_longer_new_if_its_deployment_ended_early(self, fuel: FuelCloud) -> None:
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setitem(fuel.engine.actions, "upload_data_to_configdb_post", lambda _: None)
+            self.install(fuel, 6)
+        fuel.engine.deploy_changes()
+        assert NEW_OPTION not in fuel.read_nova(6)

@@ -1,0 +1,213 @@
+"""U34: ``deploy`` succeeds only if every service still runs, and has read its options."""
+
+from __future__ import annotations
+
+import pytest
+
+from configdb_sync.api import ExitCode, RolloutFailedError, ServiceStoppedError, sources
+from tests.core.deploy.conftest import MANAGED_OPTION, NEW_OPTION, NOVA, FuelCloud, format_option_key
+
+pytestmark = pytest.mark.slow
+
+both_ways = pytest.mark.parametrize("quick", [False, True], ids=["complete", "quick"])
+
+
+def plant_task_that_stops_nova(fuel: FuelCloud) -> None:
+    fuel.add_task("planted", ("compute",), None, "")
+    fuel.engine.actions["planted"] = lambda node_id: fuel.get_node(node_id).stop(NOVA)
+
+
+def test_stopped_service_fails_the_first_node_and_no_later_batch_starts(fuel: FuelCloud) -> None:
+    plant_task_that_stops_nova(fuel)
+    fuel.env.overrides.set("debug", True, all_nodes=True)
+    result = fuel.cloud.cli("deploy", "--yes")
+    assert (result.code, fuel.list_batches()) == (ExitCode.PARTIAL, ["1", "2"])
+    for text in ("before the deployment: nova-compute", "on node 2", "history undo", "--allow-stop"):
+        assert text in result.out
+    assert result.out.endswith(
+        "Has the change: node 1\nMay have a part of the change: debug (node 2)\nNot started: node 3\nStopped.\n"
+    )
+    # Nailgun's history shows a complete deployment, which must not count.
+    assert [status.progress for status in fuel.env.overrides.list()] == [
+        "deployed on 1 of 3, synced on 1, pending on 1"
+    ]
+    assert fuel.cloud.cli("history", "undo", "last").code == ExitCode.OK
+    assert fuel.list_remaining() == ["1", "2"]
+
+
+def test_service_that_an_earlier_attempt_stopped_is_still_expected_until_the_stop_is_accepted(fuel: FuelCloud) -> None:
+    plant_task_that_stops_nova(fuel)
+    fuel.env.overrides.set("debug", True, node=2)
+    for _ in range(2):
+        assert [type(error) for error in fuel.env.deploy().errors] == [ServiceStoppedError]
+    fuel.deploy(allow_stop="nova-*")
+    fuel.env.overrides.unset("debug", node=2)
+    fuel.deploy()
+
+
+def test_service_that_a_failed_transaction_left_stopped_is_named(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set("debug", True, node=2)
+    fuel.engine.failing.add(("2", "enable_nova_compute_service"))
+    assert [type(error) for error in fuel.env.deploy().errors] == [ServiceStoppedError, RolloutFailedError]
+
+
+@pytest.mark.parametrize("node_count", [4])
+def test_service_that_keeps_crashing_fails_only_its_node(fuel: FuelCloud) -> None:
+    fuel.get_node(4).crashing.add(NOVA)
+    fuel.env.overrides.set("debug", True, role="compute")
+    report = fuel.env.deploy(batch=2)
+    assert [type(error) for error in report.errors] == [ServiceStoppedError]
+    assert (report.deployed_ids, fuel.list_remaining()) == (("2", "3"), ["4"])
+
+
+def test_service_that_comes_back_within_the_wait_passes(fuel: FuelCloud, monkeypatch: pytest.MonkeyPatch) -> None:
+    def sleep(seconds: float) -> None:
+        fuel.cloud.clock.advance(seconds)
+        if fuel.cloud.clock.elapsed > 30:
+            fuel.get_node(2).start(NOVA)
+
+    plant_task_that_stops_nova(fuel)
+    fuel.get_node(2).start("user@0")
+    fuel.engine.actions["logging"] = lambda _: fuel.get_node(2).stop("user@0")  # Someone logs out.
+    monkeypatch.setattr(fuel.cloud.clock, "sleep", sleep)
+    fuel.env.overrides.set("debug", True, node=2)
+    fuel.deploy()
+
+
+def test_node_that_does_not_respond_to_the_check_fails(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set("debug", True, node=2)
+    node = fuel.get_node(2)
+    node.is_reachable = False
+    assert ("cannot list the services on node 2" in fuel.env.deploy().errors[0].message, fuel.engine.starts) == (
+        True,
+        [],
+    )
+    node.is_reachable = True
+    fuel.engine.actions["update_hosts"] = lambda _: setattr(node, "is_reachable", False)
+    (error,) = fuel.env.deploy().errors
+    assert ("cannot check the services on node 2" in error.message, fuel.list_remaining()) == (True, ["2"])
+
+
+def test_check_that_cannot_run_is_reported(fuel: FuelCloud, monkeypatch: pytest.MonkeyPatch) -> None:
+    fuel.get_node(2).init_system = "none"
+    fuel.env.overrides.set("debug", True, node=2)
+    text = fuel.cloud.cli("deploy", "--yes").out
+    assert "Note: services were not checked: neither Upstart" in text
+    assert text.endswith("Deployed node 2, but not everything could be checked.\n")
+    monkeypatch.setattr(type(sources.get_provider(fuel.cloud.root)), "get_services", lambda *_: None)
+    fuel.env.overrides.set(format_option_key(NEW_OPTION), 600, node=3)
+    report = fuel.env.deploy()
+    assert report.notes == ("services were not checked: that needs MCollective (node 3)",)
+    assert (report.exit_code, fuel.list_remaining()) == (ExitCode.PARTIAL, ["3"])
+
+
+@both_ways
+def test_new_option_is_read_by_the_service_and_leaves_the_file_when_it_expires(fuel: FuelCloud, *, quick: bool) -> None:
+    fuel.env.overrides.set(format_option_key(NEW_OPTION), 600, node=2, duration="1h")
+    assert fuel.deploy(redeploy=not quick).notes == ("restarted nova-compute to read /etc/nova/nova.conf (node 2)",)
+    assert fuel.read_nova(2)[NEW_OPTION] == 600
+    fuel.cloud.clock.advance(7200)
+    assert fuel.deploy(quick=quick).notes == ()
+    assert NEW_OPTION not in {*fuel.read_nova(2), *fuel.get_node(2).options}
+
+
+@both_ways
+def test_option_that_fuel_manages_returns_to_fuels_value(fuel: FuelCloud, *, quick: bool) -> None:
+    fuel.env.overrides.set(format_option_key(MANAGED_OPTION), 9, node=2)
+    assert (fuel.deploy(redeploy=True).notes, fuel.read_nova(2)[MANAGED_OPTION]) == ((), 9)
+    fuel.env.overrides.unset(format_option_key(MANAGED_OPTION), node=2)
+    fuel.deploy(quick=quick)
+    assert fuel.read_nova(2)[MANAGED_OPTION] == 2
+
+
+def test_option_that_a_larger_rule_drops_is_removed_and_one_that_moves_to_another_rule_stays(fuel: FuelCloud) -> None:
+    options = {title: {"value": 1} for title in ("a/dropped", "a/moved", "a/kept")}
+    fuel.env.overrides.set("configuration.nova_config", options, node=2)
+    fuel.deploy()
+    fuel.env.overrides.set("configuration.nova_config", {"a/kept": {"value": 1}}, node=2)
+    fuel.cloud.sync()
+    fuel.env.overrides.set(format_option_key("a/moved"), 1, node=2)
+    assert [option.title for key in fuel.deploy().plan.keys["2"] for option in key.dropped_options] == ["a/dropped"]
+    assert fuel.read_nova(2).keys() & options == {"a/moved", "a/kept"}
+
+
+def test_option_that_puppet_skipped_in_a_successful_task_is_not_deployed(fuel: FuelCloud) -> None:
+    invalid_key = "configuration.nova_config.DEFAULT/a.valeu"
+    fuel.env.overrides.set_many({format_option_key(NEW_OPTION): 600, invalid_key: 1}, role="compute", new_key=True)
+    (error,) = fuel.env.deploy().errors
+    assert f"did not write {NEW_OPTION}" in error.message
+    assert (fuel.list_batches(), fuel.list_remaining()) == (["2"], ["2", "3"])
+    fuel.env.overrides.unset(invalid_key, role="compute")
+    fuel.deploy()
+    assert fuel.read_nova(2)[NEW_OPTION] == 600
+
+
+def test_resource_that_is_no_option_is_never_removed(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set("configuration.package.htop.ensure", "present", node=2)
+    fuel.deploy()
+    fuel.env.overrides.unset("configuration.package.htop.ensure", node=2)
+    assert fuel.deploy().notes == ("package[htop] is no longer overridden, but was left as it is (node 2)",)
+    assert "puppet" not in {script for script, _ in fuel.bus.calls}
+
+
+def test_option_is_not_deployed_until_a_daemon_that_we_cannot_restart_has_read_it(fuel: FuelCloud) -> None:
+    node = fuel.get_node(1)
+    node.start("nova-api")
+    node.unmanaged.add("nova-api")
+    fuel.env.overrides.set(format_option_key(NEW_OPTION), 600, node=[1, 2])
+    report = fuel.env.deploy()
+    assert (report.exit_code, report.deployed_ids, list(report.undeployed)) == (ExitCode.PARTIAL, (), ["1"])
+    assert "nova-api started before /etc/nova/nova.conf changed" in report.notes[0]
+    node.restart("nova-api")
+    assert fuel.deploy(quick=True).deployed_ids == ("1", "2")
+
+
+def test_removal_ends_once_a_daemon_that_we_cannot_restart_was_restarted(fuel: FuelCloud) -> None:
+    node = fuel.get_node(2)
+    fuel.env.overrides.set(format_option_key(MANAGED_OPTION), 9, node=2)
+    fuel.deploy()
+    node.start("nova-api")
+    node.unmanaged.add("nova-api")
+    fuel.env.overrides.unset(format_option_key(MANAGED_OPTION), node=2)
+    for _ in range(2):
+        assert list(fuel.env.deploy(quick=True).undeployed) == ["2"]
+    node.restart("nova-api")
+    assert (fuel.deploy(quick=True).deployed_ids, node.options[MANAGED_OPTION]) == (("2",), 2)
+
+
+def test_quick_removal_runs_every_task_that_may_have_fuels_value(fuel: FuelCloud) -> None:
+    fuel.add_task("network", ("compute",), "changed($.other)", "nova_config { 'neutron/url': value => 'fuel' }")
+    fuel.engine.actions["network"] = lambda _: fuel.get_node(2).write_options({"neutron/url": "fuel"})
+    fuel.env.overrides.set(format_option_key("neutron/url"), "ours", node=2)
+    fuel.deploy(quick=True)
+    fuel.env.overrides.unset(format_option_key("neutron/url"), node=2)
+    fuel.deploy(quick=True)
+    assert fuel.read_nova(2)["neutron/url"] == "fuel"
+
+
+def test_removal_that_only_the_sync_finds_needs_confirmation(fuel: FuelCloud) -> None:
+    fuel.cloud.rewrite(2, configuration={"nova_config": {"a/b": {"value": 1}}})
+    fuel.cloud.sync()
+    fuel.env.overrides.set("configuration.nova_config", {"c/d": {"value": 2}}, node=2)
+    report = fuel.env.deploy(confirm=lambda plan: not plan.keys["2"][0].dropped_options)
+    assert (report.is_declined, {script for script, _ in fuel.bus.calls}) == (True, {"options-read", "programs"})
+
+
+def test_fuels_own_deployment_neither_deploys_nor_removes_an_option(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set(format_option_key(NEW_OPTION), 600, node=2)
+    fuel.engine.deploy_changes(force=True)
+    assert (NEW_OPTION in fuel.read_nova(2), fuel.list_remaining()) == (False, ["2"])
+    fuel.env.overrides.unset(format_option_key(NEW_OPTION), node=2)
+    fuel.engine.deploy_changes(force=True)
+    assert (NEW_OPTION in fuel.read_nova(2), fuel.list_remaining()) == (True, ["2"])
+    fuel.deploy()
+    assert NEW_OPTION not in fuel.read_nova(2)
+
+
+def test_failure_after_an_option_was_removed_says_that_fuels_value_may_be_missing(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set(format_option_key(MANAGED_OPTION), 9, node=2)
+    fuel.deploy()
+    fuel.env.overrides.unset(format_option_key(MANAGED_OPTION), node=2)
+    fuel.engine.failing.add(("2", "logging"))
+    text = fuel.cloud.cli("deploy", "--yes").out
+    assert f"May lack Fuel's value until it is deployed: nova.conf:{MANAGED_OPTION} (node 2)" in text

@@ -1,0 +1,25 @@
+"""Rules and node data for tests of pure functions."""
+
+from __future__ import annotations
+
+from datetime import UTC, datetime, timedelta
+from typing import Any
+
+from configdb_sync.core.inventory.keys import parse_key
+from configdb_sync.core.inventory.nodes import Node
+from configdb_sync.core.overrides.node_data import NodeData
+from configdb_sync.core.overrides.rules import ALL_NODES, Rule, Scope
+
+NOW = datetime(2026, 1, 1, tzinfo=UTC)
+LATER = NOW + timedelta(hours=1)
+NODE = Node("1", (("nodes", "1"),), roles=("primary-controller", "cinder"))
+CONTROLLER, CINDER, NODE_1 = Scope("role", "controller"), Scope("role", "cinder"), Scope("node", "1")
+HIERARCHY = ("override/node", "globals", "astute")
+
+
+def build_rule(key: str, value: Any = None, scope: Scope = ALL_NODES, **fields: Any) -> Rule:
+    return Rule(scope=scope, key=parse_key(key), value=value, author="alice", created_at=NOW, **fields)
+
+
+def build_data(values: dict[str, Any], **fields: Any) -> NodeData:
+    return NodeData(NODE, HIERARCHY, {source: {} for source in HIERARCHY} | values, **fields)

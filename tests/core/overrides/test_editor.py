@@ -1,0 +1,23 @@
+"""Only an editor that holds the environment's lock can write."""
+
+from __future__ import annotations
+
+import pytest
+
+from configdb_sync.api.override_access import open_editor
+from configdb_sync.core.overrides.editor import ChangeRequest
+from tests.core.overrides.builders import build_rule
+from tests.support.cloud import Cloud
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.mark.parametrize("server", ["sqlite"])
+def test_editor_of_a_dry_run_cannot_write(cloud: Cloud) -> None:
+    with open_editor(cloud.env.session, cloud.environment_id, dry_run=True) as editor:
+        assert editor.change(ChangeRequest("set", lambda _: [build_rule("workers", 9)])).value_changes
+        assert not editor.read_rules().rules
+        with pytest.raises(RuntimeError):
+            editor.render_nodes(editor.inventory.nodes)
+        with pytest.raises(RuntimeError):
+            editor.check_writable("astute")

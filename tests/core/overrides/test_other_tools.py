@@ -1,0 +1,144 @@
+"""Overrides that other tools write through the ConfigDB API (U32)."""
+
+from __future__ import annotations
+
+import pytest
+
+from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.errors import ConflictError
+from tests.support.cloud import DATA_SOURCES, Cloud
+
+pytestmark = pytest.mark.slow
+
+sqlite_only = pytest.mark.parametrize("server", ["sqlite"])
+embedded_only = pytest.mark.parametrize("server", ["sqlite", "postgresql"])
+ENVIRONMENT = None
+
+
+def list_states(cloud: Cloud) -> dict[tuple[str, str], list[str]]:
+    return {
+        (status.to_output().kind, ".".join(status.key)): [node.state for node in status.nodes.values()]
+        for status in cloud.env.overrides.list()
+    }
+
+
+def test_environment_override_reaches_all_nodes_and_later_ones_until_it_is_removed(cloud: Cloud) -> None:
+    cloud.sync()  # From now on, fingerprints or inferred digests let a sync skip the nodes.
+    cloud.call_api("PUT", ENVIRONMENT, "overrides", {"nova": {"port": 9}})
+    assert list_states(cloud) == {("raw", "nova"): ["pending", "pending"]}
+    assert cloud.cli("status", "--exit-code").code == cloud.cli("plan", "--exit-code").code == ExitCode.DRIFT
+
+    assert "Warning" not in str(cloud.sync())
+    cloud.add_node(3)
+    cloud.sync()
+    assert cloud.read_key("nova", (1, 2, 3)) == [{"port": 9}] * 3
+    assert cloud.read_effective(3)["nova"] == {"port": 9}
+    assert cloud.cli("lookup", "nova.port", "--node", 3).out == "9\n"
+    assert list_states(cloud) == {("raw", "nova"): ["synced"] * 3}
+    assert cloud.cli("plan", "--exit-code").code == ExitCode.OK
+
+    cloud.call_api("PUT", ENVIRONMENT, "overrides", {"nova": {"port": 10}})
+    cloud.sync()
+    assert cloud.read_key("nova") == [{"port": 10}] * 2
+
+    cloud.call_api("PUT", ENVIRONMENT, "overrides", {})
+    cloud.sync()
+    for node_id in (1, 2, 3):
+        assert cloud.path(node_id).read_bytes() == cloud.read_original(node_id)
+        assert cloud.read_overrides(node_id) == {}
+
+
+def test_rules_and_raw_overrides_of_a_node_win_over_the_environment(cloud: Cloud) -> None:
+    cloud.call_api("PUT", ENVIRONMENT, "overrides", {"nova": {"port": 9, "host": "a"}, "workers": 9})
+    cloud.call_api("PUT", 1, "overrides", {"nova": {"port": 7}})
+    cloud.env.overrides.set_many({"nova.port": 8, "workers": 2}, node=2)
+    assert "Warning" not in str(cloud.sync())
+    assert cloud.read_key("nova") == [{"port": 7}, {"port": 8, "host": "a"}]
+    assert cloud.read_key("workers") == [9, 2]
+    assert list_states(cloud)["raw", "workers"] == ["synced", "shadowed"]
+
+
+@embedded_only
+def test_node_can_be_pinned_to_the_value_that_it_inherits(cloud: Cloud) -> None:
+    cloud.call_api("PUT", ENVIRONMENT, "overrides", {"workers": 33})
+    cloud.sync()
+    cloud.call_api("PUT", 2, "overrides", {"workers": 33})
+    assert cloud.call_api("GET", 2, "overrides") == {"workers": 33}
+    cloud.call_api("PUT", ENVIRONMENT, "overrides", {"workers": 99})
+    cloud.sync()
+    assert cloud.read_key("workers") == [99, 33]
+
+
+@sqlite_only
+def test_sync_warns_once_of_a_value_that_hiera_would_expand(cloud: Cloud) -> None:
+    cloud.call_api("PUT", ENVIRONMENT, "overrides", {"workers": "a%{b}"})
+    assert "contains %{" in str(cloud.sync())
+    assert "contains %{" not in str(cloud.sync())
+
+
+@sqlite_only
+def test_environment_override_cannot_give_the_nodes_another_identity(cloud: Cloud) -> None:
+    cloud.call_api("PUT", ENVIRONMENT, "overrides", {"uid": "1"})
+    assert cloud.env.sync().exit_code != ExitCode.OK
+    assert cloud.read_key("uid") == ["1", "2"]
+    cloud.call_api("PUT", ENVIRONMENT, "overrides", {})
+    cloud.sync()
+
+
+@embedded_only
+def test_no_write_of_another_tool_drops_the_value_of_a_rule(cloud: Cloud) -> None:
+    cloud.env.overrides.set("nova.db_password", "new", node=2)
+    cloud.sync()
+    for suffix, body, raw_overrides in (
+        ("overrides", {"workers": 3}, {"workers": 3}),
+        ("overrides/keys/set", [["debug", True]], {"workers": 3, "debug": True}),
+        ("overrides/keys/delete", [["workers"]], {"debug": True}),
+        ("overrides", {}, {}),
+    ):
+        cloud.call_api("PUT", 2, suffix, body)
+        assert cloud.call_api("GET", 2, "overrides") == raw_overrides
+        assert cloud.call_api("GET", 2, "values?effective&key=nova.db_password") == "new"
+    for operation, path in (("delete", ["nova"]), ("set", ["nova", "port", 2]), ("get", ["nova"])):
+        with pytest.raises(ConflictError):
+            cloud.call_api("PUT", 2, f"overrides/keys/{operation}", [path])
+    with pytest.raises(ConflictError, match="earlier rules"):
+        cloud.call_api("POST", 2, "overrides/history/1/revert")
+    assert list_states(cloud) == {("rule", "nova.db_password"): ["synced"]}
+
+
+@embedded_only
+def test_writing_back_an_outdated_document_does_not_restore_an_earlier_value(cloud: Cloud) -> None:
+    cloud.env.overrides.set("nova.db_password", "retired", node=2)
+    document = cloud.call_api("GET", 2, "overrides")
+    cloud.env.overrides.set("nova.db_password", "new", node=2)
+    cloud.call_api("PUT", 2, "overrides", document | {"workers": 3})
+    assert cloud.read_effective(2)["nova"]["db_password"] == "new"
+    cloud.sync()
+    assert list_states(cloud) == {("rule", "nova.db_password"): ["synced"], ("raw", "workers"): ["synced"]}
+
+
+@pytest.mark.parametrize("server", ["tuning-box"])
+def test_rule_is_pending_while_tuning_box_has_lost_its_value(cloud: Cloud) -> None:
+    cloud.env.overrides.set("nova.db_password", "new", node=2)
+    cloud.sync()
+    cloud.call_api("PUT", 2, "overrides", {})
+    assert cloud.read_effective(2)["nova"]["db_password"] == "old"
+    assert list_states(cloud) == {("rule", "nova.db_password"): ["pending"]}
+    assert cloud.cli("status", "--exit-code").code == cloud.cli("plan", "--exit-code").code == ExitCode.DRIFT
+    cloud.sync()
+    assert cloud.read_effective(2)["nova"]["db_password"] == cloud.read(2)["nova"]["db_password"] == "new"
+    assert list_states(cloud) == {("rule", "nova.db_password"): ["synced"]}
+
+
+@pytest.mark.parametrize("server", ["tuning-box"])
+def test_environment_without_room_for_ledgers_reports_what_it_cannot_apply(empty_cloud: Cloud) -> None:
+    """tuning-box 0.1.0 cannot add the data source ``bookkeeping`` to an environment that another tool created."""
+    cloud = empty_cloud
+    with cloud.env.session.open_client() as client:
+        component = client.create_component("other", DATA_SOURCES)
+        client.create_environment(cloud.environment_id, [component.id], ["nodes"])
+    cloud.add_node(1)
+    cloud.sync()
+    cloud.call_api("PUT", ENVIRONMENT, "overrides", {"workers": 9, "extra": 1})
+    assert "shadowed by the value in astute at /nodes/1/" in str(cloud.sync())
+    assert (cloud.read(1)["workers"], cloud.read(1)["extra"]) == (2, 1)

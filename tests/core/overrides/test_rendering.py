@@ -1,0 +1,149 @@
+"""Precedence, placement and conflicts of rules, and the states that follow (U25, U32)."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from itertools import permutations
+from typing import Any
+
+import pytest
+
+from configdb_sync.core.overrides.ledger import Ledger
+from configdb_sync.core.overrides.node_data import NodeData, RawAddress, RawOverride
+from configdb_sync.core.overrides.rendering import render
+from configdb_sync.core.overrides.rules import Rule
+from configdb_sync.core.overrides.states import State, compute_state, digest_files
+from configdb_sync.errors import ConflictError
+from tests.core.overrides.builders import CINDER, CONTROLLER, LATER, NODE, NODE_1, NOW, build_data, build_rule
+
+NOVA = {"port": 1, "hosts": ["a"]}
+DATA = build_data({"astute": {"nova": NOVA}})
+DATA_IN_TWO_SOURCES = build_data({"globals": {"nova": NOVA}, "astute": {"nova": NOVA}})
+
+
+def list_states(data: NodeData, *rules: Rule) -> list[str]:
+    rendering = render(data, rules, NOW)
+    return [compute_state(rendering, rule).state for rule in rules]
+
+
+def test_rule_with_the_highest_precedence_wins_regardless_of_input_order() -> None:
+    rules_by_precedence = [
+        build_rule("nova", NOVA | {"port": 2}, expires_at=LATER),
+        build_rule("nova.port", 3),
+        build_rule("nova.port", 4, expires_at=LATER),
+        build_rule("nova.port", 5, CONTROLLER),
+        build_rule("nova", {"port": 6}, NODE_1),
+    ]
+    for count, expected_port in enumerate((2, 3, 4, 5, 6), 1):
+        *losers, winner = rules_by_precedence[:count]
+        for rules in permutations([*losers, winner]):
+            rendering = render(DATA, rules, NOW)
+            assert rendering.overrides["astute"]["nova"]["port"] == expected_port
+            assert all(compute_state(rendering, rule).winner is winner for rule in losers)
+
+
+@pytest.mark.parametrize(
+    ("values", "sources"),
+    [
+        ({"globals": {"a": {"b": 1}}, "astute": {"a": {"b": 1}}}, {"globals", "astute"}),
+        ({"globals": {"a": {"c": 1}}, "astute": {"a": {"b": 1}}}, {"globals", "astute"}),
+        ({"globals": {"a": {"c": 1}}, "astute": {"a": {"c": 1}}}, {"globals"}),
+        ({"class/nova": {"a": {"c": 1}}, "astute": {"a": {"c": 1}}}, {"class/nova", "astute"}),
+        ({"astute": {"a": None}}, {"astute"}),
+        ({"astute": {"a": {"b": 2}}}, set()),
+        ({}, {"override/node"}),
+    ],
+)
+def test_rule_changes_the_first_match_and_every_source_with_the_key(values: dict[str, Any], sources: set[str]) -> None:
+    assert render(build_data(values), [build_rule("a.b", 2)], NOW).overrides.keys() == sources
+
+
+def test_a_new_key_goes_to_the_base_file_if_hiera_does_not_read_override_node() -> None:
+    assert render(replace(DATA, hierarchy=("globals", "astute")), [build_rule("a", 1)], NOW).overrides == {
+        "astute": {"a": 1}
+    }
+
+
+def test_removing_an_absent_key_creates_nothing() -> None:
+    assert render(DATA, [build_rule("a.b", remove=True), build_rule("nova.a.b", remove=True)], NOW).overrides == {}
+
+
+def test_a_rule_that_cannot_apply_does_not_stop_the_others() -> None:
+    rules = build_rule("nova.hosts.0", "b"), build_rule("nova.a", 1, data_source="gone"), build_rule("nova.port", 2)
+    assert list_states(DATA, *rules) == ["blocked", "blocked", "pending"]
+    assert render(DATA, rules, NOW).overrides == {"astute": {"nova": NOVA | {"port": 2}}}
+
+
+@pytest.mark.parametrize("current_port", [1, 2, 3])
+def test_conflict_leaves_the_key_unchanged_while_other_keys_get_fuels_values(current_port: int) -> None:
+    data = replace(DATA, rendered={"astute": {"nova": {"port": current_port, "hosts": ["stale"]}}})
+    rules = build_rule("nova.port", 2, CONTROLLER), build_rule("nova.port", 3, CINDER)
+    assert render(data, rules, NOW).effective["astute"]["nova"] == NOVA | {"port": current_port}
+    assert list_states(data, *rules) == ["blocked", "blocked"]
+
+
+@pytest.mark.parametrize(
+    ("other_rules", "is_conflict"),
+    [
+        ([build_rule("nova.port", 2, CINDER)], False),
+        ([build_rule("nova.port", 2.0, CINDER)], True),
+        ([build_rule("nova", {"port": 2}, CINDER)], False),
+        ([build_rule("nova", {}, CINDER)], True),
+        ([build_rule("nova.port", 3, CINDER), build_rule("nova.port", 2, CINDER, expires_at=LATER)], False),
+        ([build_rule("nova.port", 3, CINDER), build_rule("nova.port", 4, NODE_1)], False),
+    ],
+)
+def test_role_rules_conflict_only_if_their_values_differ(other_rules: list[Rule], is_conflict: bool) -> None:
+    assert bool(render(DATA, [build_rule("nova.port", 2, CONTROLLER), *other_rules], NOW).blocked) is is_conflict
+
+
+@pytest.mark.parametrize(
+    ("rule", "cause"),
+    [
+        (build_rule("nova.port", 2, data_source="globals"), None),
+        (build_rule("nova.port", 2, data_source="astute"), "globals"),
+        (build_rule("nova.new", 2, data_source="astute"), "globals in first-match lookups"),
+        (build_rule("nova.hosts", ["b"], data_source="globals"), "astute in merging lookups"),
+        (build_rule("nova.port", remove=True, data_source="globals"), "astute in merging lookups"),
+    ],
+)
+def test_rule_with_a_data_source_reports_what_shadows_it(rule: Rule, cause: str | None) -> None:
+    assert compute_state(render(DATA_IN_TWO_SOURCES, [rule], NOW), rule).cause == cause
+
+
+def test_rules_on_the_same_block_have_separate_sync_states() -> None:
+    port_rule, hosts_rule = build_rule("nova.port", 2), build_rule("nova.hosts", [])
+    rendering = render(DATA, [port_rule], NOW)
+    synced_data = rendering.assume_stored(Ledger(synced=digest_files(rendering, rendering.effective))).data
+    assert list_states(synced_data, port_rule, hosts_rule) == ["synced", "pending"]
+    assert list_states(replace(synced_data, rendered={}), port_rule) == ["pending"]
+    assert list_states(synced_data, build_rule("nova.port", 1)) == ["pending"]
+    assert list_states(DATA, build_rule("nova.port", 1)) == ["pending"], "the values may not be those in the files"
+
+
+def test_a_raw_override_in_any_data_source_blocks_the_rules_on_its_key() -> None:
+    raw = RawOverride(RawAddress("astute", NODE.levels, "nova"), NOVA | {"port": 7})
+    rule = build_rule("nova.hosts", [])
+    rendering = render(replace(DATA_IN_TWO_SOURCES, raw=(raw,)), [rule], NOW)
+    assert rendering.overrides == {}
+    assert compute_state(rendering, rule).state is State.BLOCKED
+    assert compute_state(rendering, raw).cause == "globals"
+
+
+def test_environment_override_is_rendered_where_configdb_would_prefer_the_nodes_value() -> None:
+    environment_overrides, node_values = {"a": 1, "b": 1}, {"a": 2}
+    documents: Any = {"astute": [({}, environment_overrides), (node_values, {})]}
+    data = NodeData.from_documents(NODE, ["astute"], documents, Ledger())
+    assert render(data, [], NOW).overrides == {"astute": {"a": 1}}
+    assert render(data, [build_rule("a", 2), build_rule("b", 3)], NOW).overrides == {"astute": {"b": 3}}
+
+    data = NodeData.from_documents(NODE, ["astute"], documents, Ledger(), can_render=False)
+    assert render(data, [], NOW).overrides == {}
+    assert [compute_state(render(data, [], NOW), raw).state.value for raw in data.raw] == ["shadowed", "pending"]
+
+
+def test_a_raw_override_written_after_reading_is_never_replaced() -> None:
+    rendering = render(DATA, [build_rule("a", 1)], NOW)
+    assert rendering.update_document("override/node", {"b": 2}) == {"a": 1, "b": 2}
+    with pytest.raises(ConflictError):
+        rendering.update_document("override/node", {"a": 2})

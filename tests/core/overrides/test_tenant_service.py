@@ -1,0 +1,183 @@
+"""Rules and raw overrides through the tenant API, the status page and a tenant's life cycle (T5, T12, U35)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from configdb_sync.api.override_access import open_editor, open_view
+from configdb_sync.core.overrides.validation import Secret
+from configdb_sync.errors import ConfigDBSyncError
+from configdb_sync.tenants.paths import ResourcePath
+from configdb_sync.tenants.urls import build_url
+from tests.support.cloud import ENVIRONMENT_ID, Cloud
+from tests.tenants.support import CHANGE_INFO, Api, run_tenant_service
+
+pytestmark = pytest.mark.slow
+
+sqlite_only = pytest.mark.parametrize("server", ["sqlite"])
+ASTUTE = build_url(ResourcePath("admin", ENVIRONMENT_ID, "astute"))
+NODE = f"{ASTUTE}?level=nodes=2"
+OVERRIDES = "/environments/5/overrides"
+DOCUMENT = "/environments/5/resources/astute?level=nodes=2"
+STATUS_VIEWS = (DOCUMENT, f"{DOCUMENT}&show=history", OVERRIDES, "/environments/5/lookup?node=2&key=nova")
+VIEWS = (NODE, *STATUS_VIEWS, *(f"/status{url}" for url in STATUS_VIEWS))
+
+
+@pytest.fixture
+def api(cloud: Cloud, server_settings: dict[str, str]) -> Iterator[Api]:
+    options = [f"--{name.replace('_', '-')}={value}" for name, value in server_settings.items()]
+    with run_tenant_service(cloud.command_line.state, "--drivers", "none", *options, CONFIGDB_SYNC_WAIT="0") as (
+        admin,
+        _,
+    ):
+        yield admin
+
+
+def list_overrides(cloud: Cloud) -> list[tuple[str, str]]:
+    return sorted((status.to_output().kind, ".".join(status.key)) for status in cloud.env.overrides.list())
+
+
+def set_rules_and_move_globals_to_other_tenant(cloud: Cloud) -> None:
+    """Set rules in astute, in globals and in both, then move globals to the tenant ``other``."""
+    cloud.write(2, "globals", {"banner": "plain", "workers": 2})
+    cloud.sync()
+    overrides = cloud.env.overrides
+    overrides.set("banner", Secret("CANARY-old"), node=2)
+    overrides.set_many({"banner": Secret("CANARY-new"), "workers": 4, "nova.port": 2}, node=2)
+    overrides.set("extra", 1, node=2, data_source="globals", new_key=True)
+    assert cloud.cli("tenant", "create", "other").code == 0
+    assert cloud.cli("tenant", "move", "admin", "other", "--env", ENVIRONMENT_ID, "-r", "globals").code == 0
+    cloud.sync()
+
+
+def delete_and_purge_tenant(cloud: Cloud, tenant: str) -> None:
+    with closing(cloud.env.session.open_registry()) as registry:
+        registry.mark_deleted(CHANGE_INFO, tenant, 0)
+    result = cloud.cli("tenant", "purge", "--clock-is-right")
+    assert result.code == 0, result.out + result.err
+
+
+def read_rule_versions(cloud: Cloud) -> str:
+    """Return the text of every stored version of the rules document."""
+    with open_view(cloud.env.session, ENVIRONMENT_ID) as view:
+        client, address = view.storage.client, (ENVIRONMENT_ID, (), view.storage.definitions["bookkeeping"])
+        if cloud.is_tuning_box:
+            return str(client.get_overrides(*address))
+        versions = client.list_versions(*address, "overrides")
+        return str([client.get_version(*address, "overrides", version.number) for version in versions])
+
+
+def test_put_resolves_node_names_and_records_the_caller(cloud: Cloud, api: Api) -> None:
+    for workers, name in enumerate(("node-2", "Server%202", "node-2.example.com"), 5):
+        assert api.put(f"{ASTUTE}?level=nodes={name}", json={"workers": workers}).status == 204
+        assert api.get(f"{ASTUTE}?level=nodes={name}").json["effective"]["workers"] == workers
+    for name in ("9", "node-9.example.com"):
+        assert api.get(f"{ASTUTE}?level=nodes={name}").status == 404
+        assert api.put(f"{ASTUTE}?level=nodes={name}", json={"workers": 1}).status == 404
+    cloud.sync()
+    assert cloud.read_key("workers") == [2, 7]
+    assert list_overrides(cloud) == [("raw", "workers")]
+    if not cloud.is_tuning_box:
+        assert [version["author"] for version in api.get(f"{DOCUMENT}&show=history").json["versions"]] == ["token"] * 3
+    with open_editor(cloud.env.session, ENVIRONMENT_ID) as editor:
+        assert [change.author for change in editor.read_rules().history] == ["token"] * 3
+        assert api.put(NODE, json={}).status == 409
+
+
+def test_put_keeps_rendered_blocks(cloud: Cloud, api: Api) -> None:
+    cloud.env.overrides.set("nova.db_password", "CANARY", node=2)
+    response = api.get(NODE)
+    nova = response.json["effective"]["nova"]
+    assert api.put(NODE, json={"nova": nova | {"port": 2}}).status == 400
+    assert api.put(NODE, f"If-Match: {response.etag}", json={"nova": nova, "workers": 3}).status == 204
+    assert list_overrides(cloud) == [("raw", "workers"), ("rule", "nova.db_password")]
+    assert api.put(NODE, f"If-Match: {response.etag}", json={}).status == 412
+    assert api.put(NODE, json={}).status == 204
+    assert cloud.read_overrides(2) == {"nova": {"db_password": "CANARY", "port": 1}}
+
+
+@sqlite_only
+def test_no_view_reveals_a_sensitive_value(cloud: Cloud, api: Api, tmp_path: Path) -> None:
+    for value in ("CANARY-old", "CANARY-new"):
+        cloud.env.overrides.set("nova.banner", Secret(value), all_nodes=True, new_key=True)
+    cloud.rewrite(2, greeting="welcome to CANARY-new")
+    cloud.sync()
+    cloud.put_overrides(None, "astute", {"workers": 9})
+    for url in VIEWS:
+        response = api.get(url)
+        assert response.status == 200, url
+        assert b"masked" in response.body, url
+        assert b"CANARY" not in response.body, url
+    assert [item["kind"] for item in api.get(OVERRIDES).json["overrides"]] == ["rule", "raw"]
+    assert api.get(f"{build_url(ResourcePath('admin', ENVIRONMENT_ID, 'bookkeeping'))}?level=").status == 404
+    with cloud.env.session.open_client() as client:
+        assert {document.data_source for document in client.list_overrides(ENVIRONMENT_ID)} == {"astute"}
+    assert cloud.cli("status", "--html", tmp_path / "output").code == 0
+    text = (tmp_path / "output").read_text()
+    assert "banner" in text
+    assert "CANARY" not in text
+
+
+@pytest.mark.parametrize("server", ["tuning-box"])
+def test_status_works_on_a_server_without_versions(cloud: Cloud, api: Api, tmp_path: Path) -> None:
+    cloud.env.overrides.set("workers", 4, node=2)
+    response = api.get(f"{DOCUMENT}&show=history")
+    assert (response.status, b"keeps no versions" in response.body) == (404, True)
+    assert [change["kind"] for change in api.get("/environments/5/nodes/2").json["changes"]] == ["rules"]
+    assert cloud.cli("status", "--html", tmp_path / "output").code == 0
+    assert "keeps no versions" not in (tmp_path / "output").read_text()
+
+
+@sqlite_only
+def test_damaged_or_missing_rules_give_a_clear_error(cloud: Cloud, api: Api) -> None:
+    cloud.env.overrides.set("nova.banner", Secret("CANARY"), node=2, new_key=True)
+    for document in ({"version": 1}, {}):
+        cloud.put_overrides(None, "bookkeeping", document)
+        for url in VIEWS:
+            response = api.get(url)
+            assert response.status == 503, url
+            assert b"rules are damaged" in response.body, url
+        assert api.put(NODE, json={}).status == 503
+        assert api.get("/status/environments/5").status == 200
+
+
+@sqlite_only
+def test_rules_cannot_be_changed_while_their_tenant_is_marked_for_deletion(cloud: Cloud) -> None:
+    set_rules_and_move_globals_to_other_tenant(cloud)
+    before = list_overrides(cloud)
+    with closing(cloud.env.session.open_registry()) as registry:
+        registry.mark_deleted(CHANGE_INFO, "other", 10**18)
+        with pytest.raises(ConfigDBSyncError, match="marked for deletion"):
+            cloud.env.overrides.set("workers", 5, node=2)
+        with pytest.raises(ConfigDBSyncError, match="marked for deletion"):
+            cloud.env.overrides.unset("banner", node=2)
+        cloud.env.overrides.set("nova.port", 3, node=2)
+        registry.recover(CHANGE_INFO, "other")
+    cloud.sync()
+    assert list_overrides(cloud) == before
+    assert cloud.read(2, "globals") == {"banner": "CANARY-new", "workers": 4, "extra": 1}
+
+
+@pytest.mark.parametrize("server", ["sqlite", "postgresql"])  # tuning-box 0.1.0 cannot move a data source.
+def test_purge_erases_the_rules_of_the_purged_sources(cloud: Cloud) -> None:
+    set_rules_and_move_globals_to_other_tenant(cloud)
+    delete_and_purge_tenant(cloud, "other")
+    assert "CANARY" not in read_rule_versions(cloud) + str(cloud.env.plan())
+    cloud.sync()
+    assert list_overrides(cloud) == [("rule", "nova.port"), ("rule", "workers")]
+    # Fuel's value of a sensitive key is a secret too, so nothing is left to restore it from.
+    assert cloud.read(2, "globals") == {"banner": "CANARY-new", "workers": 4}
+
+
+def test_purge_of_the_last_source_erases_all_rules(cloud: Cloud) -> None:
+    cloud.env.overrides.set("nova.db_password", "CANARY", all_nodes=True)
+    cloud.env.overrides.set("workers", 4, node=9, new_node=True)
+    cloud.sync()
+    delete_and_purge_tenant(cloud, "admin")
+    assert "CANARY" not in read_rule_versions(cloud)
+    cloud.sync()
+    assert list_overrides(cloud) == []

@@ -1,0 +1,52 @@
+"""Helpers to prepare and inspect ConfigDB, and to kill runs."""
+
+from __future__ import annotations
+
+import json
+from typing import Any
+
+from configdb_sync.basics.common.exit_codes import ExitCode
+from tests.support.command_line import SKIP_TYPO_CHECKS, CommandLine
+
+
+def run_config(
+    cli: CommandLine, command: str, data_source: str, node_id: str | None, *options: object, env: int
+) -> str:
+    """Run a ``config`` command on a node's document, or on the root level's if ``node_id`` is None."""
+    level = () if node_id is None else ("--level", f"nodes={node_id}")
+    result = cli("config", command, "--env", env, "-r", data_source, *level, *options)
+    assert result.code == ExitCode.OK, result.out + result.err
+    return result.out
+
+
+def set_override(
+    cli: CommandLine, data_source: str, node_id: str | None, key: str, value: Any, *options: object, env: int = 5
+) -> None:
+    assignment = ("--key", key, "--type", "json", "--value", json.dumps(value))
+    run_config(cli, "override", data_source, node_id, *SKIP_TYPO_CHECKS, *assignment, *options, env=env)
+
+
+def remove_override(cli: CommandLine, data_source: str, node_id: str | None, key: str, *, env: int = 5) -> None:
+    run_config(cli, "rm-override", data_source, node_id, "--key", key, env=env)
+
+
+def get_values(cli: CommandLine, data_source: str, node_id: str, *, env: int = 5) -> Any:
+    return json.loads(
+        run_config(cli, "get", data_source, node_id, "--values", "--show-secrets", "--format", "json", env=env)
+    )
+
+
+def get_effective(cli: CommandLine, data_source: str, node_id: str, *, env: int = 5) -> Any:
+    return json.loads(run_config(cli, "get", data_source, node_id, "--show-secrets", "--format", "json", env=env))
+
+
+def delete_local_records(cli: CommandLine) -> None:
+    """Delete the local database, as on a new master. ConfigDB keeps the digests of the records."""
+    for path in cli.state.glob("configdb-sync.sqlite*"):
+        path.unlink()
+
+
+def delete_digest_records(cli: CommandLine, *node_ids: str) -> None:
+    """Empty the nodes' records in ConfigDB, as on a server that cannot store them."""
+    for node_id in node_ids:
+        run_config(cli, "del", "bookkeeping", node_id, "--all-keys", env=5)

@@ -1,0 +1,217 @@
+"""U18, U23: the decision on one document, in a single run and over a sequence of runs."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
+from typing import Any
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from configdb_sync.basics.common.jsonvalues import Json, hash_document, hash_value
+from configdb_sync.basics.hiera.marker import Marker
+from configdb_sync.configdb.client.level_merge import merge_levels
+from configdb_sync.core.sync.decision import (
+    Accept,
+    Decision,
+    FileAction,
+    decide_document,
+    derive_node_values,
+    get_keys_overridden_after_write,
+)
+from configdb_sync.core.sync.origin import Evidence
+from configdb_sync.infrastructure.store.records import Record, decode_record, encode_record
+
+
+@dataclass(frozen=True)
+class FakeFile:
+    values: Mapping[str, Json]
+    marker: Marker | None = None
+
+    @property
+    def key_digests(self) -> Mapping[str, str]:
+        return {key: hash_value(value) for key, value in self.values.items()}
+
+    @property
+    def digest(self) -> str:
+        return hash_document(self.values)
+
+
+def build_decision(
+    file_values: dict[str, Any] | None,
+    overrides: dict[str, Any],
+    *,
+    record: Record | None = None,
+    stored: dict[str, Any] | None = None,
+    outer_levels: tuple[tuple[dict[str, Any], dict[str, Any]], ...] = (),
+    accept: Accept = Accept.NEITHER,
+    marker: Marker | None = None,
+    is_rewritten: bool = False,
+) -> Decision:
+    """Decide on a file with these values (None if it is missing), given the node's ``overrides`` in ConfigDB."""
+    parsed_file = None if file_values is None else FakeFile(file_values, marker)
+    effective = merge_levels([*outer_levels, (stored or {}, overrides)])
+    node_values = derive_node_values(parsed_file, record, stored, effective, accept, evidence=Evidence(is_rewritten))
+    return decide_document(parsed_file, node_values, outer_levels, overrides, record)
+
+
+def build_record(decision: Decision, *, created: bool = False) -> Record:
+    return Record(
+        values_digest=decision.node_values.digest,
+        file_digests=("x",),
+        overridden=get_keys_overridden_after_write(decision),
+        created=created,
+        ambiguous_keys=decision.node_values.ambiguous_keys,
+    )
+
+
+def test_first_sync_uploads_the_file_and_writes_nothing() -> None:
+    decision = build_decision({"a": 1, "b": {"c": 2}}, {})
+    assert decision.node_values.values == {"a": 1, "b": {"c": 2}}
+    assert decision.node_values.digest == hash_document({"a": 1, "b": {"c": 2}})
+    assert decision.file_action is FileAction.NONE
+    assert not decision.overridden
+
+
+def test_override_is_written_recorded_and_reversible() -> None:
+    decision = build_decision({"a": 1, "b": 2}, {"a": 9}, record=build_record(build_decision({"a": 1, "b": 2}, {})))
+    assert decision.file_action is FileAction.REPLACE
+    assert decision.target == {"a": 9, "b": 2}
+    repeat_decision = build_decision({"a": 9, "b": 2}, {"a": 9}, record=build_record(decision), marker=decision.marker)
+    assert repeat_decision.node_values.values == {"a": 1, "b": 2}
+    assert repeat_decision.file_action is FileAction.NONE
+    revert_decision = build_decision({"a": 9, "b": 2}, {}, record=build_record(repeat_decision))
+    assert revert_decision.target == {"a": 1, "b": 2}
+    assert revert_decision.file_action is FileAction.REPLACE
+
+
+def test_node_value_wins_over_an_outer_override() -> None:
+    assert build_decision({"a": 1}, {}, outer_levels=(({}, {"a": 9, "z": 3}),)).target == {"z": 3, "a": 1}
+
+
+def test_missing_file_has_no_values_and_is_created_only_for_an_override() -> None:
+    assert build_decision(None, {}, stored={"a": 1}).node_values.values == {}
+    assert build_decision(None, {}).file_action is FileAction.NONE
+    creation = build_decision(None, {"a": 1})
+    assert creation.file_action is FileAction.CREATE
+    assert creation.target == {"a": 1}
+    removal = build_decision({"a": 1}, {}, record=build_record(creation, created=True))
+    assert removal.file_action is FileAction.REMOVE
+    assert removal.node_values.values == {}
+
+
+def test_created_file_is_kept_once_the_node_writes_to_it() -> None:
+    record = build_record(build_decision(None, {"a": 1}), created=True)
+    decision = build_decision({"a": 1, "own": 2}, {}, record=record)
+    assert decision.node_values.values == {"own": 2}
+    assert decision.target == {"own": 2}
+    assert decision.file_action is FileAction.REPLACE
+
+
+def test_ambiguous_key_is_unchanged_while_other_keys_are_synced() -> None:
+    decision = build_decision({"a": 5, "b": 9}, {"b": 9}, stored={"a": 1, "b": 2}, marker=Marker((("b",),)))
+    assert decision.node_values.ambiguous_keys == ("a",)
+    assert decision.node_values.values == {"a": 1, "b": 2}
+    assert decision.target == {"b": 9, "a": 5}
+    assert decision.file_action is FileAction.NONE
+    next_decision = build_decision({"a": 5, "b": 9}, {}, record=build_record(decision), stored={"a": 1, "b": 2})
+    assert next_decision.node_values.ambiguous_keys == ("a",)
+    assert next_decision.target == {"b": 2, "a": 5}
+
+
+def test_created_file_is_not_uploaded_after_records_are_lost() -> None:
+    """On a known node with no stored values, data that equals the effective data came from an override."""
+    assert build_decision({"a": 9}, {"a": 9}, stored={}).node_values.values == {}
+    assert build_decision({"a": 9}, {"a": 9}, stored=None).node_values.values == {"a": 9}
+    assert build_decision({"a": 8}, {"a": 9}, stored={}).node_values.ambiguous_keys == ("a",)
+
+
+def test_accept_option_resolves_an_ambiguous_key() -> None:
+    stored = {"a": 1, "gone": 3}
+    node_decision = build_decision({"a": 5, "new": 2}, {}, stored=stored, accept=Accept.NODE)
+    assert node_decision.node_values.values == {"a": 5, "new": 2}
+    assert node_decision.file_action is FileAction.NONE
+    configdb_decision = build_decision({"a": 5, "new": 2}, {}, stored=stored, accept=Accept.CONFIGDB)
+    assert configdb_decision.node_values.values == stored
+    assert configdb_decision.target == stored
+    assert configdb_decision.file_action is FileAction.REPLACE
+
+
+def document_strategy(min_value: int) -> st.SearchStrategy[dict[str, Any]]:
+    """Return a strategy for small documents whose leaves are integers from ``min_value`` to ``low + 2``."""
+    leaf = st.integers(min_value, min_value + 2)
+    block = st.one_of(leaf, st.dictionaries(st.sampled_from("xy"), leaf, min_size=1, max_size=2))
+    return st.dictionaries(st.sampled_from("abc"), block, max_size=3)
+
+
+Step = tuple[str, dict[str, Any]]
+steps: st.SearchStrategy[list[Step]] = st.lists(
+    st.one_of(
+        st.tuples(st.just("override"), document_strategy(10)),
+        st.tuples(st.just("node writes"), document_strategy(0)),
+        st.tuples(st.sampled_from(["killed before writing", "killed after writing", "run"]), st.just({})),
+    ),
+    max_size=8,
+)
+
+
+@pytest.mark.slow
+@settings(max_examples=150, deadline=None)
+@given(document_strategy(0), steps)
+def test_overrides_stay_removable_after_any_sequence_of_steps(
+    initial_values: dict[str, Any], steps: list[tuple[str, dict[str, Any]]]
+) -> None:
+    """Without overrides, the file is what the node last wrote, no matter how many runs were killed."""
+    file, node_values, overrides = dict(initial_values), dict(initial_values), dict[str, Any]()
+    record: Record | None = None
+    stored: dict[str, Any] | None = None
+    is_rewritten = False
+    for step, step_values in [*steps, ("override", {}), ("run", {})]:
+        if step == "override":
+            overrides = step_values
+        elif step == "node writes":
+            file, node_values, is_rewritten = dict(step_values), dict(step_values), True
+        else:
+            decision = build_decision(file, overrides, record=record, stored=stored, is_rewritten=is_rewritten)
+            is_rewritten = False
+            assert not decision.node_values.ambiguous_keys
+            assert not decision.undecided_leaves
+            assert decision.node_values.values == node_values
+            assert decision.target == merge_levels([(node_values, overrides)])
+            stored = dict(decision.node_values.values)
+            record = decode_record(encode_record(replace(build_record(decision), overridden=decision.overridden)))
+            if step != "killed before writing":
+                file = dict(decision.target)
+            if step == "run":
+                record = decode_record(encode_record(build_record(decision)))
+    assert file == node_values
+
+
+def test_ambiguous_key_is_reevaluated_until_it_is_resolved() -> None:
+    """U18: the record lists only the ambiguous key, so changes to other keys are synced."""
+    stored = {"a": 1, "b": 1}
+    first_decision = build_decision({"a": 5, "b": 1}, {}, stored=stored)
+    assert first_decision.node_values.ambiguous_keys == ("a",)
+    assert first_decision.node_values.values == stored
+    assert first_decision.target == {"a": 5, "b": 1}
+    record = build_record(first_decision)
+
+    decision = build_decision({"a": 5, "b": 7}, {}, record=record, stored=stored)
+    assert decision.node_values.ambiguous_keys == ("a",)
+    assert decision.node_values.values == {"a": 1, "b": 7}
+    assert (decision.target, decision.file_action) == ({"a": 5, "b": 7}, FileAction.NONE)
+
+    decision = build_decision({"a": 5, "b": 1}, {}, record=record, stored=stored, accept=Accept.NODE)
+    assert not decision.node_values.ambiguous_keys
+    assert decision.node_values.values == {"a": 5, "b": 1}
+    assert decision.file_action is FileAction.NONE
+
+    decision = build_decision({"a": 5, "b": 1}, {}, record=record, stored=stored, accept=Accept.CONFIGDB)
+    assert (decision.target, decision.file_action) == (stored, FileAction.REPLACE)
+
+    # The ambiguity also ends if the node restores the stored value.
+    decision = build_decision({"a": 1, "b": 1}, {}, record=record, stored=stored)
+    assert not decision.node_values.ambiguous_keys
+    assert decision.file_action is FileAction.NONE

@@ -1,0 +1,166 @@
+"""U13: unchanged nodes are recognized by their digests, and every change is noticed."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.basics.hiera.documents import HieraReader
+from configdb_sync.core.inventory.nodes import Node
+from configdb_sync.core.overrides.rules import Scope
+from configdb_sync.core.overrides.warnings import OverrideWarning, WarningKind
+from configdb_sync.core.sync.fingerprint import NodeFingerprint, decode_fingerprint, encode_fingerprint
+from tests.core.sync.helpers import (
+    run_config,
+    set_override,
+)
+from tests.support.command_line import CommandLine
+from tests.support.trees import create_node_tree, create_node_trees
+
+pytestmark = pytest.mark.slow
+
+texts = st.lists(st.text(max_size=4), max_size=2).map(tuple)
+levels = st.lists(st.tuples(st.text(), st.text()), max_size=2).map(tuple)
+names = st.none() | st.text(max_size=4)
+nodes = st.builds(Node, st.text(), levels, names, names, texts)
+scopes = levels | st.sampled_from([Scope("all"), Scope("role", "compute"), Scope("node", "2")])
+warnings = st.lists(
+    st.builds(OverrideWarning, st.sampled_from(WarningKind), texts, st.text(), scopes, names), max_size=2
+)
+
+
+@given(st.builds(NodeFingerprint, st.text(), nodes, st.text(), texts, texts, texts, texts, warnings.map(tuple)))
+def test_fingerprint_round_trips(fingerprint: Any) -> None:
+    assert decode_fingerprint(encode_fingerprint(fingerprint)) == fingerprint
+
+
+@pytest.fixture
+def nodes_dir(tmp_path: Path) -> Path:
+    return create_node_trees(tmp_path / "trees", "1", "2")
+
+
+@pytest.fixture
+def parsed_file_sizes(monkeypatch: pytest.MonkeyPatch) -> list[int]:
+    """A list that receives a file's size whenever the file is parsed."""
+    sizes: list[int] = []
+    read = HieraReader.read
+
+    def record_read(self: HieraReader, raw: bytes) -> Any:
+        sizes.append(len(raw))
+        return read(self, raw)
+
+    monkeypatch.setattr(HieraReader, "read", record_read)
+    return sizes
+
+
+def sync(cli: CommandLine, nodes_dir: Path, *options: object) -> Any:
+    result = cli("sync", "--env", 5, "--from", nodes_dir, "--format", "json", *options)
+    assert result.code == 0, result.err
+    return result.json
+
+
+def test_second_run_parses_nothing_and_has_the_same_notes(
+    cli: CommandLine, nodes_dir: Path, parsed_file_sizes: list[int]
+) -> None:
+    create_node_tree(nodes_dir, "3", extra="a: 1\n", globals="a: 1\na: 2\n")
+    sync(cli, nodes_dir)
+    parsed_file_sizes.clear()
+    report = sync(cli, nodes_dir)
+    assert parsed_file_sizes == []
+    assert [node["undeclared_files"] for node in report["nodes"]] == [[], [], ["extra.yaml"]]
+    assert "duplicate key" in str(report["nodes"][2]["notes"])
+    assert [node["fqdn"] for node in report["nodes"]] == [f"node-{node}.example.com" for node in "123"]
+    plan = cli("plan", "--env", 5, "--from", nodes_dir, "--format", "json")
+    assert parsed_file_sizes == []
+    assert plan.json["uploads"] == plan.json["writes"] == 0
+
+
+@pytest.mark.parametrize(
+    "change", ["file", "new file", "deleted file", "override", "values", "root", "setting", "rule"]
+)
+def test_any_change_invalidates_the_fingerprint(
+    cli: CommandLine, nodes_dir: Path, parsed_file_sizes: list[int], change: str
+) -> None:
+    sync(cli, nodes_dir)
+    hiera = nodes_dir / "node-2/etc/hiera"
+    options: tuple[object, ...] = ()
+    if change == "file":
+        (hiera / "globals.yaml").write_text("use_syslog: 7\n")
+    elif change == "new file":
+        (hiera / "nodes.yaml").write_text("nodes: []\n")
+    elif change == "deleted file":
+        (hiera / "globals.yaml").unlink()
+    elif change == "override":
+        set_override(cli, "globals", "2", "use_syslog", False)
+    elif change == "values":
+        run_config(cli, "set", "globals", "2", "--key", "use_syslog", "--type", "bool", "--value", "false", env=5)
+    elif change == "root":
+        set_override(cli, "globals", None, "added", 1)
+    elif change == "setting":
+        options = ("--data-sources", "-nodes")
+    else:
+        assert cli("override", "set", "use_syslog=false", "--env", 5, "--all").code == 0
+    parsed_file_sizes.clear()
+    report = sync(cli, nodes_dir, *options)
+    assert parsed_file_sizes != []
+    changed_ids = {node["node"] for node in report["nodes"] if node["documents"]}
+    expected = {"root": {"1", "2"}, "rule": {"1", "2"}, "setting": set()}.get(change, {"2"})
+    assert changed_ids == expected
+    sync(cli, nodes_dir, *options)
+    parsed_file_sizes.clear()
+    assert sync(cli, nodes_dir, *options)["uploads"] == 0
+    assert parsed_file_sizes == []
+
+
+def test_changing_a_rules_reason_keeps_the_fingerprint(
+    cli: CommandLine, nodes_dir: Path, parsed_file_sizes: list[int]
+) -> None:
+    sync(cli, nodes_dir)
+    override = ("override", "set", "use_syslog=false", "--env", 5, "--node", 2)
+    for reason in ("first", "second"):
+        assert cli(*override, "--reason", reason).code == 0
+        sync(cli, nodes_dir)
+        sync(cli, nodes_dir)
+    parsed_file_sizes.clear()
+    assert cli(*override, "--reason", "third").code == 0
+    sync(cli, nodes_dir)
+    assert parsed_file_sizes == []
+
+
+def test_hiera_yaml_is_part_of_the_fingerprint(cli: CommandLine, nodes_dir: Path, parsed_file_sizes: list[int]) -> None:
+    text = ":hierarchy: [astute, globals]\n"
+    for node in (1, 2):
+        (nodes_dir / f"node-{node}/etc/hiera.yaml").write_text(text)
+    sync(cli, nodes_dir)
+    parsed_file_sizes.clear()
+    sync(cli, nodes_dir)
+    assert parsed_file_sizes == []
+    (nodes_dir / "node-2/etc/hiera.yaml").write_text(":hierarchy: [globals, astute]\n")
+    sync(cli, nodes_dir)
+    assert parsed_file_sizes != []
+    sync(cli, nodes_dir)
+    parsed_file_sizes.clear()
+    sync(cli, nodes_dir)
+    assert parsed_file_sizes == []
+
+
+def test_node_with_problems_gets_no_fingerprint(
+    cli: CommandLine, nodes_dir: Path, parsed_file_sizes: list[int]
+) -> None:
+    sync(cli, nodes_dir)
+    (nodes_dir / "node-2/etc/hiera/globals.yaml").write_text("a: [\n")
+    for _ in range(2):
+        parsed_file_sizes.clear()
+        assert cli("sync", "--env", 5, "--from", nodes_dir).code == ExitCode.PARTIAL
+        assert parsed_file_sizes != []
+
+
+def test_unchanged_node_can_be_selected_by_fqdn(cli: CommandLine, nodes_dir: Path) -> None:
+    sync(cli, nodes_dir)
+    report = sync(cli, nodes_dir, "--node", "node-2.example.com")
+    assert [node["node"] for node in report["nodes"]] == ["2"]

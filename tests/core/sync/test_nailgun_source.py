@@ -1,0 +1,82 @@
+"""U21: splitting Nailgun's data into the data sources of Fuel 10's layout."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from configdb_sync.basics.common.jsonvalues import is_json_equal
+from configdb_sync.basics.hiera.layouts import Layout
+from configdb_sync.core.sync.nailgun_source import detect_release_layout, find_common_keys, split_node_data
+
+KEYS = st.sampled_from("abcd")
+VALUES: Any = st.recursive(
+    st.integers(0, 2) | st.booleans(), lambda inner: st.dictionaries(KEYS, inner, max_size=3), max_leaves=8
+)
+DOCUMENTS = st.dictionaries(KEYS, VALUES, max_size=4)
+
+
+def deep_merge(base: dict[str, Any], overlay: dict[str, Any]) -> dict[str, Any]:
+    document = dict(base)
+    for key, value in overlay.items():
+        base_value = document.get(key)
+        document[key] = (
+            deep_merge(base_value, value) if isinstance(base_value, dict) and isinstance(value, dict) else value
+        )
+    return document
+
+
+@pytest.mark.slow
+@given(DOCUMENTS, DOCUMENTS, st.sets(KEYS))
+def test_split_reproduces_the_previous_files(cluster: dict[str, Any], node: dict[str, Any], common: set[str]) -> None:
+    assert is_json_equal(list(split_node_data(deep_merge(cluster, node), common, node, cluster)), [node, cluster])
+
+
+@pytest.mark.slow
+@given(DOCUMENTS, DOCUMENTS, DOCUMENTS, st.sets(KEYS))
+def test_split_loses_no_data(
+    data: dict[str, Any], node: dict[str, Any], cluster: dict[str, Any], common: set[str]
+) -> None:
+    node_values, cluster_values = split_node_data(data, common, node, cluster)
+    for key, value in data.items():
+        assert key in node_values or key in cluster_values
+        if key not in node_values:
+            assert is_json_equal(cluster_values[key], value)
+        elif key not in cluster_values or not isinstance(node_values[key], dict):
+            assert is_json_equal(node_values[key], value)
+    assert data.keys() == node_values.keys() | cluster_values.keys()
+
+
+@pytest.mark.slow
+@given(st.lists(DOCUMENTS, min_size=1, max_size=4))
+def test_common_keys_are_equal_on_all_nodes(documents: list[dict[str, Any]]) -> None:
+    common_keys = find_common_keys(documents)
+    for key in {key for document in documents for key in document}:
+        assert (key in common_keys) == all(
+            key in other and is_json_equal(other[key], documents[0].get(key)) for other in documents
+        )
+
+
+def test_common_keys_respect_types_and_exclude_node_facts() -> None:
+    assert find_common_keys([{"a": 1, "b": 1}, {"a": True, "b": 1}]) == {"b"}
+    assert find_common_keys([{"uid": "1", "fqdn": "a", "c": None}]) == {"c"}
+    assert find_common_keys([]) == frozenset()
+
+
+@pytest.mark.parametrize(
+    ("data", "layout"),
+    [
+        ({"openstack_version": "mitaka-9.0", "fuel_version": "10.0"}, Layout.FUEL9),
+        ({"openstack_version": "newton-10.0"}, Layout.FUEL10),
+        ({"openstack_version": "ocata-11.0"}, Layout.FUEL10),
+        ({"openstack_version": "2015.1.0-8.0"}, Layout.FUEL9),
+        ({"openstack_version": 7, "fuel_version": "10.0"}, Layout.FUEL10),
+        ({"openstack_version": "newton", "fuel_version": "9.0"}, Layout.FUEL9),
+        ({}, Layout.FUEL9),
+    ],
+)
+def test_release_determines_the_layout(data: dict[str, Any], layout: Layout) -> None:
+    assert detect_release_layout(data) is layout

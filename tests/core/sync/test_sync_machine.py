@@ -1,0 +1,458 @@
+"""U10, U11, U18, U23, U36 as a state machine: after a complete run, no override is stuck, duplicated or lost.
+
+The model is the text that each node last wrote to each file (``NodeText``). Every number in these texts is unique.
+Overrides are read from ConfigDB itself.
+"""
+
+from __future__ import annotations
+
+import itertools
+import re
+import shutil
+import tempfile
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import pytest
+from hypothesis import HealthCheck, Phase, settings
+from hypothesis import strategies as st
+from hypothesis.stateful import (
+    RuleBasedStateMachine,
+    initialize,
+    precondition,
+    rule,
+    run_state_machine_as_test,
+)
+
+from configdb_sync.basics.common import failpoints
+from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.basics.common.jsonvalues import is_json_equal
+from configdb_sync.basics.hiera.documents import HieraReader
+from configdb_sync.configdb.client.level_merge import merge_levels
+from configdb_sync.core.inventory.keys import get_value, parse_key
+from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse
+from tests.core.sync.editing import (
+    EMPTY_FILE,
+    add_comments,
+    create_restyler,
+    drop_comments,
+    edit_override,
+    reverse_blocks,
+)
+from tests.core.sync.helpers import delete_local_records
+from tests.support.command_line import SKIP_TYPO_CHECKS, CommandLine, Result, create_command_line
+from tests.support.processes import fork, wait_for_child
+
+ENV, OTHER_ENV = 5, 6
+SOURCES = ("globals", "override/common")
+NODES = ("1", "2")
+NOT_SYNCED = re.compile(r"environment \d+ does not exist in ConfigDB|\bno (data source|node)\b")
+
+
+def has_succeeded(result: Result) -> bool:
+    """Return whether a ``config`` command succeeded. It may fail only because no run has created its target yet."""
+    if result.code != ExitCode.OK:
+        assert result.code == ExitCode.USAGE, result.out + result.err
+        assert NOT_SYNCED.search(result.err), result.err
+    return result.code == ExitCode.OK
+
+
+@dataclass
+class NodeText:
+    """The text that a node last wrote to a file. If not ``is_exact``, only its values are known, not its bytes."""
+
+    text: str | None
+    is_exact: bool = True
+
+    @property
+    def values(self) -> dict[str, Any]:
+        return {} if self.text is None else dict(HieraReader().read(self.text.encode()).values)
+
+
+class SyncMachine(RuleBasedStateMachine):
+    def __init__(self) -> None:
+        super().__init__()
+        self.directory = Path(tempfile.mkdtemp(prefix="sync-machine-"))
+        self.patch = pytest.MonkeyPatch()
+        self.command_line: CommandLine = create_command_line(self.directory / "state", self.patch)
+        self.nodes_dir = self.directory / "trees"
+        self.numbers = itertools.count(1000)
+        self.node_texts: dict[tuple[str, str], NodeText] = {}
+        self.has_lost_records, self.keeps_digests = False, True
+        self.env = dict.fromkeys(NODES, ENV)
+        self.is_in_sync = True  # The last run wrote all current overrides.
+        self.are_overrides_recognizable = True  # Every written value can still be recognized as an override.
+
+    def teardown(self) -> None:
+        try:
+            if self.node_texts:
+                self.remove_all_overrides()
+                self.run_to_completion()
+                for (node, source), node_text in self.node_texts.items():
+                    path = self.get_path(node, source)
+                    assert (path.read_text() if path.exists() else None) == node_text.text or not node_text.is_exact
+                    assert path.exists() or node_text.text is None
+        finally:
+            self.patch.undo()
+            shutil.rmtree(self.directory)
+
+    # The nodes
+
+    def get_path(self, node: str, source: str) -> Path:
+        return self.nodes_dir / f"node-{node}/etc/hiera/{source}.yaml"
+
+    def generate_text(self, keys: list[str]) -> str:
+        lines = ["# written by the node\n"]
+        for key in keys:
+            first_number, second_number = next(self.numbers), next(self.numbers)
+            lines.append(
+                f"{key}: {first_number}\n"
+                if key == "flat"
+                else f"{key}:\n  x: {first_number}   # first\n  y:\n  - {second_number}\n"
+            )
+        return "".join(lines)
+
+    def write_node_file(self, node: str, source: str, keys: list[str]) -> None:
+        text = self.generate_text(keys)
+        self.get_path(node, source).parent.mkdir(parents=True, exist_ok=True)
+        self.get_path(node, source).write_text(text)
+        self.node_texts[node, source] = NodeText(text)
+
+    @initialize()
+    def create_nodes(self) -> None:
+        for node in NODES:
+            self.add_node(node)
+
+    def add_node(self, node: str) -> None:
+        base_file = self.nodes_dir / f"node-{node}/etc/hiera/astute.yaml"
+        base_file.parent.mkdir(parents=True)
+        self.write_base_file(node)
+        self.write_node_file(node, "globals", ["flat", "block"])
+        self.node_texts[node, "override/common"] = NodeText(None)
+
+    def write_base_file(self, node: str) -> None:
+        base_file = self.nodes_dir / f"node-{node}/etc/hiera/astute.yaml"
+        base_file.write_text(f"uid: '{node}'\ndeployment_id: {self.env[node]}\nfqdn: node-{node}.example.com\n")
+
+    @precondition(lambda self: not self.has_lost_records)
+    @rule(node=st.sampled_from(NODES), edits_file=st.booleans(), moves_back=st.booleans())
+    def node_moves_to_another_environment(self, node: str, *, edits_file: bool, moves_back: bool) -> None:
+        """The node keeps its files, including the overrides of the environment that it leaves."""
+        self.env[node] = ENV if self.env[node] == OTHER_ENV else OTHER_ENV
+        self.write_base_file(node)
+        if edits_file:
+            self.apply_edit(node, "globals", self.create_restyle_edit(3, first=False))
+            self.has_lost_records, self.are_overrides_recognizable = True, False
+            self.forget_original_texts()
+        if moves_back:
+            self.run_to_completion()
+            self.node_moves_to_another_environment(node, edits_file=False, moves_back=False)
+
+    def create_restyle_edit(self, indent: int, *, first: bool) -> Callable[[str], str]:
+        return create_restyler(next(self.numbers), indent, first=first)
+
+    @rule(
+        node=st.sampled_from(NODES),
+        source=st.sampled_from(SOURCES),
+        edit=st.one_of(st.sampled_from([reverse_blocks, add_comments]), st.tuples(st.integers(1, 4), st.booleans())),
+    )
+    def node_edits_a_file(self, node: str, source: str, edit: Any) -> None:
+        """Apply ``edit``, which is a function of the text or an (indent, first) pair for ``create_restyler``."""
+        if isinstance(edit, tuple):
+            indent, first = edit
+            edit = self.create_restyle_edit(indent, first=first)
+        self.apply_edit(node, source, edit)
+
+    def apply_edit(self, node: str, source: str, edit: Callable[[str], str]) -> None:
+        """Apply an edit to a node's file and to the model's text of it, unless the file is missing or empty."""
+        path, node_text = self.get_path(node, source), self.node_texts[node, source]
+        text = path.read_text() if path.exists() else EMPTY_FILE
+        if text != EMPTY_FILE and edit(text) != text:
+            had_file = node_text.text is not None
+            path.write_text(edit(text))
+            self.node_texts[node, source] = NodeText(
+                edit(node_text.text or ""), is_exact=node_text.is_exact and had_file
+            )
+
+    @rule(node=st.sampled_from(NODES))
+    def reinstall_node(self, node: str) -> None:
+        shutil.rmtree(self.nodes_dir / f"node-{node}")
+        self.add_node(node)
+
+    @rule(node=st.sampled_from(NODES), source=st.sampled_from(SOURCES), keys=st.sampled_from(["flat", "block", "both"]))
+    def node_rewrites_file(self, node: str, source: str, keys: str) -> None:
+        self.write_node_file(node, source, ["flat", "block"] if keys == "both" else [keys])
+
+    @rule(node=st.sampled_from(NODES), source=st.sampled_from(SOURCES))
+    def node_changes_leaf(self, node: str, source: str) -> None:
+        """Replace one of the node's own numbers that no override hides with a new number."""
+        node_text, path = self.node_texts[node, source], self.get_path(node, source)
+        text = path.read_text() if path.exists() else ""
+        own_numbers = [
+            number for number in range(1000, 9999) if str(number) in text and str(number) in (node_text.text or "")
+        ]
+        if own_numbers:
+            old, new = str(own_numbers[0]), str(next(self.numbers))
+            self.node_texts[node, source] = NodeText(
+                (node_text.text or "").replace(old, new), is_exact=node_text.is_exact and text == node_text.text
+            )
+            path.write_text(text.replace(old, new))
+
+    @rule(
+        node=st.sampled_from(NODES),
+        source=st.sampled_from(SOURCES),
+        author=st.sampled_from(["person", "plugin", "fuel"]),
+    )
+    def overrides_are_touched(self, node: str, source: str, author: str) -> None:
+        """A person edits them, a plugin loads and dumps them, or Fuel writes their very values."""
+        self.run_to_completion()
+        path, own_text = self.get_path(node, source), self.node_texts[node, source].text or ""
+        if not path.exists() or edit_override(own_text) != own_text:
+            return
+        path.write_text(edit_override(path.read_text()) if author == "person" else drop_comments(path.read_text()))
+        self.node_texts[node, source] = NodeText(path.read_text() if author == "fuel" else own_text, is_exact=False)
+        assert self.sync(env=self.env[node]).code == ExitCode.OK
+        if author != "person":
+            self.sync_all_environments("--accept-node" if author == "fuel" else "--accept-configdb")
+        self.run_to_completion()
+
+    @rule(node=st.sampled_from(NODES))
+    def node_removes_a_file(self, node: str) -> None:
+        self.get_path(node, "override/common").unlink(missing_ok=True)
+        self.node_texts[node, "override/common"] = NodeText(None)
+
+    # ConfigDB
+
+    def get_address_options(self, node: str, source: str) -> tuple[object, ...]:
+        return ("--env", self.env[node], "-r", source, "--level", f"nodes={node}")
+
+    def get_overrides(self, node: str, source: str) -> dict[str, Any]:
+        return self.get_document(node, source, "--overrides")
+
+    def get_values(self, node: str, source: str) -> dict[str, Any]:
+        return self.get_document(node, source, "--values")
+
+    def get_document(self, node: str, source: str, kind: str) -> dict[str, Any]:
+        result = self.command_line(
+            "config", "get", *self.get_address_options(node, source), kind, "--show-secrets", "--format", "json"
+        )
+        document: dict[str, Any] = result.json if has_succeeded(result) else {}
+        return document
+
+    @property
+    def is_environment_synced(self) -> bool:
+        return has_succeeded(self.command_line("config", "get", *self.get_address_options("1", "globals")))
+
+    @precondition(lambda self: self.is_environment_synced)
+    @rule(
+        node=st.sampled_from(NODES),
+        source=st.sampled_from(SOURCES),
+        key=st.sampled_from(["flat", "block", "block.x", "block.y", "added"]),
+    )
+    def add_override(self, node: str, source: str, key: str) -> None:
+        # Overrides are unique strings of letters, so they cannot be confused with the node's numbers.
+        value = "".join(chr(ord("a") + int(digit)) for digit in str(next(self.numbers)))
+        if "." in key and isinstance(self.get_overrides(node, source).get("block"), str):
+            return  # A string has no keys to override.
+        assignment = ("--key", key, "--type", "str", "--value", value)
+        if has_succeeded(
+            self.command_line(
+                "config", "override", *SKIP_TYPO_CHECKS, *self.get_address_options(node, source), *assignment
+            )
+        ):
+            assert get_value(self.get_overrides(node, source), parse_key(key)) == value
+        self.mark_overrides_changed()
+
+    @precondition(lambda self: self.is_environment_synced)
+    @rule(node=st.sampled_from(NODES), source=st.sampled_from(SOURCES))
+    def remove_overrides(self, node: str, source: str) -> None:
+        if self.get_overrides(node, source):
+            result = self.command_line("config", "rm-override", *self.get_address_options(node, source), "--all-keys")
+            assert result.code == ExitCode.OK, result.err
+        self.mark_overrides_changed()
+
+    def mark_overrides_changed(self) -> None:
+        """Update the model: files are outdated, and unrecorded overrides in them can no longer be recognized."""
+        self.is_in_sync = False
+        if self.has_lost_records and not self.keeps_digests:
+            self.are_overrides_recognizable = False
+
+    def remove_all_overrides(self) -> None:
+        for node, source in self.node_texts:
+            self.remove_overrides(node, source)
+
+    # Runs
+
+    def list_node_ids(self, env: int) -> list[str]:
+        return [node for node in NODES if self.env[node] == env]
+
+    def sync(self, *options: object, env: int = ENV) -> Any:
+        selection = () if self.list_node_ids(env) == list(NODES) else ("--node", ",".join(self.list_node_ids(env)))
+        return self.command_line("sync", "--env", env, "--from", self.nodes_dir, "--parallel", 1, *selection, *options)
+
+    def sync_all_environments(self, *options: object) -> None:
+        for env in sorted(set(self.env.values())):
+            self.sync(*options, env=env)
+
+    @rule(side=st.sampled_from(["node", "configdb"]))
+    def run_to_completion(self, side: str = "node") -> None:
+        """Sync each environment, accepting ``side`` and approving unsafe changes as needed. Then check all files."""
+        for env in sorted(set(self.env.values())):
+            result = self.sync(env=env)
+            if result.code == ExitCode.PARTIAL and self.has_lost_records and "--accept-node" in result.out:
+                self.resolve_ambiguity(env, side)
+            else:
+                assert result.code in {ExitCode.OK, ExitCode.UNSAFE}, result.out + result.err
+            if result.code == ExitCode.UNSAFE:
+                digest = result.out.split("configdb-sync approve ")[1].split("`")[0]
+                assert self.command_line("approve", digest).code == 0
+                result = self.sync(env=env)
+                assert result.code == 0, result.out
+        self.has_lost_records, self.is_in_sync, self.are_overrides_recognizable = False, True, True
+        self.check_files_and_values()
+
+    def resolve_ambiguity(self, env: int, side: str) -> None:
+        """Check that ambiguous keys are unchanged on both sides, then accept one side."""
+        node_ids = self.list_node_ids(env)
+        files = {(node, source): self.get_path(node, source) for node, source in self.node_texts if node in node_ids}
+        before = {document: path.read_bytes() for document, path in files.items() if path.exists()}
+        stored = {document: self.get_values(*document) for document in files}
+        result = self.sync(env=env)
+        assert result.code in {ExitCode.PARTIAL, ExitCode.UNSAFE}
+        assert {document: path.read_bytes() for document, path in files.items() if path.exists()} == before
+        assert {document: self.get_values(*document) for document in files} == stored
+        assert self.sync(f"--accept-{side}", env=env).code in {ExitCode.OK, ExitCode.UNSAFE}
+        for document in files:
+            values, node_text = self.get_values(*document), self.node_texts[document]
+            if self.are_overrides_recognizable:
+                self.check_values_after_accept(values, node_text.values, None if side == "node" else stored[document])
+            if not is_json_equal(values, node_text.values):
+                lines = [f"{name}: {value!r}\n".replace("None", "null") for name, value in values.items()]
+                self.node_texts[document] = NodeText("".join(lines) or None, is_exact=False)
+
+    def check_values_after_accept(
+        self, values: dict[str, Any], node_values: dict[str, Any], stored: dict[str, Any] | None
+    ) -> None:
+        """Check that each key has the node's value or, if ``stored`` is given, possibly the stored one."""
+        if stored is None:
+            assert is_json_equal(values, node_values)
+            return
+        for key in {**values, **node_values, **stored}:
+            allowed_items = [{key: document[key]} if key in document else {} for document in (node_values, stored)]
+            actual_item: dict[str, Any] = {key: values[key]} if key in values else {}
+            assert any(is_json_equal(actual_item, item) for item in allowed_items), key
+
+    def check_files_and_values(self) -> None:
+        """Check that each file has its effective data, ConfigDB has the node's own values, and no temporary file
+        remains.
+        """
+        for (node, source), node_text in self.node_texts.items():
+            path = self.get_path(node, source)
+            file = dict(HieraReader().read(path.read_bytes()).values) if path.exists() else {}
+            effective = merge_levels([(node_text.values, self.get_overrides(node, source))])
+            assert is_json_equal(file, effective), (node, source)
+            assert is_json_equal(self.get_values(node, source), node_text.values), (node, source)
+        hidden_files = [path.name for path in self.nodes_dir.rglob("*") if path.name.startswith(".") and path.is_file()]
+        assert [name for name in hidden_files if not name.endswith(".directory")] == []
+
+    @rule(failpoint=st.sampled_from(sorted(failpoints.RUN_NAMES)), count=st.integers(1, 4))
+    def kill_run(self, failpoint: str, count: int) -> None:
+        self.is_in_sync = False
+        wait_for_child(fork(self.sync_all_environments, f"{failpoint}:{count}"))
+
+    @precondition(lambda self: self.is_environment_synced)
+    @rule(
+        node=st.sampled_from(NODES),
+        keys=st.lists(st.sampled_from(["flat", "block", "block.x", None]), min_size=2, max_size=2),
+        failpoint=st.sampled_from(["after-upload", "before-record", "after-record", "before-write", "after-write"]),
+    )
+    def kill_run_during_write(self, node: str, keys: list[str | None], failpoint: str) -> None:
+        """Kill the run that writes a second override while the first is already in the file."""
+        for key in keys:
+            if key is None:
+                self.remove_overrides(node, "globals")
+            else:
+                self.add_override(node, "globals", key)
+            if key is keys[0]:
+                self.run_to_completion()
+        wait_for_child(fork(lambda: self.sync("--node", node, env=self.env[node]), f"{failpoint}:1"))
+
+    @rule()
+    def run_twice_concurrently(self) -> None:
+        for process_id in [fork(self.sync_all_environments) for _ in range(2)]:
+            wait_for_child(process_id)
+
+    @precondition(lambda self: set(self.env.values()) == {ENV})
+    @rule(keeps_digests=st.booleans())
+    def lose_records(self, *, keeps_digests: bool) -> None:
+        delete_local_records(self.command_line)
+        self.keeps_digests = keeps_digests and (self.keeps_digests or not self.has_lost_records)
+        self.has_lost_records = True
+        self.are_overrides_recognizable = self.are_overrides_recognizable and (keeps_digests or self.is_in_sync)
+        self.forget_original_texts()
+        if not keeps_digests and self.is_environment_synced:
+            for node in NODES:
+                if self.get_values(node, "bookkeeping"):
+                    result = self.command_line(
+                        "config", "del", *self.get_address_options(node, "bookkeeping"), "--all-keys"
+                    )
+                    assert result.code == ExitCode.OK, result.err
+
+    def forget_original_texts(self) -> None:
+        """Stop expecting the original bytes of files that contain overrides: without local records, they are lost."""
+        for key, node_text in self.node_texts.items():
+            path = self.get_path(*key)
+            node_text.is_exact = node_text.is_exact and (path.read_text() if path.exists() else None) == node_text.text
+
+    @precondition(
+        lambda self: self.is_environment_synced and not self.has_lost_records and set(self.env.values()) == {ENV}
+    )
+    @rule(
+        node=st.sampled_from(NODES),
+        key=st.sampled_from(["flat", "block", "block.x", "block.y", "added"]),
+        keeps_digests=st.booleans(),
+        side=st.sampled_from(["node", "configdb"]),
+    )
+    def edit_after_losing_records(self, node: str, key: str, *, keeps_digests: bool, side: str) -> None:
+        """The node edits a file with an override. Then the user accepts a side and removes the override."""
+        self.add_override(node, "globals", key)
+        self.run_to_completion()
+        self.lose_records(keeps_digests=keeps_digests)
+        self.node_changes_leaf(node, "globals")
+        self.run_to_completion(side)
+        self.remove_all_overrides()
+        self.run_to_completion()
+
+    @rule(success_count=st.integers(0, 12))
+    def fail_configdb_requests(self, success_count: int) -> None:
+        """Run a sync during which every request for a node fails, except for the first ``success_count`` of them."""
+        request_counter = itertools.count()
+
+        def intercept(request: HttpRequest) -> HttpResponse | None:
+            error_response = HttpResponse(400, {"content-type": "text/html"}, b"<html>gateway</html>")
+            return error_response if "/nodes/" in request.path and next(request_counter) >= success_count else None
+
+        self.command_line.interceptor = intercept
+        self.is_in_sync = False
+        self.sync_all_environments()
+        self.command_line.interceptor = None
+
+
+TestSyncMachine = pytest.mark.slow(SyncMachine.TestCase)
+TestSyncMachine.settings = settings(
+    max_examples=3,
+    stateful_step_count=8,
+    deadline=None,
+    report_multiple_bugs=False,
+    phases=[Phase.explicit, Phase.reuse, Phase.generate],
+    suppress_health_check=list(HealthCheck),
+)
+
+
+@pytest.mark.long
+def test_sync_machine_long_run() -> None:
+    run_state_machine_as_test(
+        SyncMachine, settings=settings(SyncMachine.TestCase.settings, max_examples=300, stateful_step_count=25)
+    )

@@ -1,0 +1,197 @@
+"""The Marshal codec compared with Ruby in both directions, and with malicious input (B15)."""
+
+from __future__ import annotations
+
+import contextlib
+import tracemalloc
+from collections.abc import Iterator
+
+import pytest
+from hypothesis import HealthCheck, given, settings
+from hypothesis import strategies as st
+from peers import ensure_tool
+
+from configdb_sync.fuel.mcollective.marshal import MarshalError, MarshalLimits, RubyValue, String, Symbol, dumps, loads
+from tests.fuel.mcollective import oracle
+from tests.fuel.mcollective.oracle import Oracle, to_oracle_notation
+from tests.fuel.mcollective.strategies import apply_mutations, mutations, values
+from tests.fuel.mcollective.vectors import REPLY, REPLY_BODY, REQUEST, REQUEST_BODY
+
+oracle_settings = settings(max_examples=60, suppress_health_check=[HealthCheck.function_scoped_fixture], deadline=None)
+
+
+@pytest.fixture(scope="module")
+def ruby() -> Iterator[Oracle]:
+    if ensure_tool("ruby") is None:
+        pytest.skip("ruby is not installed here")
+    with oracle.run_oracle() as ruby_oracle:
+        yield ruby_oracle
+
+
+@pytest.mark.slow
+@given(value=values())
+@oracle_settings
+def test_values_round_trip_through_ruby(ruby: Oracle, value: RubyValue) -> None:
+    our_dump = dumps(value)
+    assert loads(our_dump) == value
+    response = ruby.load(our_dump)
+    assert response is not None
+    description, ruby_dump = response
+    assert description == to_oracle_notation(value)
+    assert to_oracle_notation(loads(ruby_dump)) == to_oracle_notation(value)
+    # Ruby writes links for strings that it interns, such as keys and encoding names.
+    if b"@" not in ruby_dump:
+        assert ruby_dump == our_dump
+
+
+@given(seed=st.integers(0, 10**9))
+@oracle_settings
+def test_object_links_from_ruby_are_resolved(ruby: Oracle, seed: int) -> None:
+    description, dump = ruby.generate(seed)
+    assert to_oracle_notation(loads(dump)) == description
+
+
+@pytest.mark.slow
+@given(value=values(), changes=mutations)
+@oracle_settings
+def test_corrupt_data_that_we_accept_means_the_same_to_ruby(
+    ruby: Oracle, value: RubyValue, changes: list[tuple[str, int, int]]
+) -> None:
+    raw = apply_mutations(dumps(value), changes)
+    try:
+        parsed_value = loads(raw)
+    except MarshalError:
+        return
+    response = ruby.load(raw)
+    if response is not None and "encoding" not in str(raw):
+        description, _ = response
+        assert description == to_oracle_notation(parsed_value)
+
+
+@given(raw=st.one_of(st.binary(max_size=200), st.binary(max_size=200).map(lambda rest: b"\x04\x08" + rest)))
+@settings(max_examples=200, deadline=None)
+def test_arbitrary_bytes_raise_only_marshal_error(raw: bytes) -> None:
+    with contextlib.suppress(MarshalError):
+        loads(raw)
+
+
+@pytest.mark.slow
+@given(raw=st.sampled_from([REQUEST, REPLY, REQUEST_BODY, REPLY_BODY]), changes=mutations)
+@settings(max_examples=200, deadline=None)
+def test_corrupt_messages_raise_only_marshal_error(raw: bytes, changes: list[tuple[str, int, int]]) -> None:
+    with contextlib.suppress(MarshalError):
+        loads(apply_mutations(raw, changes))
+
+
+@pytest.mark.parametrize("raw", [REQUEST, REPLY, REQUEST_BODY, REPLY_BODY], ids=len)
+def test_truncated_and_trailing_data_are_rejected(raw: bytes) -> None:
+    for end in range(len(raw)):
+        with pytest.raises(MarshalError):
+            loads(raw[:end])
+    with pytest.raises(MarshalError, match="1 bytes are left over"):
+        loads(raw + b"0")
+
+
+MALICIOUS_DUMPS = {
+    "B15: a Hash with a default": b"\x04\x08}\x06:\x06ai\x06i\x0a",
+    "B15: an object": b"\x04\x08o:\x08Foo\x00",
+    "B15: a Time": b"\x04\x08Iu:\x09Time\x0d" + b"\0" * 8,
+    "B15: nested 10,000 deep": b"\x04\x08" + b"[\x06" * 10000 + b"0",
+    "B15: a 2 GB length": b'\x04\x08"\x04\xff\xff\xff\x7f',
+    "a 2 GB array": b"\x04\x08[\x04\xff\xff\xff\x7f",
+    "a 2 GB hash": b"\x04\x08{\x04\xff\xff\xff\x7f",
+    "a 2 GB integer": b"\x04\x08l+\x04\xff\xff\xff\x7f",
+    "a negative length": b'\x04\x08"\xfa',
+    "a negative count": b"\x04\x08[\xfa",
+    "a Float": b"\x04\x08f\x061",
+    "a class": b"\x04\x08c\x08Foo",
+    "a Struct": b"\x04\x08S:\x06a\x00",
+    "a String's subclass": b'\x04\x08C:\x06a"\x00',
+    "a Regexp": b"\x04\x08I/\x06a\x00\x06:\x06ET",
+    "an extended object": b"\x04\x08e:\x06a0",
+    "a user's dump": b"\x04\x08U:\x08Foo0",
+    "an array in itself": b"\x04\x08[\x06@\x00",
+    "a link to nothing": b"\x04\x08@\x06",
+    "a negative link": b"\x04\x08@\xfa",
+    "a symbol link to nothing": b"\x04\x08;\x00",
+    "a symbol in itself": b"\x04\x08I:\x06a\x06;\x00T",
+    "a symbol that isn't text": b"\x04\x08:\x06\xff",
+    "a symbol in Shift_JIS": b'\x04\x08I:\x06a\x06:\x0dencoding"\x0eShift_JIS',
+    "instance variables on a String": b'\x04\x08I"\x06a\x06:\x07@xi\x00',
+    "two instance variables": b'\x04\x08I"\x06a\x07:\x06ET:\x06ET',
+    "an encoding that is a number": b'\x04\x08I"\x06a\x06:\x0dencodingi\x06',
+    "an array as a key": b"\x04\x08{\x06[\x000",
+    "a boolean as a key": b"\x04\x08{\x06T0",
+    "a key twice": b"\x04\x08{\x07i\x000i\x000",
+    "a key twice in two encodings": b'\x04\x08{\x07"\x06a0I"\x06a\x06:\x06ET0',
+    "an integer without a sign": b"\x04\x08l*\x060000",
+    "another version": b"\x04\x090",
+    "nothing": b"",
+    "no value": b"\x04\x08",
+}
+
+
+@pytest.mark.parametrize("name", MALICIOUS_DUMPS)
+def test_malicious_data_is_rejected_in_bounded_memory(name: str) -> None:
+    """B15: any node can send a reply, so decoding must not exhaust the master's memory or create objects."""
+    tracemalloc.start()
+    try:
+        with pytest.raises(MarshalError) as error:
+            loads(MALICIOUS_DUMPS[name])
+        _, peak_bytes = tracemalloc.get_traced_memory()
+        assert peak_bytes < 1_000_000
+    finally:
+        tracemalloc.stop()
+    assert "Foo" not in str(error.value)
+
+
+def test_exponential_link_expansion_is_rejected() -> None:
+    # Each array contains the previous one twice, which makes 2^40 values in 200 bytes.
+    raw = b"\x04\x08[" + bytes([40 + 5])  # an Array of 40 elements; Marshal adds 5 to small integers
+    links = [b"@" + dumps(index).removeprefix(b"\x04\x08i") for index in range(1, 40)]
+    raw += b"[\x00" + b"".join(b"[\x07" + link + link for link in links)
+    with pytest.raises(MarshalError, match="more than 100000 values"):
+        loads(raw)
+
+
+def test_limits_are_configurable() -> None:
+    raw = dumps([[[1, 2, 3]]])
+    assert loads(raw, MarshalLimits(depth=3, values=6, size=len(raw))) == [[[1, 2, 3]]]
+    for limits in (MarshalLimits(depth=2), MarshalLimits(values=5), MarshalLimits(size=len(raw) - 1)):
+        with pytest.raises(MarshalError):
+            loads(raw, limits)
+
+
+def test_shared_container_is_serialized_twice() -> None:
+    shared_list: list[RubyValue] = []
+    assert loads(dumps({"fact": shared_list, "cf_class": shared_list})) == {
+        String(b"fact", "UTF-8"): [],
+        String(b"cf_class", "UTF-8"): [],
+    }
+
+
+def _build_nested_list(levels: int) -> RubyValue:
+    value: RubyValue = None
+    for _ in range(levels):
+        value = [value]
+    return value
+
+
+@pytest.mark.parametrize(
+    "value", [1.5, object(), {1.5: 1}, {None: 1}, {True: 1}, "\udcff", _build_nested_list(65), {1, 2}]
+)
+def test_unsupported_values_are_rejected(value: RubyValue) -> None:
+    with pytest.raises(MarshalError):
+        dumps(value)
+
+
+def test_recursive_value_is_rejected() -> None:
+    recursive_list: list[RubyValue] = []
+    recursive_list.append(recursive_list)
+    with pytest.raises(MarshalError, match="deep"):
+        dumps(recursive_list)
+
+
+def test_str_is_serialized_as_utf8_and_bytes_as_binary() -> None:
+    assert loads(dumps(["é", b"\xff", (1,)])) == [String("é".encode(), "UTF-8"), String(b"\xff"), [1]]
+    assert loads(dumps({Symbol("a"): {}})) == {Symbol("a"): {}}

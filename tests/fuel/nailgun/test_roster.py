@@ -1,0 +1,66 @@
+"""Matching nodes against Nailgun's node list, and deciding which ones to skip (U4, U14)."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from configdb_sync.errors import NodeError
+from configdb_sync.fuel.nailgun.model import NailgunNode
+from configdb_sync.fuel.nailgun.roster import Roster, get_skip_reason
+
+NODE = NailgunNode(46, "node-1.example.com", "ready", online=True, pending_deletion=False, roles=())
+OTHER = replace(NODE, id=47, fqdn="node-47.example.com", status="deploying")
+ROSTER = Roster("http://master:8000", 16, (NODE, OTHER))
+
+
+@pytest.mark.parametrize("status", ["provisioned", "deploying", "ready", "error", "stopped"])
+def test_provisioned_node_is_not_skipped(status: str) -> None:
+    """Nodes are ``deploying`` while the plugin's task runs, so filtering on ``ready`` would be wrong."""
+    assert get_skip_reason(replace(NODE, status=status)) is None
+
+
+@pytest.mark.parametrize(
+    ("change", "reason"),
+    [
+        ({"status": "discover"}, "operating system"),
+        ({"status": "provisioning"}, "operating system"),
+        ({"status": "removing"}, "deleted"),
+        ({"pending_deletion": True}, "pending deletion"),
+        ({"online": False}, "offline"),
+    ],
+)
+def test_unavailable_node_is_skipped_with_a_reason(change: dict[str, object], reason: str) -> None:
+    assert reason in (get_skip_reason(replace(NODE, **change)) or "")  # type: ignore[arg-type]
+
+
+def test_fqdn_lookup_ignores_case() -> None:
+    assert ROSTER.find_ids_by_fqdn("NODE-1.Example.com") == ("46",)
+    ROSTER.check_node_identity("46", "node-1.EXAMPLE.com")
+
+
+@pytest.mark.parametrize(
+    ("uid", "fqdn", "reason"),
+    [
+        ("46", "node-9.example.com", "has no node"),
+        ("46", "node-47.example.com", "as 47"),
+        ("99", "node-1.example.com", "as 46"),
+        ("46", None, "no fqdn fact"),
+        ("master", "fuel.example.com", "Fuel Master"),
+    ],
+)
+def test_facts_that_contradict_nailgun_raise_node_error(uid: str, fqdn: str | None, reason: str) -> None:
+    with pytest.raises(NodeError, match=reason):
+        ROSTER.check_node_identity(uid, fqdn)
+
+
+def test_duplicate_fqdn_is_an_error_for_both_nodes() -> None:
+    roster = Roster("http://master:8000", 16, (NODE, replace(OTHER, fqdn=NODE.fqdn)))
+    for uid in ("46", "47"):
+        with pytest.raises(NodeError, match="46 and 47"):
+            roster.check_node_identity(uid, NODE.fqdn)
+
+
+def test_statuses_are_keyed_by_node_id() -> None:
+    assert ROSTER.statuses == {"46": "ready", "47": "deploying"}

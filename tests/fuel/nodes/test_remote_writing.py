@@ -1,0 +1,638 @@
+"""Writing to a node by running the real commands in a local shell (U10, W01 to W05)."""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import shutil
+import stat
+import subprocess
+import threading
+from collections.abc import Callable, Iterator, Mapping
+from pathlib import Path
+from typing import Any
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from configdb_sync.errors import FileChangedError, NodeFileError
+from configdb_sync.fuel.mcollective.outcomes import ErrorReply, NoReply, Outcome, Reply
+from configdb_sync.fuel.nodes.mcollective import MCollectiveNodes
+from configdb_sync.fuel.nodes.node_files import NodeFile, NodeSnapshot, ReadLimits
+from configdb_sync.fuel.nodes.remote import commands
+from configdb_sync.fuel.nodes.remote.agents import split_upload
+from tests.fuel.nodes.shell import ShellRpc, wrap_program
+from tests.fuel.nodes.trees import ASTUTE, create_node, get_permissions, snapshot_tree
+
+NEW_CONTENT = b"uid: '46'\ndeployment_id: 16\npassword: CANARY-7f3\n"
+MARKER_FILE = ".configdb-sync.directory"
+HOSTILE_ENVIRON = {
+    **dict.fromkeys(("POSIXLY_CORRECT", "_POSIX2_VERSION", "POSIX_ME_HARDER"), "199209"),
+    "GZIP": "-d",
+    "CDPATH": "/:/tmp",
+    "TIME_STYLE": "full-iso",
+    "BLOCKSIZE": "1",
+    "QUOTING_STYLE": "c",
+    "LC_ALL": "C.UTF-8",
+    "LANGUAGE": "de",
+    "TMPDIR": "/nowhere",
+    "SIMPLE_BACKUP_SUFFIX": "/",
+    "VERSION_CONTROL": "t",
+}
+"""Environment variables that change the behavior of the programs that the commands use."""
+TARGET = "etc/fuel/cluster/16/astute.yaml"
+
+
+def open_nodes(node_dir: Path, rpc: ShellRpc | None = None, **options: Any) -> MCollectiveNodes:
+    return MCollectiveNodes(rpc or ShellRpc(), env=16, root=str(node_dir), **options)
+
+
+def read_file(nodes: MCollectiveNodes, path: str) -> NodeFile:
+    (node_snapshot,) = nodes.read(["46"])
+    assert isinstance(node_snapshot, NodeSnapshot), node_snapshot
+    return node_snapshot.files[path]
+
+
+@pytest.fixture
+def node_dir(tmp_path: Path) -> Path:
+    return create_node(tmp_path)
+
+
+def test_write_changes_only_the_target(node_dir: Path) -> None:
+    target = node_dir / TARGET
+    target.chmod(0o640)
+    if os.geteuid() == 0:
+        os.chown(target, 7, 8)
+    before = snapshot_tree(node_dir)
+    nodes = open_nodes(node_dir)
+    written_file = nodes.write("46", "astute.yaml", NEW_CONTENT, read_file(nodes, "astute.yaml"))
+    after = snapshot_tree(node_dir)
+    assert {path for path in before | after if before.get(path) != after.get(path)} == {TARGET}
+    assert target.read_bytes() == NEW_CONTENT
+    assert get_permissions(after[TARGET]) == get_permissions(before[TARGET])
+    assert written_file == read_file(nodes, "astute.yaml")
+    assert nodes.write("46", "astute.yaml", ASTUTE, written_file).content == ASTUTE
+    assert snapshot_tree(node_dir) == before
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("shell", ["dash", "bash"])
+def test_commands_work_in_dash_and_bash_with_any_environment(node_dir: Path, tmp_path: Path, shell: str) -> None:
+    """``sh`` is dash on Ubuntu and bash on CentOS, and the agent inherits the node's environment."""
+    (tmp_path / "shells").mkdir()
+    (tmp_path / "shells/sh").symlink_to(f"/bin/{shell}")
+    before = snapshot_tree(node_dir)
+    nodes = open_nodes(node_dir, ShellRpc(path=f"{tmp_path}/shells:{ShellRpc().path}", environ=HOSTILE_ENVIRON))
+    written_file = nodes.write("46", "astute.yaml", CONTENTS["large"], read_file(nodes, "astute.yaml"))
+    assert read_file(nodes, "astute.yaml") == written_file
+    nodes.write("46", "astute.yaml", ASTUTE, written_file)
+    nodes.remove("46", nodes.write("46", "override/node/new.yaml", NEW_CONTENT, None))
+    assert snapshot_tree(node_dir) == before
+
+
+def test_content_is_never_visible_to_other_users(node_dir: Path) -> None:
+    """W02, Y20: content is not part of any command, and the temporary file is 0600 in a 0700 directory."""
+    observations: list[dict[str, object]] = []
+
+    def inspect_request(_identity: str, agent: str, data: Mapping[str, Any]) -> Outcome | None:
+        if agent == "uploadfile":
+            path = Path(data["path"])
+            directory_mode, file_mode = (stat.S_IMODE(entry.stat().st_mode) for entry in (path.parent, path))
+            observations.append(
+                {"directory_mode": directory_mode, "file_mode": file_mode, "content": path.read_bytes()}
+            )
+            assert data["permissions"] == "0600"
+            assert isinstance(data["content"], bytes)
+        else:
+            assert "CANARY" not in data["cmd"]
+        return None
+
+    rpc = ShellRpc(intercept=inspect_request)
+    nodes = open_nodes(node_dir, rpc)
+    nodes.write("46", "astute.yaml", NEW_CONTENT, read_file(nodes, "astute.yaml"))
+    nodes.write("46", "override/new.yaml", NEW_CONTENT, None)
+    assert observations == [{"directory_mode": 0o700, "file_mode": 0o600, "content": b""}] * 2
+    assert [agent for agent, _ in rpc.requests].count("uploadfile") == 2
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("writes", [10, pytest.param(1000, marks=pytest.mark.long)])
+def test_concurrent_reader_sees_only_complete_files(node_dir: Path, writes: int) -> None:
+    """W01: Puppet may read a file at any moment."""
+    nodes = open_nodes(node_dir)
+    file = read_file(nodes, "astute.yaml")
+    valid_digests = {hashlib.sha256(ASTUTE).hexdigest()}
+    stop = threading.Event()
+    invalid_contents: list[bytes] = []
+    read_count = 0
+
+    def read_until_stopped() -> None:
+        nonlocal read_count
+        while not stop.is_set():
+            content = (node_dir / "etc/hiera/astute.yaml").read_bytes()
+            read_count += 1
+            if hashlib.sha256(content).hexdigest() not in valid_digests:
+                invalid_contents.append(content)
+
+    reader = threading.Thread(target=read_until_stopped)
+    reader.start()
+    try:
+        for number in range(writes):
+            content = b"".join(b"key%d: %d\n" % (index, number) for index in range(2000))
+            valid_digests.add(hashlib.sha256(content).hexdigest())
+            file = nodes.write("46", "astute.yaml", content, file)
+    finally:
+        stop.set()
+        reader.join()
+    assert not invalid_contents
+    assert read_count > writes
+
+
+def test_file_changed_or_deleted_after_reading_is_not_overwritten(node_dir: Path) -> None:
+    nodes = open_nodes(node_dir)
+    file = read_file(nodes, "astute.yaml")
+    target = node_dir / TARGET
+    target.write_bytes(b"theirs: 1\n")
+    before = snapshot_tree(node_dir)
+    with pytest.raises(FileChangedError, match=r"node 46, file astute\.yaml: the file was changed after it was read"):
+        nodes.write("46", "astute.yaml", NEW_CONTENT, file)
+    assert snapshot_tree(node_dir) == before
+    created_file = nodes.write("46", "new.yaml", NEW_CONTENT, None)
+    (node_dir / "etc/hiera/new.yaml").write_bytes(b"theirs: 1\n")
+    with pytest.raises(FileChangedError, match=r"node 46, file new\.yaml: the file was changed after it was read"):
+        nodes.remove("46", created_file)
+    assert (node_dir / "etc/hiera/new.yaml").read_bytes() == b"theirs: 1\n"
+    target.unlink()
+    with pytest.raises(FileChangedError):
+        nodes.write("46", "astute.yaml", NEW_CONTENT, file)
+    shutil.rmtree(node_dir / "etc/fuel")
+    with pytest.raises(FileChangedError):
+        nodes.write("46", "astute.yaml", NEW_CONTENT, file)
+    assert not (node_dir / "etc/fuel").exists()
+
+
+def test_file_changed_during_the_upload_is_not_overwritten(node_dir: Path) -> None:
+    def change_file_during_upload(_identity: str, agent: str, _data: Mapping[str, Any]) -> Outcome | None:
+        if agent == "uploadfile":
+            (node_dir / TARGET).write_bytes(b"theirs: 1\n")
+        return None
+
+    nodes = open_nodes(node_dir, ShellRpc(intercept=change_file_during_upload))
+    with pytest.raises(FileChangedError):
+        nodes.write("46", "astute.yaml", NEW_CONTENT, read_file(nodes, "astute.yaml"))
+    assert (node_dir / TARGET).read_bytes() == b"theirs: 1\n"
+    assert_no_temp_files(node_dir)
+
+
+def assert_no_temp_files(node_dir: Path) -> None:
+    assert not [path for path in node_dir.rglob("*") if path.name.startswith(".configdb-sync")]
+
+
+def test_retargeted_symlink_counts_as_a_change(node_dir: Path) -> None:
+    nodes = open_nodes(node_dir)
+    file = read_file(nodes, "astute.yaml")
+    (node_dir / "etc/fuel/cluster/16/other.yaml").write_bytes(ASTUTE)
+    (node_dir / "etc/astute.yaml").unlink()
+    (node_dir / "etc/astute.yaml").symlink_to("fuel/cluster/16/other.yaml")
+    with pytest.raises(FileChangedError):
+        nodes.write("46", "astute.yaml", NEW_CONTENT, file)
+
+
+def test_only_writable_paths_are_written(node_dir: Path) -> None:
+    (node_dir / "etc/shadow").write_bytes(b"x: 1\n")
+    (node_dir / "etc/hiera-more").mkdir()
+    (node_dir / "etc/hiera-more/x.yaml").write_bytes(b"x: 1\n")
+    hiera = node_dir / "etc/hiera"
+    (hiera / "shadow.yaml").symlink_to("../shadow")
+    (hiera / "beside.yaml").symlink_to("../hiera-more/x.yaml")
+    (hiera / "directory").symlink_to("../hiera-more")
+    rpc = ShellRpc()
+    nodes = open_nodes(node_dir, rpc)
+    (node_snapshot,) = nodes.read(["46"])
+    assert isinstance(node_snapshot, NodeSnapshot)
+    before = snapshot_tree(node_dir)
+    rpc.requests.clear()
+    for path in ("shadow.yaml", "beside.yaml"):
+        with pytest.raises(NodeFileError, match=rf"node 46, file {path}: .*resolves to /etc/.*, which may not be"):
+            nodes.write("46", path, NEW_CONTENT, node_snapshot.files[path])
+        with pytest.raises(NodeFileError, match="which may not be written"):
+            nodes.remove("46", node_snapshot.files[path])
+    assert not rpc.requests
+    for path in ("directory/new.yaml", "directory/deep/new.yaml"):
+        with pytest.raises(NodeFileError, match=r"resolves to /etc/hiera-more/.*, which may not be written .*16"):
+            nodes.write("46", path, NEW_CONTENT, None)
+    assert snapshot_tree(node_dir) == before
+
+
+@pytest.mark.parametrize("path", ["", "x", "/x.yaml", "../x.yaml", "a\nb.yaml", "a\\b.yaml", "\udcff.yaml"])
+def test_invalid_path_is_not_written(node_dir: Path, path: str) -> None:
+    rpc = ShellRpc()
+    with pytest.raises(NodeFileError, match="not a valid path"):
+        open_nodes(node_dir, rpc).write("46", path, NEW_CONTENT, None)
+    assert not rpc.requests
+
+
+@pytest.mark.parametrize(
+    "path",
+    ["quote'.yaml", "a b/c d.yaml", "-rf/--help.yaml", "*/?.yaml", "[a]/%s.yaml", "\N{SNOWMAN}/#x.yaml"],
+)
+def test_shell_metacharacters_in_names_are_harmless(node_dir: Path, path: str) -> None:
+    before = snapshot_tree(node_dir)
+    nodes = open_nodes(node_dir)
+    created_file = nodes.write("46", path, NEW_CONTENT, None)
+    assert (node_dir / "etc/hiera" / path).read_bytes() == NEW_CONTENT
+    assert read_file(nodes, path) == created_file
+    replaced_file = nodes.write("46", path, ASTUTE, created_file)
+    assert (node_dir / "etc/hiera" / path).read_bytes() == ASTUTE
+    nodes.remove("46", replaced_file)
+    assert snapshot_tree(node_dir) == before
+
+
+@pytest.mark.parametrize("path", ["a$b.yaml", "a;b.yaml", "a|b.yaml"])
+def test_file_name_is_not_subject_to_the_agents_path_rules(node_dir: Path, path: str) -> None:
+    """B19: uploads go to a temporary name, so only the directory has to satisfy the agent."""
+    open_nodes(node_dir).write("46", path, NEW_CONTENT, None)
+    assert (node_dir / "etc/hiera" / path).read_bytes() == NEW_CONTENT
+
+
+@pytest.mark.parametrize("directory", ["a&&b", "`a`", "y" * 200], ids=["ampersands", "backticks", "long"])
+def test_directory_that_the_agent_would_reject_is_not_uploaded_to(node_dir: Path, directory: str) -> None:
+    """B19: the agent refuses long paths and odd characters, so such a request is never sent."""
+    rpc = ShellRpc()
+    before = snapshot_tree(node_dir)
+    with pytest.raises(NodeFileError, match="upload agent"):
+        open_nodes(node_dir, rpc).write("46", f"{directory}/a.yaml", NEW_CONTENT, None)
+    assert snapshot_tree(node_dir) == before
+    assert not [agent for agent, _ in rpc.requests if agent == "uploadfile"]
+
+
+def test_removing_created_files_also_removes_their_directories(node_dir: Path) -> None:
+    """U23: a removed override must leave no trace on the node."""
+    (node_dir / "etc/hiera").chmod(0o750)
+    before = snapshot_tree(node_dir)
+    nodes = open_nodes(node_dir)
+    first_file = nodes.write("46", "override/node/a.yaml", NEW_CONTENT, None)
+    second_file = nodes.write("46", "override/b.yaml", NEW_CONTENT, None)
+    assert (first_file.mode, first_file.target) == (0o640, "/etc/hiera/override/node/a.yaml")
+    assert stat.S_IMODE((node_dir / "etc/hiera/override/node").stat().st_mode) == 0o750
+    assert stat.S_IMODE((node_dir / "etc/hiera/override/node/a.yaml").stat().st_mode) == 0o640
+    assert read_file(nodes, "override/node/a.yaml") == first_file
+    nodes.remove("46", first_file)
+    assert sorted(entry.name for entry in (node_dir / "etc/hiera/override").iterdir()) == [MARKER_FILE, "b.yaml"]
+    nodes.remove("46", second_file)
+    assert snapshot_tree(node_dir) == before
+
+
+def test_preexisting_and_nonempty_directories_are_kept(node_dir: Path) -> None:
+    (node_dir / "etc/hiera/override").mkdir()
+    nodes = open_nodes(node_dir)
+    file = nodes.write("46", "override/node/a.yaml", NEW_CONTENT, None)
+    (node_dir / "etc/hiera/override/node/theirs.yaml").write_bytes(b"x: 1\n")
+    nodes.remove("46", file)
+    assert (node_dir / "etc/hiera/override/node/theirs.yaml").exists()
+    nodes.remove("46", nodes.write("46", "override/a.yaml", NEW_CONTENT, None))
+    assert (node_dir / "etc/hiera/override").is_dir()
+
+
+def test_create_never_replaces_an_existing_entry(node_dir: Path) -> None:
+    hiera = node_dir / "etc/hiera"
+    (hiera / "dangling.yaml").symlink_to("nothing.yaml")
+    (hiera / "directory.yaml").mkdir()
+    (hiera / "file").write_text("x")
+    (hiera / "nowhere").symlink_to("/var/none")
+    before = snapshot_tree(node_dir)
+    nodes = open_nodes(node_dir)
+    for path, error, text in (
+        ("astute.yaml", FileChangedError, "was created by someone else"),
+        ("dangling.yaml", NodeFileError, "is a symlink to a file that does not exist"),
+        ("directory.yaml", FileChangedError, "was created by someone else"),
+        ("file/x.yaml", NodeFileError, "is not a directory"),
+        ("nowhere/x.yaml", NodeFileError, "is not a directory"),
+    ):
+        with pytest.raises(error, match=text):
+            nodes.write("46", path, NEW_CONTENT, None)
+        assert snapshot_tree(node_dir) == before, path
+
+
+def test_create_never_replaces_a_file_that_appears_during_the_upload(node_dir: Path) -> None:
+    def create_competing_file(_identity: str, agent: str, _data: Mapping[str, Any]) -> Outcome | None:
+        if agent == "uploadfile":
+            (node_dir / "etc/hiera/override/x.yaml").write_bytes(b"theirs: 1\n")
+        return None
+
+    with pytest.raises(FileChangedError, match="was created by someone else"):
+        open_nodes(node_dir, ShellRpc(intercept=create_competing_file)).write(
+            "46", "override/x.yaml", NEW_CONTENT, None
+        )
+    assert (node_dir / "etc/hiera/override/x.yaml").read_bytes() == b"theirs: 1\n"
+    assert sorted(path.name for path in (node_dir / "etc/hiera/override").iterdir()) == [MARKER_FILE, "x.yaml"]
+
+
+def test_symlinked_file_is_not_removed(node_dir: Path) -> None:
+    nodes = open_nodes(node_dir)
+    file = read_file(nodes, "astute.yaml")
+    before = snapshot_tree(node_dir)
+    with pytest.raises(NodeFileError, match="only files that configdb-sync created"):
+        nodes.remove("46", file)
+    assert snapshot_tree(node_dir) == before
+
+
+def test_hard_linked_file_is_not_written(node_dir: Path) -> None:
+    (node_dir / "outside.yaml").write_bytes(ASTUTE)
+    os.link(node_dir / "outside.yaml", node_dir / "etc/hiera/globals.yaml")
+    nodes = open_nodes(node_dir)
+    before = snapshot_tree(node_dir)
+    with pytest.raises(NodeFileError, match=r"has 2 hard links"):
+        nodes.write("46", "globals.yaml", NEW_CONTENT, read_file(nodes, "globals.yaml"))
+    assert snapshot_tree(node_dir) == before
+
+
+CONTENTS = {
+    "empty": b"",
+    "one newline": b"\n",
+    "newlines": b"\n" * 10,
+    "bytes": bytes(range(256)) * 10,
+    "large": b"\n" * 1_500_000 + b"key: value\n" * 300_000 + b"\n" * 1_500_000,
+}
+
+
+@pytest.mark.parametrize("content", CONTENTS.values(), ids=CONTENTS)
+def test_any_content_can_be_written(node_dir: Path, content: bytes) -> None:
+    """B19: ``ShellRpc`` rejects what the real agent rejects, and any message of 2 MB or more."""
+    nodes = open_nodes(node_dir)
+    written_file = nodes.write("46", "astute.yaml", content, read_file(nodes, "astute.yaml"))
+    assert (node_dir / TARGET).read_bytes() == content
+    nodes.write("46", "new.yaml", content, None)
+    assert (node_dir / "etc/hiera/new.yaml").read_bytes() == content
+    assert written_file.content == content
+    assert_no_temp_files(node_dir)
+
+
+@pytest.mark.slow
+@given(st.lists(st.sampled_from([b"\n", b"a", b"bc\n", b"\n\n\n"])), st.integers(1, 5))
+def test_upload_parts_satisfy_the_agent_and_reassemble(fragments: list[bytes], limit: int) -> None:
+    content = b"".join(fragments)
+    parts = split_upload(content, limit)
+    assert all(part.content.strip(b"\n") and len(part.content) <= limit + 1 for part in parts)
+    unpadded_parts = [part.content[:-1] if part.name.endswith("p") else part.content for part in parts]
+    assert b"".join(unpadded_parts) == content
+    assert len({part.name for part in parts}) == len(parts)
+
+
+def test_oversized_content_is_rejected(node_dir: Path) -> None:
+    with pytest.raises(NodeFileError, match="would be larger than 10 bytes"):
+        open_nodes(node_dir, limits=ReadLimits(file_bytes=10)).write("46", "x.yaml", NEW_CONTENT, None)
+
+
+Interceptor = Callable[[str, str, Mapping[str, Any]], Outcome | None]
+
+
+def intercept_uploads(handle_upload: Callable[[Path, bytes], Outcome]) -> Interceptor:
+    """Return an interceptor that passes each upload's path and content to ``handle_upload``."""
+    return lambda _, agent, data: handle_upload(Path(data["path"]), data["content"]) if agent == "uploadfile" else None
+
+
+def test_truncated_upload_is_not_installed(node_dir: Path) -> None:
+    def truncate(path: Path, content: bytes) -> Outcome:
+        path.write_bytes(content[:-1])
+        return Reply("46", {"msg": "File was uploaded!"})
+
+    nodes = open_nodes(node_dir, ShellRpc(intercept=intercept_uploads(truncate)))
+    before = snapshot_tree(node_dir)
+    for path, expected in (("astute.yaml", read_file(nodes, "astute.yaml")), ("override/new.yaml", None)):
+        with pytest.raises(NodeFileError, match=rf"node 46, file {path}: the upload was corrupted"):
+            nodes.write("46", path, NEW_CONTENT, expected)
+        assert snapshot_tree(node_dir) == before
+
+
+@pytest.mark.parametrize(
+    ("outcome", "text"),
+    [
+        (NoReply("46", "no reply within 60 s"), "the node did not respond: no reply within 60 s"),
+        (ErrorReply("46", 1, "exists"), "the agent failed: exists .code 1"),
+        (ErrorReply("46", 4, "Cannot validate input content"), "Cannot validate input content .code 4"),
+        (ErrorReply("46", 5, "No space left on device @ io_write"), "No space left on device @ io_write .code 5"),
+    ],
+)
+def test_failed_upload_leaves_the_tree_unchanged(node_dir: Path, outcome: Outcome, text: str) -> None:
+    nodes = open_nodes(node_dir, ShellRpc(intercept=intercept_uploads(lambda *_: outcome)))
+    before = snapshot_tree(node_dir)
+    for path, expected in (("astute.yaml", read_file(nodes, "astute.yaml")), ("override/new.yaml", None)):
+        with pytest.raises(NodeFileError, match=text):
+            nodes.write("46", path, NEW_CONTENT, expected)
+        assert snapshot_tree(node_dir) == before
+
+
+class KillSwitch:
+    """Simulates the master being killed: only the first ``request_count`` requests reach the node."""
+
+    def __init__(self, request_count: int) -> None:
+        self.remaining = request_count
+
+    def __call__(self, identity: str, _agent: str, _data: Mapping[str, Any]) -> Outcome | None:
+        self.remaining -= 1
+        return None if self.remaining >= 0 else NoReply(identity, "killed")
+
+
+@pytest.mark.parametrize("after", [1, 2])
+@pytest.mark.parametrize("path", ["astute.yaml", "override/node/new.yaml"])
+def test_killed_write_leaves_files_intact_and_the_next_write_cleans_up(node_dir: Path, after: int, path: str) -> None:
+    """W01: the master is killed after the first command or after the upload, and the retry starts immediately."""
+    nodes = open_nodes(node_dir)
+    expected = read_file(nodes, path) if path == "astute.yaml" else None
+    with pytest.raises(NodeFileError, match="killed"):
+        open_nodes(node_dir, ShellRpc(intercept=KillSwitch(after))).write("46", path, NEW_CONTENT, expected)
+    assert (node_dir / "etc/hiera/astute.yaml").read_bytes() == ASTUTE
+    assert not (node_dir / "etc/hiera/override/node/new.yaml").exists()
+    leftovers = list(node_dir.rglob(".configdb-sync.*.tmp"))
+    assert len(leftovers) == 1
+    assert stat.S_IMODE(leftovers[0].stat().st_mode) == 0o700
+    nodes.write("46", path, NEW_CONTENT, expected)
+    assert (node_dir / "etc/hiera" / path).read_bytes() == NEW_CONTENT
+    assert not list(node_dir.rglob(".configdb-sync.*.tmp"))
+
+
+def test_only_old_temp_directories_of_other_files_are_removed(node_dir: Path) -> None:
+    directory = node_dir / "etc/fuel/cluster/16"
+    for name in ("0123456789abcdef", "fedcba9876543210"):
+        (directory / f".configdb-sync.{name}.tmp").mkdir()
+        (directory / f".configdb-sync.{name}.tmp/new").write_bytes(b"half")
+    (directory / ".configdb-sync.0123456789abcdef.tmp.yaml").mkdir()
+    os.utime(directory / ".configdb-sync.0123456789abcdef.tmp", (0, 0))
+    nodes = open_nodes(node_dir)
+    nodes.write("46", "astute.yaml", NEW_CONTENT, read_file(nodes, "astute.yaml"))
+    assert sorted(path.name for path in directory.iterdir()) == [
+        ".configdb-sync.0123456789abcdef.tmp.yaml",
+        ".configdb-sync.fedcba9876543210.tmp",
+        "astute.yaml",
+    ]
+
+
+def test_late_upload_leaves_nothing_behind(node_dir: Path) -> None:
+    """An upload arrives after its temporary directory was removed, and the agent does not recreate the directory."""
+    rpc = ShellRpc()
+    nodes = open_nodes(node_dir, rpc)
+    nodes.write("46", "astute.yaml", NEW_CONTENT, read_file(nodes, "astute.yaml"))
+    (upload_inputs,) = [data for agent, data in rpc.requests if agent == "uploadfile"]
+    before = snapshot_tree(node_dir)
+    (outcome,) = rpc.call("uploadfile", "upload", upload_inputs, ["46"], timeout=1)
+    assert isinstance(outcome, ErrorReply)
+    assert snapshot_tree(node_dir) == before
+
+
+@pytest.mark.parametrize("path", ["astute.yaml", "override/new.yaml"])
+def test_repeated_requests_are_idempotent(node_dir: Path, path: str) -> None:
+    """The bus resends requests after a lost connection."""
+
+    class RepeatingRpc(ShellRpc):
+        def call_each(self, agent: str, action: str, requests: Any, **options: Any) -> Iterator[Outcome]:
+            list(super().call_each(agent, action, requests, **options))
+            yield from super().call_each(agent, action, requests, **options)
+
+    nodes = open_nodes(node_dir, RepeatingRpc())
+    expected = read_file(nodes, path) if path == "astute.yaml" else None
+    written_file = nodes.write("46", path, NEW_CONTENT, expected)
+    assert written_file.content == (node_dir / "etc/hiera" / path).read_bytes() == NEW_CONTENT
+    assert not list(node_dir.rglob(".configdb-sync.*.tmp"))
+
+
+def test_wrong_digest_in_the_reply_is_detected(node_dir: Path) -> None:
+    def report_wrong_digest(identity: str, _agent: str, data: Mapping[str, Any]) -> Outcome | None:
+        if "replace-end" not in data.get("cmd", ""):
+            return None
+        stdout = b"configdb-sync 1 written 644 0 0 " + b"0" * 64 + b"\n"
+        return Reply(identity, {"stdout": stdout, "stderr": b"", "exit_code": 0})
+
+    nodes = open_nodes(node_dir, ShellRpc(intercept=report_wrong_digest))
+    with pytest.raises(NodeFileError, match="does not have the content that was just written"):
+        nodes.write("46", "astute.yaml", NEW_CONTENT, read_file(nodes, "astute.yaml"))
+
+
+@pytest.mark.parametrize(
+    "stdout",
+    [
+        b"",
+        b"\xff",
+        b"configdb-sync 1 ready",
+        b"configdb-sync 2 ready\n",
+        b"configdb-sync 1 ready\nx\ny\n",
+        b"x" * 10_000,
+    ],
+)
+def test_malformed_reply_is_a_file_error(node_dir: Path, stdout: bytes) -> None:
+    def send_malformed_reply(identity: str, _agent: str, data: Mapping[str, Any]) -> Outcome | None:
+        if "-begin" not in data.get("cmd", ""):
+            return None
+        return Reply(identity, {"stdout": stdout, "stderr": b"", "exit_code": 0})
+
+    nodes = open_nodes(node_dir, ShellRpc(intercept=send_malformed_reply))
+    with pytest.raises(NodeFileError, match="reply is malformed"):
+        nodes.write("46", "astute.yaml", NEW_CONTENT, read_file(nodes, "astute.yaml"))
+    with pytest.raises(NodeFileError, match="reply is malformed"):
+        nodes.write("46", "x.yaml", NEW_CONTENT, None)
+
+
+@pytest.mark.parametrize("directory", [b"relative", b"/elsewhere", b"/etc/hi\x1bera", b"\xff", b"/etc/fuel/cluster/17"])
+def test_invalid_directory_in_the_reply_is_not_written_to(node_dir: Path, directory: bytes) -> None:
+    def report_directory(identity: str, agent: str, data: Mapping[str, Any]) -> Outcome | None:
+        assert agent != "uploadfile"
+        if "create-begin" not in data["cmd"]:
+            return None
+        reported_path = os.fsencode(node_dir) + directory if directory.startswith(b"/") else directory
+        return Reply(
+            identity, {"stdout": b"configdb-sync 1 ready\n" + reported_path + b"\n", "stderr": b"", "exit_code": 0}
+        )
+
+    nodes = open_nodes(node_dir, ShellRpc(intercept=report_directory))
+    with pytest.raises(NodeFileError, match=r"which may not be written|not printable"):
+        nodes.write("46", "x.yaml", NEW_CONTENT, None)
+
+
+def test_timed_out_command_leaves_the_file_intact(node_dir: Path, tmp_path: Path) -> None:
+    rpc = ShellRpc(path=wrap_program(tmp_path, "cp", "sleep 600"))
+    nodes = open_nodes(node_dir, ShellRpc())
+    original = read_file(nodes, "astute.yaml")
+    with pytest.raises(NodeFileError, match="timed out"):
+        open_nodes(node_dir, rpc, timeout=1).write("46", "astute.yaml", NEW_CONTENT, original)
+    assert (node_dir / TARGET).read_bytes() == ASTUTE
+    nodes.write("46", "astute.yaml", NEW_CONTENT, read_file(nodes, "astute.yaml"))
+    assert_no_temp_files(node_dir)
+
+
+def install_selinux_stubs(tmp_path: Path, log: Path) -> str:
+    """Return a PATH with fake SELinux tools that append their arguments to ``log``."""
+    search_path = wrap_program(tmp_path, "chcon", f'echo chcon "$@" >>"{log}"; exit 0')
+    (tmp_path / "bin/restorecon").write_text(f'#!/bin/sh\necho restorecon "$@" >>"{log}"\n')
+    (tmp_path / "bin/restorecon").chmod(0o755)
+    return search_path
+
+
+def test_labels_are_not_touched_without_selinux(node_dir: Path, tmp_path: Path) -> None:
+    """W05: there is no label to copy, although SELinux's programs may be installed."""
+    if Path("/sys/fs/selinux/enforce").exists():
+        pytest.skip("SELinux is at work here")
+    log = tmp_path / "noted"
+    nodes = open_nodes(node_dir, ShellRpc(path=install_selinux_stubs(tmp_path, log)))
+    nodes.write("46", "astute.yaml", NEW_CONTENT, read_file(nodes, "astute.yaml"))
+    nodes.write("46", "new.yaml", NEW_CONTENT, None)
+    assert not log.exists()
+
+
+def test_labels_are_preserved_with_selinux(node_dir: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """W05: the scripts are patched to detect SELinux, and a fake ``stat`` reports the labels."""
+    log = tmp_path / "noted"
+    search_path = install_selinux_stubs(tmp_path, log)
+    existing_path = str(tmp_path)
+    (tmp_path / "bin/stat").write_text(
+        f'#!/bin/sh\ncase "$*" in "-c %C "*.tmp*) [ -e "{log}" ] && echo old || echo new ;; "-c %C "*) echo old ;;\n'
+        '*%C*) echo same ;; *) exec /usr/bin/stat "$@" ;; esac\n'
+    )
+    (tmp_path / "bin/stat").chmod(0o755)
+    load_script = commands.load_script
+    monkeypatch.setattr(
+        commands, "load_script", lambda name: load_script(name).replace("/sys/fs/selinux/enforce", existing_path)
+    )
+    nodes = open_nodes(node_dir, ShellRpc(path=search_path))
+    nodes.write("46", "astute.yaml", NEW_CONTENT, read_file(nodes, "astute.yaml"))
+    logged_words = log.read_text().split()
+    assert logged_words[:2] == ["chcon", "--reference=./astute.yaml"]
+    log.unlink()
+    nodes.write("46", "override/new.yaml", NEW_CONTENT, None)
+    assert log.read_text().split() == ["restorecon", "--", "./override", "restorecon", "--", "./new.yaml"]
+
+
+def test_extended_attributes_and_acls_are_preserved(node_dir: Path) -> None:
+    target = node_dir / TARGET
+    try:
+        os.setxattr(target, "user.note", b"kept")
+    except OSError:
+        pytest.skip("the file system has no user attributes")
+    if shutil.which("setfacl"):
+        subprocess.run(["setfacl", "-m", "u:7:r", str(target)], check=True)
+    before = {name: os.getxattr(target, name) for name in os.listxattr(target)}
+    nodes = open_nodes(node_dir)
+    nodes.write("46", "astute.yaml", NEW_CONTENT, read_file(nodes, "astute.yaml"))
+    assert {name: os.getxattr(target, name) for name in os.listxattr(target)} == before
+
+
+def test_full_disk_fails_only_that_file_and_leaves_it_intact(small_disk: Path) -> None:
+    """W04: a failed write must leave neither a truncated file nor a temporary one."""
+    node_dir = create_node(small_disk)
+    nodes = open_nodes(node_dir)
+    file = read_file(nodes, "astute.yaml")
+    before = snapshot_tree(small_disk)
+    for path, expected in (("astute.yaml", file), ("override/new.yaml", None)):
+        with pytest.raises(NodeFileError, match=f"node 46, file {path}: .*No space left on device"):
+            nodes.write("46", path, b"#" * 100_000, expected)
+        assert snapshot_tree(small_disk) == before
+
+
+def test_read_only_file_system_error_has_a_hint(small_disk: Path) -> None:
+    node_dir = create_node(small_disk)
+    nodes = open_nodes(node_dir)
+    file = read_file(nodes, "astute.yaml")
+    subprocess.run(["mount", "-o", "remount,ro", str(small_disk)], check=True)
+    for path, expected in (("astute.yaml", file), ("override/new.yaml", None), ("new.yaml", None)):
+        with pytest.raises(NodeFileError, match=f"file {path}: cannot be written: Read-only file system .*remount"):
+            nodes.write("46", path, NEW_CONTENT, expected)

@@ -1,0 +1,383 @@
+"""U34, U37: the real scripts that list, inspect and restart services, in a real shell.
+
+The processes and Puppet are real. The init systems are stubs that print what the real tools print.
+"""
+
+from __future__ import annotations
+
+import os
+import secrets
+import shlex
+import subprocess
+import sys
+import time
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+import pytest
+
+from configdb_sync.fuel.mcollective.client import BusRpc
+from configdb_sync.fuel.mcollective.outcomes import NoReply
+from configdb_sync.fuel.nodes.health import CHECKS, HealthSample
+from configdb_sync.fuel.nodes.services import NodeServices
+from tests.fuel.nodes.rooted_shell import NODE, RootedShell, create_shell, get_message, install_program, set_up_puppet
+from tests.lab.laboratory import Laboratory
+from tests.support.manifests import write_files
+
+HOUR_SECONDS = 3600
+UPSTART_JOBS = """\
+mountall-net stop/waiting
+nova-compute start/running, process 2101
+ceph-osd (ceph/0) start/running, process 1800
+ceph-osd (ceph/1) start/running, process 1801
+network-interface (eth0) start/running
+ufw start/running
+neutron-openvswitch-agent stop/waiting
+libvirtd start/post-start, process 2200
+\tpost-start process 2201
+mysql stop/killed, process 2300
+ssh start/running, process 1042
+anacron start/running, process 3000
+"""
+SYSTEMD_UNITS = """\
+ceph-osd@0.service      loaded active running Ceph object storage daemon
+nova-compute.service    loaded active running OpenStack Compute
+ntp.service             loaded active running LSB: Start NTP daemon
+apt-daily.service       loaded active running Daily apt activities
+"""
+INITCTL = f"""case $1 in
+version) echo 'init (upstart 1.12.1)' ;;
+list) printf %s {shlex.quote(UPSTART_JOBS)} ;;
+esac"""
+SYSTEMCTL = f"""case $* in
+'list-units --type=service --state=running '*--no-legend*) printf %s {shlex.quote(SYSTEMD_UNITS)} ;;
+'show --property=MainPID,Transient,TriggeredBy -- ceph-osd@0.service') echo MainPID=1800 ;;
+'show --property=MainPID,Transient,TriggeredBy -- nova-compute.service') echo MainPID=2101 ;;
+'show --property=MainPID,Transient,TriggeredBy -- ntp.service') echo MainPID=0 ;;
+*apt-daily.service) echo MainPID=9; echo TriggeredBy=apt-daily.timer ;;
+*) exit 1 ;;
+esac"""
+
+
+@pytest.fixture
+def shell(tmp_path: Path) -> RootedShell:
+    return create_shell(tmp_path)
+
+
+def list_running(shell: RootedShell, node_ids: list[str]) -> dict[str, object]:
+    """Return the PIDs of each node's init services, None if it has no init system, or its error."""
+    shell.install("pgrep", "exit 1")
+    results: dict[str, object] = dict(shell.services.check_health(node_ids))
+    for node_id, health in results.items():
+        if isinstance(health, HealthSample):
+            pids = {name: int(mark) for name, mark in health.healthy.items()}
+            results[node_id] = pids if "services" in health.checked else None
+    return results
+
+
+def build_health_reply(init_output: bytes) -> bytes:
+    lines = [b"init out " + line for line in init_output.split(b"\n")[:-1]]
+    return b"\n".join([*lines, *(f"{check.name} exit 0".encode() for check in CHECKS)])
+
+
+# Listing
+
+
+def test_upstart_lists_only_the_jobs_that_run_a_process(shell: RootedShell) -> None:
+    shell.install("initctl", INITCTL)
+    shell.install("systemctl", SYSTEMCTL)  # Installed, but the node was not booted with it.
+    write_files(shell.root, {"etc/init/anacron.conf": "task\nexec anacron\n"})
+    expected = {"nova-compute": 2101, "ceph-osd (ceph/0)": 1800, "ceph-osd (ceph/1)": 1801, "ssh": 1042}
+    assert list_running(shell, [NODE]) == {NODE: expected}
+
+
+def test_systemd_lists_its_services_even_without_a_main_process(shell: RootedShell) -> None:
+    (shell.root / "run/systemd/system").mkdir(parents=True)
+    shell.install("initctl", INITCTL)
+    shell.install("systemctl", SYSTEMCTL)
+    assert list_running(shell, [NODE]) == {NODE: {"ceph-osd@0": 1800, "nova-compute": 2101, "ntp": 0}}
+
+
+@pytest.mark.parametrize("initctl", ["exit 127", "echo 'initctl: Unable to connect to Upstart' >&2; exit 1"])
+def test_node_without_an_init_system_differs_from_one_without_services(shell: RootedShell, initctl: str) -> None:
+    shell.install("initctl", initctl)
+    assert list_running(shell, [NODE]) == {NODE: None}
+    shell.install("initctl", "[ $1 = list ] || echo 'init (upstart 1.12.1)'")
+    assert list_running(shell, [NODE]) == {NODE: {}}
+
+
+@pytest.mark.parametrize(
+    ("program", "script", "action"),
+    [("initctl", INITCTL, "list"), ("systemctl", SYSTEMCTL, "list-units"), ("systemctl", SYSTEMCTL, "show")],
+    ids=["initctl list", "systemctl list-units", "systemctl show"],
+)
+def test_failed_listing_is_not_an_empty_one(shell: RootedShell, program: str, script: str, action: str) -> None:
+    if program == "systemctl":
+        (shell.root / "run/systemd/system").mkdir(parents=True)
+    shell.install(program, f"[ $1 = {action} ] && echo 'Connection timed out' >&2 && exit 1\n{script}")
+    assert "Connection timed out" in get_message(list_running(shell, [NODE])[NODE])
+
+
+@pytest.mark.parametrize(
+    "stdout",
+    [
+        b"",
+        b"1 CANARY\n",
+        b"none\n1 CANARY\n",
+        b"upstart\nCANARY\n",
+        b"upstart\n-1 CANARY\n",
+        b"upstart\n1 ssh\n\n2 CANARY\n",
+        b"systemd\n1 CANARY\x1b[2J\n",
+        b"systemd\n1 CANARY\0\n",
+        b"systemd\n1 CANARY\r2 ssh\n",
+        pytest.param(b"systemd\n" + b"9" * 5000 + b" CANARY\n", id="long number"),
+        pytest.param(b"systemd\n1 " + b"CANARY" * 100 + b"\n", id="long name"),
+        b"current CANARY\x1b\n",
+        b"current\n",
+    ],
+)
+def test_malformed_reply_is_an_error_that_quotes_nothing(shell: RootedShell, stdout: bytes) -> None:
+    for reply in (build_health_reply(stdout), stdout):
+        shell.reply_with(reply)
+        assert get_message(list_running(shell, [NODE])[NODE]) == "the node's reply is malformed"
+    if stdout:
+        assert get_message(shell.services.check_programs([NODE], "/a", ["b"])[NODE]) == "the node's reply is malformed"
+
+
+def test_name_that_is_not_ascii_is_escaped(shell: RootedShell) -> None:
+    shell.reply_with(build_health_reply("upstart\n1 a\u202eb\n".encode()))
+    assert list_running(shell, [NODE]) == {NODE: {r"a\xe2\x80\xaeb": 1}}
+
+
+def test_silent_node_does_not_affect_the_others(shell: RootedShell) -> None:
+    shell.install("initctl", "exit 127")
+    shell.intercept = lambda node_id, *_: NoReply(node_id, "the node is down") if node_id == NODE else None
+    results = list_running(shell, [NODE, "47"])
+    assert get_message(results.pop(NODE))
+    assert results == {"47": None}
+
+
+def test_bus_is_not_opened_without_nodes() -> None:
+    services = NodeServices(lambda: pytest.fail("the bus was opened"), 1)
+    assert services.check_health([]) == {}
+    assert services.restart({}) == services.remove_resources({}) == {}
+
+
+def test_connections_are_found_in_the_format_of_ubuntu_14_04(shell: RootedShell) -> None:
+    shell.install("pgrep", "case $* in *nova-compute*) echo 21 ;; *nova-cert*) echo 2 ;; *) exit 1 ;; esac")
+    line = '0 0 10.0.0.4:41234 10.0.0.1:5673 users:(("nova-compute",21,2)) uid:108 ino:555 sk:ffff8800 <->'
+    shell.install("ss", f"echo '{line}'")
+    health = shell.services.check_health([NODE])[NODE]
+    assert isinstance(health, HealthSample)
+    assert health.healthy == {"rabbitmq:nova-compute": "555"}
+
+
+# Programs
+
+
+@pytest.fixture
+def name() -> str:
+    """A daemon's name that no other process on this machine has."""
+    return f"nova{secrets.token_hex(4)}-api"
+
+
+@pytest.fixture
+def start() -> Iterator[Callable[[str], int]]:
+    """Start a process that ``ps`` shows with the given command line, and return its ID."""
+    processes: list[subprocess.Popen[bytes]] = []
+
+    def start_process(command_line: str) -> int:
+        process = subprocess.Popen([command_line], executable="/bin/sh", stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        processes.append(process)
+        assert process.stdin is not None
+        assert process.stdout is not None
+        process.stdin.write(b"echo\n")
+        process.stdin.flush()
+        process.stdout.readline()
+        return process.pid
+
+    yield start_process
+    for process in processes:
+        process.communicate()
+
+
+def write_config(directory: Path, *, age_seconds: float) -> str:
+    """Write a file that is so old or so new that no delay of the test matters, and return its path."""
+    path = directory / "it's nova.conf"
+    path.touch()
+    os.utime(path, (time.time() - age_seconds,) * 2)
+    return str(path)
+
+
+@pytest.mark.parametrize(("age_seconds", "is_current"), [(HOUR_SECONDS, True), (-HOUR_SECONDS, False)])
+def test_program_is_current_only_if_it_started_after_the_file_changed(
+    shell: RootedShell, name: str, start: Callable[[str], int], age_seconds: int, is_current: bool
+) -> None:
+    start(f"/usr/bin/{name} --config-file /etc/nova/nova.conf")
+    path = write_config(shell.root, age_seconds=age_seconds)
+    assert shell.services.check_programs([NODE], path, [f"{name}-stopped", name]) == {NODE: {name: is_current}}
+
+
+@pytest.mark.slow
+def test_oldest_process_counts_although_its_workers_are_younger(
+    shell: RootedShell, name: str, start: Callable[[str], int]
+) -> None:
+    start(name)
+    time.sleep(2)  # A start just before the write counts as after it. A longer pause does no harm.
+    path = write_config(shell.root, age_seconds=0)
+    time.sleep(0.05)
+    start(name)
+    assert shell.services.check_programs([NODE], path, [name]) == {NODE: {name: False}}
+
+
+@pytest.mark.parametrize(
+    ("command_line", "is_found"),
+    [
+        ("{}", True),
+        ("python /usr/bin/{}", True),
+        ("/usr/bin/python2.7 /usr/bin/{} --log-file=/var/log/nova/nova-api.log", True),
+        ("/usr/bin/python -E -s /usr/bin/{}", True),
+        ("/usr/bin/python /usr/bin/{}-metadata", False),
+        ("/usr/bin/python /usr/bin/my-{}", False),
+        ("/usr/bin/python /usr/bin/rootwrap {}", False),
+        ("tail -f /var/log/{}", False),
+        ("/opt/{}/run", False),
+    ],
+)
+def test_program_is_recognized_by_its_whole_name(
+    shell: RootedShell, name: str, start: Callable[[str], int], command_line: str, is_found: bool
+) -> None:
+    start(command_line.format(name))
+    path = write_config(shell.root, age_seconds=HOUR_SECONDS)
+    assert shell.services.check_programs([NODE], path, [name]) == {NODE: {name: True} if is_found else {}}
+
+
+def test_python_daemon_is_found_even_if_it_renames_itself(shell: RootedShell, name: str) -> None:
+    """The kernel puts that name before the start time, without any escaping."""
+    source = "open('/proc/self/comm', 'w').write('a) b (c) 1 2'); print(flush=True); input()"
+    write_files(shell.root, {name: source})
+    path = write_config(shell.root, age_seconds=HOUR_SECONDS)
+    with subprocess.Popen([sys.executable, shell.root / name], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as daemon:
+        assert daemon.stdout is not None
+        daemon.stdout.readline()
+        results = shell.services.check_programs([NODE], path, [name])
+        daemon.communicate(b"\n")
+    assert results == {NODE: {name: True}}
+
+
+def test_program_that_started_right_after_the_write_is_current_on_a_slow_node(
+    shell: RootedShell, name: str, start: Callable[[str], int]
+) -> None:
+    shell.install("date", '/bin/date "$@"; sleep 0.1')
+    path = write_config(shell.root, age_seconds=0)
+    start(name)
+    assert shell.services.check_programs([NODE], path, [name]) == {NODE: {name: True}}
+
+
+def test_missing_file_has_no_readers(shell: RootedShell, name: str, start: Callable[[str], int]) -> None:
+    start(name)
+    assert shell.services.check_programs([NODE], str(shell.root / "missing"), [name]) == {NODE: {}}
+
+
+def test_process_that_has_just_ended_is_left_out(shell: RootedShell, name: str) -> None:
+    shell.install("pgrep", "echo 99999999")
+    assert shell.services.check_programs([NODE], write_config(shell.root, age_seconds=0), [name]) == {NODE: {}}
+
+
+@pytest.mark.parametrize("program", ["pgrep", "date", "getconf", "awk"])
+def test_failed_tool_is_an_error(shell: RootedShell, name: str, start: Callable[[str], int], program: str) -> None:
+    start(name)
+    shell.install(program, "exit 127")
+    path = write_config(shell.root, age_seconds=0)
+    assert "failed" in get_message(shell.services.check_programs([NODE], path, [name])[NODE])
+
+
+# Restarting
+
+
+SUPERVISOR = """case $1:$* in
+version:*) echo upstart ;;
+status:*unknown) exit 1 ;;
+status:*-down) echo "$3 stop/waiting" ;;
+status:*) echo "$3 start/running, process 5" ;;
+show:*unknown.service) echo LoadState=not-found ;;
+show:*-down.service) echo LoadState=loaded; echo ActiveState=failed ;;
+show:*) echo LoadState=loaded; echo ActiveState=active ;;
+*) echo "$1|${3%.service}" >>"$0.log"; echo CANARY; echo CANARY >&2; [ "${3%.service}" != broken ] ;;
+esac"""
+
+
+@pytest.fixture(params=["initctl", "systemctl"])
+def init_log(shell: RootedShell, request: pytest.FixtureRequest) -> Path:
+    if request.param == "systemctl":
+        (shell.root / "run/systemd/system").mkdir(parents=True)
+    shell.install(request.param, SUPERVISOR)
+    return shell.root / f"bin/{request.param}.log"
+
+
+def test_services_are_restarted_in_order_until_one_fails(shell: RootedShell, init_log: Path) -> None:
+    programs = ["nova-api", "a b; $(c)"]
+    assert shell.services.restart({NODE: [*programs, "unknown"]}) == {NODE: frozenset(programs)}
+    message = get_message(shell.services.restart({NODE: ["broken", "nova-api"]})[NODE])
+    assert ("restart -- broken" in message, "CANARY" in message) == (True, False)
+    restarts = [line for line in init_log.read_text().splitlines() if line.startswith("restart")]
+    assert restarts == ["restart|nova-api", "restart|a b; $(c)", "restart|broken"]
+
+
+def test_stopped_service_is_started_unless_that_makes_a_second_copy(
+    shell: RootedShell, init_log: Path, name: str, start: Callable[[str], int]
+) -> None:
+    program = f"{name}-down"
+    assert shell.services.restart({NODE: [program]}) == {NODE: frozenset({program})}
+    start(program)
+    assert shell.services.restart({NODE: [program]}) == {NODE: frozenset()}
+    actions = ["start"] if init_log.stem == "initctl" else ["reset-failed", "restart"]
+    assert init_log.read_text().split() == [f"{action}|{program}" for action in actions]
+
+
+# Options
+
+
+@pytest.mark.parametrize(("exit_code", "is_success"), [(0, True), (2, True), (1, False), (4, False), (6, False)])
+def test_only_puppets_exit_code_is_reported(shell: RootedShell, exit_code: int, is_success: bool) -> None:
+    shell.install("puppet", f"echo CANARY; echo CANARY >&2; exit {exit_code}")
+    result = shell.services.remove_resources({NODE: [("nova_config", "DEFAULT/a")]})[NODE]
+    assert (result is None) == is_success
+    assert "CANARY" not in str(result)
+
+
+@pytest.mark.needs("puppet")
+def test_puppet_removes_exactly_the_named_options(shell: RootedShell) -> None:
+    ini_file, log = set_up_puppet(shell)
+    options = ["timeout", "it's", "ends\\", "a\\'b", "a\\\\b", '"${x}" $(y) `z`', "größe", "x': } fail('injected') #"]
+    kept_lines = ["[other]", "timeout = 1", "[DEFAULT]", "debug = 1", "a\\b = 1"]
+    ini_file.write_text("".join(f"{line}\n" for line in [*kept_lines, *(f"{option} = 1" for option in options)]))
+
+    resources = [("example_config", f"DEFAULT/{option}") for option in [*options, "already_absent"]]
+    assert shell.services.remove_resources({NODE: resources}) == {NODE: None}, log.read_text()
+    assert ini_file.read_text().splitlines() == kept_lines
+
+    message = get_message(shell.services.remove_resources({NODE: [("unknown_config", "DEFAULT/debug")]})[NODE])
+    assert str(log) in message
+    assert "unknown_config" in log.read_text().lower()
+
+
+def test_scripts_run_over_a_real_bus(
+    laboratory: Laboratory, name: str, start: Callable[[str], int], tmp_path: Path
+) -> None:
+    for node in laboratory.nodes.values():
+        # Which of the two is asked depends on this machine, whose /run the nodes share.
+        install_program(node.root / "usr/local/bin", "initctl", INITCTL)
+        install_program(node.root / "usr/local/bin", "systemctl", SYSTEMCTL)
+    services = NodeServices(lambda: BusRpc(laboratory.build_settings()), 60)
+    listings = services.check_health(laboratory.nodes)
+    pids = {
+        node_id: isinstance(listing, HealthSample) and listing.healthy["nova-compute"]
+        for node_id, listing in listings.items()
+    }
+    assert pids == dict.fromkeys(laboratory.nodes, "2101")
+
+    start(f"python /usr/bin/{name}")
+    path = write_config(tmp_path, age_seconds=HOUR_SECONDS)
+    expected = {node_id: {name: True} for node_id in laboratory.nodes}
+    assert services.check_programs(laboratory.nodes, path, [name, f"{name}-stopped"]) == expected

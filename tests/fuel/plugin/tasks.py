@@ -1,0 +1,43 @@
+"""Configure and run the plugin's tasks in a jail, as Fuel and Astute do."""
+
+from __future__ import annotations
+
+import subprocess
+from typing import Any
+
+import yaml
+
+from tests.fuel.plugin.conftest import ROOT
+from tests.fuel.plugin.jail import Jail
+from tests.support.deployment_data import serialize_environment, serialize_plugin, write_yaml
+
+TASKS = {task["id"]: task["parameters"] for task in yaml.safe_load((ROOT / "deployment_tasks.yaml").read_text())}
+STAGES = {
+    "pre": "upload_data_to_configdb_pre",
+    "main": "upload_data_to_configdb",
+    "post": "upload_data_to_configdb_post",
+}
+
+
+def enable_plugin(
+    master: Jail,
+    path: str,
+    env: int,
+    base: dict[str, Any] | None = None,
+    metadata: dict[str, str] | None = None,
+    **values: Any,
+) -> None:
+    """Write the environment's deployment data on the master, with the plugin enabled."""
+    data = (base or serialize_environment(env)) | {"configdb-sync": serialize_plugin(values, metadata)}
+    write_yaml(master.root / path, data | {"master_ip": "127.0.0.1"})
+
+
+def build_task_command(stage: str, env: int) -> str:
+    """Return a stage's shell command as Astute runs it."""
+    task = TASKS[STAGES[stage]]
+    return f"cd {task['cwd']} && {task['cmd'].replace('{CLUSTER_ID}', str(env))}"
+
+
+def run_stage(master: Jail, stage: str, env: int, *options: str) -> subprocess.CompletedProcess[str]:
+    """Run a stage as Astute does."""
+    return master.run(" ".join([build_task_command(stage, env), *options]))

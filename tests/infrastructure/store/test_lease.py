@@ -1,0 +1,147 @@
+"""Masters that share a database run one at a time in each environment (U14)."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+
+import pytest
+
+from configdb_sync.basics.common.clock import SystemClock
+from configdb_sync.errors import BusyError
+from configdb_sync.infrastructure.store import lease as lease_module
+from configdb_sync.infrastructure.store.bootstrap import open_store
+from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.lease import LEASE_SECONDS, Lease, format_lease_name
+from configdb_sync.infrastructure.store.schema import LEASES
+from tests.support.clocks import ManualClock
+
+
+def create_lease(
+    database: Database,
+    clock: ManualClock,
+    run_id: str,
+    host: str = "one",
+    environment_id: int = 5,
+    exited_run_ids: Collection[str] = (),
+) -> Lease:
+    return Lease(database, format_lease_name(environment_id), run_id, host, clock, exited_run_ids.__contains__)
+
+
+@pytest.fixture
+def database(store_database: Database, monkeypatch: pytest.MonkeyPatch) -> Database:
+    """A database whose leases follow the test's clock."""
+    monkeypatch.setattr(lease_module, "read_shared_time", lambda _, clock: clock.now().timestamp())
+    return store_database
+
+
+def test_second_master_waits_and_the_error_names_the_holder(database: Database, clock: ManualClock) -> None:
+    lease = create_lease(database, clock, "req-1")
+    lease.acquire(wait=0)
+    with lease.keep_alive():
+        with pytest.raises(BusyError, match="run req-1 on one"):
+            create_lease(database, clock, "req-2", host="two").acquire(wait=30)
+        assert clock.elapsed == pytest.approx(30)
+        create_lease(database, clock, "req-3", environment_id=6).acquire(wait=0)
+    create_lease(database, clock, "req-2", host="two").acquire(wait=0)
+
+
+def test_lease_of_a_dead_master_expires(database: Database, clock: ManualClock) -> None:
+    old_lease = create_lease(database, clock, "req-1")
+    old_lease.acquire(wait=0)
+    create_lease(database, clock, "req-2", host="two").acquire(wait=LEASE_SECONDS + 1)
+    assert clock.elapsed == pytest.approx(LEASE_SECONDS)
+    with pytest.raises(BusyError, match="lost its lock"):
+        old_lease.check()
+    old_lease.renew()
+    with pytest.raises(BusyError, match="lost its lock"):
+        old_lease.check()
+    old_lease.release()
+    with pytest.raises(BusyError, match="req-2"):
+        create_lease(database, clock, "req-3").acquire(wait=0)
+
+
+def test_renewed_lease_does_not_expire(database: Database, clock: ManualClock) -> None:
+    lease = create_lease(database, clock, "req-1")
+    lease.acquire(wait=0)
+    for _ in range(5):
+        clock.sleep(LEASE_SECONDS - 1)
+        lease.check()
+        lease.renew()
+    clock.sleep(LEASE_SECONDS - 1)
+    lease.check()
+    with pytest.raises(BusyError):
+        create_lease(database, clock, "req-2").acquire(wait=0)
+
+
+def test_exited_run_on_the_same_host_is_not_waited_for(database: Database, clock: ManualClock) -> None:
+    create_lease(database, clock, "req-1").acquire(wait=0)
+    with pytest.raises(BusyError):
+        create_lease(database, clock, "req-2", host="two", exited_run_ids={"req-1"}).acquire(wait=0)
+    create_lease(database, clock, "req-3", exited_run_ids={"req-1"}).acquire(wait=0)
+    assert clock.elapsed == 0
+
+
+def test_only_one_concurrent_caller_acquires_the_lease(store_url: str) -> None:
+    def try_acquire(number: int) -> bool:
+        with closing(open_store(store_url)) as database:
+            try:
+                Lease(database, "environment 5", f"req-{number}", f"host-{number}", SystemClock()).acquire(wait=0)
+            except BusyError:
+                return False
+            return True
+
+    with ThreadPoolExecutor(8) as pool:
+        assert sum(pool.map(try_acquire, range(8))) == 1
+
+
+def test_keep_alive_renews_and_releases(store_database: Database, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(lease_module, "RENEW_INTERVAL_SECONDS", 0.01)
+    lease = Lease(store_database, "environment 5", "req-1", "one", SystemClock())
+
+    def read_expiry() -> float:
+        row = store_database.read(lambda connection: connection.execute(LEASES.select()).one())
+        return float(row.until)
+
+    lease.acquire(wait=0)
+    with lease.keep_alive():
+        first_expiry = read_expiry()
+        deadline = SystemClock().monotonic() + 60
+        while read_expiry() == first_expiry and SystemClock().monotonic() < deadline:
+            SystemClock().sleep(0.01)
+        assert read_expiry() > first_expiry
+    assert store_database.read(lambda connection: connection.execute(LEASES.select()).all()) == []
+
+
+@pytest.mark.parametrize("days", [-31, 31])
+def test_clock_change_does_not_affect_a_waiting_master(
+    store_database: Database, clock: ManualClock, monkeypatch: pytest.MonkeyPatch, days: int
+) -> None:
+    clock_offset = 0.0
+    monkeypatch.setattr(lease_module, "read_shared_time", lambda _, clock: clock.now().timestamp() + clock_offset)
+    lease = create_lease(store_database, clock, "req-1")
+    lease.acquire(wait=0)
+    clock_offset = days * 86400.0
+    with pytest.raises(BusyError, match="req-1"):
+        create_lease(store_database, clock, "req-2", host="two").acquire(wait=LEASE_SECONDS / 2)
+    lease.check()
+    lease.renew()
+    create_lease(store_database, clock, "req-2", host="two").acquire(wait=LEASE_SECONDS + 2)
+
+
+@pytest.mark.parametrize("days", [-31, 31])
+def test_trust_expiry_takes_over_an_expired_lease(
+    store_database: Database, clock: ManualClock, monkeypatch: pytest.MonkeyPatch, days: int
+) -> None:
+    """An expiry time too far in the future comes from another clock, and counts as expired too."""
+    clock_offset = 0.0
+    monkeypatch.setattr(lease_module, "read_shared_time", lambda _, clock: clock.now().timestamp() + clock_offset)
+    create_lease(store_database, clock, "one").acquire(wait=0)
+    lease = create_lease(store_database, clock, "two", host="two")
+    lease.trust_expiry = True
+    assert (holder := lease.try_acquire()) is not None
+    assert (holder.holder, holder.host) == ("one", "one")
+    clock_offset = days * 86400.0
+    assert lease.try_acquire() is None
+    lease.check()
