@@ -21,6 +21,7 @@ from configdb_sync.core.deploy.inspection import (
     activate_options,
     check_health,
     close_batch,
+    has_withdrawn_option,
     inspect_batch,
     report_outcome,
     run_probe,
@@ -68,8 +69,10 @@ def resume_direct(rollout: Rollout, request: OpenBatch) -> None:
         [node_id for node_id, node in conditions.items() if node.is_online or node_id in request.batch.keys]
     )
     batch = request.batch
-    if not batch.keys or rollout.transactions.has_deployed_since(request):
-        # The kept lines may be older than Fuel's. The keys are still undeployed, so the new plan has them.
+    is_withdrawn = has_withdrawn_option(batch, rollout.target.find_changes(batch.node_ids))
+    if not batch.keys or (is_withdrawn and rollout.transactions.has_deployed_since(request)):
+        # While the override stands, Fuel can only write the same value again. Now it may have written another, which
+        # is newer than the kept lines. The keys are still undeployed, so the new plan has them.
         close_batch(rollout, batch, check_health(rollout, request))
         rollout.services.discard_saved_options(batch.keys)
         return
@@ -89,6 +92,9 @@ def resume_direct(rollout: Rollout, request: OpenBatch) -> None:
 def _roll_back(rollout: Rollout, request: OpenBatch) -> None:
     """Put the old lines back, restart their readers, and check again. One node's failure stops no other."""
     rollout.listener.on_rollback(request.batch)
+    # An earlier attempt may have recorded a success, and been killed before it could close the batch.
+    node_keys = request.batch.keys.items()
+    rollout.tracker.mark_undeployed({(node_id, key.path, key.digest) for node_id, keys in node_keys for key in keys})
     failures = rollout.services.restore_options(request.batch.options)
     rollout.add_errors(
         *(build_node_error(node_id, "put the old lines back", failures[node_id]) for node_id in failures)

@@ -86,6 +86,14 @@ class HealthMonitor:
             and (items := frozenset(filter(CONTROL_PLANE.is_replica, health.healthy)))
         }
 
+    def list_healthy(self, programs: Mapping[str, Collection[str]]) -> dict[str, frozenset[str]]:
+        """Return the healthy items of some programs. Both are by node ID, and nodes that do not respond are omitted."""
+        return {
+            node_id: frozenset(item for item in health.healthy if get_program(item) in programs[node_id])
+            for node_id, health in self._sample(programs).items()
+            if isinstance(health, HealthSample)
+        }
+
     def find_stopped(
         self, expected: Mapping[str, frozenset[str]], batch_ids: Collection[str]
     ) -> dict[str, frozenset[str] | NodeError]:

@@ -63,7 +63,7 @@ def activate_options(rollout: Rollout, request: OpenBatch) -> Mapping[str, Colle
     """Have the services read a batch's options. Return ``Verdict.unread``, or None after a failure."""
     batch = request.batch
     changes = rollout.target.find_changes(batch.node_ids) if any(batch.options.values()) else {}
-    if _has_withdrawn_option(batch, changes):
+    if has_withdrawn_option(batch, changes):
         # The later batches rely on this one's check. A resumed batch has none, because a new plan follows it.
         if rollout.report.plan.batches:
             rollout.add_errors(PlanChangedError("an option's override changed during its batch", hint=RETRY_HINT))
@@ -84,7 +84,7 @@ def activate_options(rollout: Rollout, request: OpenBatch) -> Mapping[str, Colle
         return None
 
 
-def _has_withdrawn_option(batch: Batch, nodes: Mapping[str, NodeChanges]) -> bool:
+def has_withdrawn_option(batch: Batch, nodes: Mapping[str, NodeChanges]) -> bool:
     """Return whether an option's rule has changed since the batch began. A restart would activate the old value."""
     digests = {(node_id, key.path): key.digest for node_id, keys in batch.keys.items() for key in keys if key.options}
     return any(

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from dataclasses import replace
 
 from configdb_sync.basics.common.wording import format_node_ids
+from configdb_sync.basics.hiera.option_files import OPTION_FILES
 from configdb_sync.core.deploy.inspection import (
     activate_options,
     close_batch,
@@ -54,13 +56,35 @@ def finish_transaction(rollout: Rollout, request: OpenBatch, *, is_resumed: bool
     remaining = request.select(conditions)
     rollout.services.restore_quorum_policy(remaining.services)
     unsynced_ids = _sync_after_tasks(rollout, remaining.batch)
-    unread = activate_options(rollout, remaining) if has_succeeded else None
+    unread = None
+    if has_succeeded:
+        remaining = _expect_started_readers(rollout, remaining)
+        unread = activate_options(rollout, remaining)
     verdict = inspect_batch(rollout, remaining, unread, unsynced_ids)
     if result is not None:
         history_id = rollout.transactions.find_history_id(result.id)
         rollout.tracker.record_batch(remaining.batch, history_id, verdict.healthy_ids, verdict.unread)
+    leftover_ids = rollout.transactions.journal.load().unrestored.keys() & remaining.batch.keys.keys()
     close_batch(rollout, request.batch, verdict.down)
+    rollout.services.discard_saved_options(leftover_ids)
     report_outcome(rollout, request.batch, verdict.healthy_ids, verdict.unread)
+
+
+def _expect_started_readers(rollout: Rollout, request: OpenBatch) -> OpenBatch:
+    """Add the options' readers that the tasks have started to the baseline, and record that.
+
+    Otherwise a daemon that was down before the batch could die of its new option unnoticed.
+    """
+    readers: dict[str, set[str]] = defaultdict(set)
+    for node_id, options in request.batch.options.items():
+        for resource_type in OPTION_FILES.keys() & {option.resource_type for option in options}:
+            readers[node_id].update(OPTION_FILES[resource_type].programs)
+    baseline = dict(request.services)
+    for node_id, items in rollout.health.list_healthy(readers).items():
+        baseline[node_id] = items.union(baseline.get(node_id, ()))
+    request = replace(request, services=baseline)
+    rollout.transactions.save(request)
+    return request
 
 
 def _sync_after_tasks(rollout: Rollout, batch: Batch) -> list[str]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from typing import Any
+from unittest import mock
 
 import pytest
 
@@ -234,7 +235,28 @@ def test_service_that_is_already_down_is_started_by_the_tasks(fuel: FuelCloud) -
     )
 
 
+def test_service_that_the_tasks_have_started_must_survive_its_option(fuel: FuelCloud) -> None:
+    fuel.get_node(4).stop(NOVA)
+    fuel.get_node(4).bad_values = {"bad": NOVA}
+    fuel.env.overrides.set(NEW_KEY, "bad", node=4)
+    assert (fuel.env.deploy().exit_code, fuel.list_remaining()) == (ExitCode.PARTIAL, ["4"])
+
+
 class TestInterruption:
+    def test_old_lines_outlast_fuels_tasks_while_the_override_stands(self, fuel: FuelCloud) -> None:
+        fuel.env.overrides.set(BAD_KEY, BAD_VALUE, node=1)
+        interrupt_after(fuel, "ensure_options")
+        fuel.run_by_hand("1", "globals", force=True)
+        assert (fuel.env.deploy().rolled_back_ids, list_serving(fuel)) == (("1",), [1, 2, 3])
+
+    def test_recorded_success_does_not_outlast_a_rollback(self, fuel: FuelCloud) -> None:
+        fuel.env.overrides.set(NEW_KEY, 600, node=4)
+        interrupt = mock.patch("configdb_sync.core.deploy.direct_batches.close_batch", side_effect=KeyboardInterrupt)
+        with interrupt, pytest.raises(KeyboardInterrupt):
+            fuel.env.deploy()
+        fuel.env.deploy(check="false")
+        assert [status.progress.split()[0] for status in fuel.env.overrides.list()] == ["synced"]
+
     @pytest.mark.parametrize("missing", ["peer", "check", "consent"])
     def test_batch_stays_open_until_it_is_safe(self, fuel: FuelCloud, missing: str) -> None:
         fuel.env.overrides.set("neutron.conf:DEFAULT/agent_down_time", 90, node=1)
