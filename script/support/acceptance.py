@@ -361,7 +361,8 @@ def check_deploy_command(
     env = computes[0]["cluster"]
     earlier_ids = nailgun.list_deployment_ids(env)
     click.echo(f"Running `{PLUGIN} deploy` ...")
-    report = master.query("deploy", "--env", str(env), "--yes", seconds=60 * minutes)
+    # This checks which tasks ran, and setting an option would otherwise run none.
+    report = master.query("deploy", "--env", str(env), "--redeploy", "--yes", seconds=60 * minutes)
     executed_tasks = nailgun.list_executed_tasks(nailgun.list_deployment_ids(env) - earlier_ids)
     compute_ids = {str(node["id"]) for node in computes}
     setting = f"no {option}" if value is None else f"{option} = {value}"

@@ -1,6 +1,6 @@
 """Nodes on which the real scripts ask real oslo.config about the options of two small services.
 
-To ask Mitaka's Nova instead of the small one, set ``CONFIGDB_SYNC_TEST_NOVA_PYTHON`` to a Python 2.7 that has it.
+To ask Mitaka's Nova instead of the small one, set ``TEST_NOVA_PYTHON`` to a Python 2.7 that has it.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from configdb_sync.fuel.nodes.services import NodeServices
 from tests.fuel.nodes.shell import PATH, ShellRpc
 from tests.support.manifests import write_files
 
-_NOVA_PYTHON = os.environ.get("CONFIGDB_SYNC_TEST_NOVA_PYTHON")
+_NOVA_PYTHON = os.environ.get("TEST_NOVA_PYTHON")
 _NOVA = """
 print("Imports may be noisy.")
 OPTIONS = {

@@ -85,7 +85,7 @@ def test_a_stray_dollar_sign_is_reported_but_never_shown(cloud: Cloud, nodes: In
     assert "write $$" in result.out
     assert "kq2Lm" not in result.out + result.err + str([inputs.get("cmd") for _, inputs in nodes.requests])
     assert list((nodes.root / "tmp").iterdir()) == []
-    assert cloud.env.lookup(PASSWORD, node="2").value == "Xy7$kq2Lm"
+    assert cloud.env.lookup(PASSWORD, node="2", merge="deep").value == "Xy7$kq2Lm"
     # Only the service can tell these from a reference.
     assert len(set_options(cloud, {"nova.conf:vnc/novncproxy_base_url": "$my_pi", QUOTA: "$my_ip.example"})) == 2
 
