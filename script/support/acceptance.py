@@ -356,13 +356,14 @@ def check_deploy_command(
 ) -> None:
     """Run ``configdb-sync deploy``. Raises ``CheckError`` unless Nova runs with a value, and other nodes run nothing.
 
-    A ``value`` of None means that the option must not be in Nova's file.
+    A ``value`` of None means that the option must not be in Nova's file. Fuel's history must agree with the command's
+    report: no task on the nodes of a direct batch (U38), and Nova's task on the other computes.
     """
     env = computes[0]["cluster"]
     earlier_ids = nailgun.list_deployment_ids(env)
     click.echo(f"Running `{PLUGIN} deploy` ...")
-    # This checks which tasks ran, and setting an option would otherwise run none.
-    report = master.query("deploy", "--env", str(env), "--redeploy", "--yes", seconds=60 * minutes)
+    report = master.query("deploy", "--env", str(env), "--yes", seconds=60 * minutes)
+    direct_ids = {node_id for batch in report["batches"] if batch["direct"] for node_id in batch["nodes"]}
     executed_tasks = nailgun.list_executed_tasks(nailgun.list_deployment_ids(env) - earlier_ids)
     compute_ids = {str(node["id"]) for node in computes}
     setting = f"no {option}" if value is None else f"{option} = {value}"
@@ -374,7 +375,11 @@ def check_deploy_command(
     for node in computes:
         if str(node["id"]) not in report["deployed"]:
             problems.append(f"node {node['id']}: `deploy` does not report it as deployed")
-        if (str(node["id"]), READER) not in executed_tasks:
+        tasks = {task for node_id, task in executed_tasks if node_id == str(node["id"])}
+        is_direct = str(node["id"]) in direct_ids
+        if is_direct and tasks:
+            problems.append(f"node {node['id']}: tasks ran, although `deploy` reports a direct batch")
+        elif not is_direct and READER not in tasks:
             problems.append(f"node {node['id']}: {READER} did not run")
         elif master.read_nova_option(node, option) != ([] if value is None else [value]):
             problems.append(f"node {node['id']}: {NOVA_CONFIG} should have {setting}")
@@ -467,7 +472,7 @@ def main(url: str, env: int | None, ssh: str | None, timeout: int, *, yes: bool)
     click.echo("- run Deploy Changes twice; Fuel ERASES THE DISKS of nodes that are being added or removed")
     click.echo(f"- override {OVERRIDE_KEY} on one node, and remove the override again")
     click.echo(f"- change {DEBUG_KEY} and Nova's {NEW_OPTION} on the role {ROLE}, and change them back")
-    click.echo("- redeploy those nodes after each of these four changes, which restarts Nova there")
+    click.echo("- deploy those nodes after each of these four changes, which restarts Nova there")
     if not yes:
         click.confirm("Continue?", abort=True)
 

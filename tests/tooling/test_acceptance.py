@@ -81,7 +81,12 @@ class FakeNova:
                 echo $! >{pid_file}""",
             # Nodes share the processes of this machine, where another Nova may run.
             "pgrep": 'case $pid:$* in [0-9]*nova-compute*) echo "$pid" ;; *) exit 1 ;; esac',
-            "puppet": f"""for manifest do :; done
+            "puppet": f"""if [ -n "$FACTER_configdb_titles" ]; then
+                    value=$(grep -rh -A2 "$FACTER_configdb_titles" /etc/hiera/override | grep value | tr -dc 0-9)
+                    echo "${{FACTER_configdb_titles#DEFAULT/}} = $value" >>{self.config}
+                    exec touch -d '1 hour' {self.config}
+                fi
+                for manifest do :; done
                 option=$(echo "$manifest" | sed -n "s|^nova_config {{ 'DEFAULT/\\(.*\\)': ensure => absent }}$|\\1|p")
                 sed -i "/^$option = /d" {self.config}""",
         }
@@ -239,9 +244,10 @@ def test_acceptance_passes_with_a_working_plugin_and_keeps_existing_rules(
     assert result.exit_code == 0, result.output
     assert list_overrides(cli) == [rule]
     assert master.changes == ["PATCH attributes"]
-    assert len(master.nailgun.engine.starts) == 4
+    assert len(master.nailgun.engine.starts) == 3
     settings = ["debug = true", "debug = false", "instance_build_timeout = 86400", "no instance_build_timeout"]
     assert re.findall("Nova runs with (.*) after", result.output) == settings
+    assert "instance_build_timeout = 86400 after 0 tasks" in result.output
     metadata = master.nailgun.attributes["editable"]["configdb-sync"]["metadata"]
     assert (metadata["enabled"], metadata["versions"][0]["configdb"]["value"]) == (True, "embedded")
 
@@ -318,13 +324,15 @@ def test_acceptance_names_a_missing_login_after_the_first_deployment(
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize(("is_direct", "wrong_tasks"), [(False, "top-role-compute did not"), (True, "tasks ran")])
 def test_deploy_check_fails_unless_only_the_computes_ran_and_nova_has_the_value(
-    master: FakeMaster, monkeypatch: pytest.MonkeyPatch
+    master: FakeMaster, monkeypatch: pytest.MonkeyPatch, is_direct: bool, wrong_tasks: str
 ) -> None:
     engine = master.nailgun.engine
     engine.add_task(acceptance.READER, ["compute"])
     engine.due = {("1", acceptance.READER)}
-    monkeypatch.setattr(acceptance.Master, "query", lambda *_, **__: engine.deploy_changes() and {"deployed": ["1"]})
+    report = {"deployed": ["1"], "batches": [{"direct": is_direct, "nodes": ["2"]}]}
+    monkeypatch.setattr(acceptance.Master, "query", lambda *_, **__: engine.deploy_changes() and report)
     monkeypatch.setattr(acceptance.Master, "run_on_node", lambda *_: "")
     monkeypatch.setenv("OS_PASSWORD", PASSWORD)
     nailgun = acceptance.Nailgun(master.nailgun.url, Path(acceptance.CERTIFICATE).read_text())
@@ -336,7 +344,7 @@ def test_deploy_check_fails_unless_only_the_computes_ran_and_nova_has_the_value(
         "node 1: /etc/nova/nova.conf should have debug = true",
         "node 1: nova-compute is not running",
         "node 2: `deploy` does not report",
-        "node 2: top-role-compute did not",
+        f"node 2: {wrong_tasks}",
         "node 3: globals ran",
     ):
         assert problem in raised.value.message
