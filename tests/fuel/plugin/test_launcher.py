@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from configdb_sync.basics.common.package import __version__
 from tests.fuel.plugin.conftest import ROOT
 from tests.fuel.plugin.jail import Jail
 
@@ -97,7 +98,7 @@ def test_cache_that_others_can_write_is_ignored(master: Jail, flaw: str) -> None
     shutil.rmtree(cache, ignore_errors=True)
     assert master.run("configdb-sync --version").stderr == ""
     (bytecode_file,) = cache.rglob("configdb_sync/basics/common/package.cpython-*.pyc")
-    forged_bytecode = bytecode_file.read_bytes().replace(b"0.1.0", b"6.6.6")
+    forged_bytecode = bytecode_file.read_bytes().replace(__version__.encode(), b"6.6.6")
     shutil.rmtree(cache)
     cache.mkdir(mode=0o700)
     try:
@@ -106,7 +107,7 @@ def test_cache_that_others_can_write_is_ignored(master: Jail, flaw: str) -> None
             (cache / bytecode_file.relative_to(cache)).parent.mkdir(parents=True)
             bytecode_file.write_bytes(forged_bytecode)
         process = master.run("configdb-sync --version")
-        assert process.stdout.startswith("configdb-sync, version 0.1.0"), process.stdout
+        assert process.stdout.startswith(f"configdb-sync, version {__version__}"), process.stdout
         assert "/var/cache/configdb-sync is not used" in process.stderr
         assert len(list(cache.rglob("*.pyc"))) <= 1
     finally:
@@ -122,6 +123,6 @@ def test_bytecode_in_a_private_cache_is_run(master: Jail) -> None:
     shutil.rmtree(cache, ignore_errors=True)
     assert master.run("configdb-sync --version").returncode == 0
     (bytecode_file,) = cache.rglob("configdb_sync/basics/common/package.cpython-*.pyc")
-    bytecode_file.write_bytes(bytecode_file.read_bytes().replace(b"0.1.0", b"6.6.6"))
+    bytecode_file.write_bytes(bytecode_file.read_bytes().replace(__version__.encode(), b"6.6.6"))
     assert "6.6.6" in master.run("configdb-sync --version").stdout
     shutil.rmtree(cache)

@@ -12,6 +12,7 @@ from pathlib import Path
 import build_plugin
 import pytest
 
+from configdb_sync.basics.common.package import __version__
 from configdb_sync.basics.settings.loader import read_settings
 from tests.fuel.plugin import jail as jails
 from tests.fuel.plugin.conftest import ROOT
@@ -42,7 +43,7 @@ def build_rpm(needs_rpm: None, tmp_path_factory: pytest.TempPathFactory) -> RpmB
                     shutil.copy(ROOT / name, directory / name)
             (directory / "repositories/ubuntu").mkdir(exist_ok=True)
             metadata = directory / "metadata.yaml"
-            metadata.write_text(metadata.read_text().replace("version: '0.1.0'", f"version: '{version}'"))
+            metadata.write_text(metadata.read_text().replace(f"version: '{__version__}'", f"version: '{version}'"))
             (directory / "deployment_scripts/configdb-sync").write_text(
                 f'#!/bin/sh\necho "$@" >> /calls\necho {version}\n'
             )
