@@ -363,7 +363,7 @@ def check_deploy_command(
     earlier_ids = nailgun.list_deployment_ids(env)
     click.echo(f"Running `{PLUGIN} deploy` ...")
     report = master.query("deploy", "--env", str(env), "--yes", seconds=60 * minutes)
-    direct_ids = {node_id for batch in report["batches"] if batch["direct"] for node_id in batch["nodes"]}
+    direct_ids = {node_id for batch in report["plan"]["batches"] if batch["direct"] for node_id in batch["nodes"]}
     executed_tasks = nailgun.list_executed_tasks(nailgun.list_deployment_ids(env) - earlier_ids)
     compute_ids = {str(node["id"]) for node in computes}
     setting = f"no {option}" if value is None else f"{option} = {value}"

@@ -331,7 +331,7 @@ def test_deploy_check_fails_unless_only_the_computes_ran_and_nova_has_the_value(
     engine = master.nailgun.engine
     engine.add_task(acceptance.READER, ["compute"])
     engine.due = {("1", acceptance.READER)}
-    report = {"deployed": ["1"], "batches": [{"direct": is_direct, "nodes": ["2"]}]}
+    report = {"deployed": ["1"], "plan": {"batches": [{"direct": is_direct, "nodes": ["2"]}]}}
     monkeypatch.setattr(acceptance.Master, "query", lambda *_, **__: engine.deploy_changes() and report)
     monkeypatch.setattr(acceptance.Master, "run_on_node", lambda *_: "")
     monkeypatch.setenv("OS_PASSWORD", PASSWORD)
