@@ -46,7 +46,7 @@ def log_attribution(node_id: str, loaded: LoadedDocument, remote: RemoteNode, co
     if not _LOG.isEnabledFor(logging.DEBUG) or not context.source.supports_writes:
         return
     source, node_values = loaded
-    if source.file is None and (source.record is None or source.is_recorded):
+    if source.file is None and (source.record is None or source.matches_record):
         return  # Most data sources have no file. The decision says so.
     author = _describe_author(loaded, remote, context.options)
     log_step(node_id, source.path, f"{_describe_file(source)}; {author}")
@@ -75,7 +75,7 @@ def _describe_file(source: SourceDocument) -> str:
         return "missing"
     if source.record is None or not source.record.values_digest:
         return "has no record from this master"
-    if source.is_recorded:
+    if source.matches_record:
         return "as the last sync left it"
     if not source.is_rewritten:
         return "changed, and has kept our marker"

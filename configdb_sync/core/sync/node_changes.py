@@ -109,7 +109,7 @@ class _Baseline:
 
     def is_earlier_version(self, source: SourceDocument) -> bool:
         """Return whether the file once had these values. One that ConfigDB has never had was not necessarily empty."""
-        return bool(self.values) or (self.uploaded_digest == EMPTY_DIGEST and not source.is_recorded)
+        return bool(self.values) or (self.uploaded_digest == EMPTY_DIGEST and not source.matches_record)
 
     def revert_edits(self, source: SourceDocument) -> Document:
         """Return the values without the edits that earlier runs have uploaded."""
@@ -251,7 +251,7 @@ def is_written_by_deployment(source: SourceDocument, stage: Stage | None) -> boo
     order of a deployment: Fuel uploads the base files before ``pre``, computes ``globals`` before ``main``, and runs
     all other tasks before ``post``.
     """
-    if stage is Stage.MAIN and source.is_recorded and is_globals_due(source):
+    if stage is Stage.MAIN and source.matches_record and is_globals_due(source):
         # An attempt that failed before this stage has written the file, and an earlier run took that for an edit.
         return source.is_deploying
     if stage is None or (source.document is not None and source.document.marker is not None):
@@ -376,7 +376,7 @@ def _find_earlier_values(before: Document, after: Document) -> Leaves:
 
 def find_unrecorded_keys(source: SourceDocument) -> list[KeyPath]:
     """Return the overridden keys that the file's marker names, and that its record lacks."""
-    if source.document is None or source.document.marker is None or source.is_recorded:
+    if source.document is None or source.document.marker is None or source.matches_record:
         return []
     record = source.record or EMPTY_RECORD
     recorded_paths = [path for path, _ in iter_written_changes(record.overridden)]

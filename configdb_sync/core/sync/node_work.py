@@ -55,7 +55,7 @@ class SourceDocument:
     evidence: Evidence = field(default_factory=Evidence, repr=False)
 
     @property
-    def is_recorded(self) -> bool:
+    def matches_record(self) -> bool:
         """Whether the file is exactly as the last run left it. A record that was recovered cannot show that."""
         record = self.record
         return record is not None and bool(record.values_digest) and self.file_digest in record.file_digests
@@ -63,7 +63,7 @@ class SourceDocument:
     @property
     def is_rewritten(self) -> bool:
         """Whether a program has written the whole file since the last run: it has changed, and has no marker."""
-        return not self.is_recorded and (self.document is None or self.document.marker is None)
+        return not self.matches_record and (self.document is None or self.document.marker is None)
 
     @property
     def uploaded_digest(self) -> str | None:
