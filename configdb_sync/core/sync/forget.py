@@ -161,25 +161,28 @@ class RemovedNodeCleaner:
     def forget(self, node_names: Sequence[str] = (), *, remove_overrides: bool) -> ForgetResult:
         """Delete the data of removed nodes. Those with overrides are kept unless ``remove_overrides`` is set."""
         result = self.find(node_names)
-        skipped_ids = [
-            removed_node.node.id for removed_node in result.nodes if removed_node.has_overrides and not remove_overrides
-        ]
+        skipped_ids = []
+        if not remove_overrides:
+            skipped_ids = [removed.node.id for removed in result.nodes if removed.has_overrides]
+        # Someone who names a node expects it to go, so only a general clean-up may pass over one.
         if node_names and skipped_ids:
             raise SettingsError(
                 f"node {format_names(skipped_ids)} still has overrides",
                 hint="move the overrides with `configdb-sync node replace OLD NEW`, or pass `remove_overrides`",
             )
-        nodes = [removed_node for removed_node in result.nodes if removed_node.node.id not in skipped_ids]
+        nodes = [removed for removed in result.nodes if removed.node.id not in skipped_ids]
+
         # Remove the rules first. Without the node's data, they would look like rules for a future node.
-        if rules := {rule for removed_node in nodes for rule in removed_node.rules}:
+        if rules := {rule for removed in nodes for rule in removed.rules}:
             self._editor.change(ChangeRequest("forget", lambda current: set(current.rules) - rules, _REASON))
-            nodes = [
-                self._collect_node_data(removed_node.node, ()) if removed_node.rules else removed_node
-                for removed_node in nodes
-            ]
-        errors = [error for removed_node in nodes for error in self._remove_node(removed_node)]
+        # That has rewritten those nodes' documents, so what was collected about them is out of date.
+        for index, removed in enumerate(nodes):
+            if removed.rules:
+                nodes[index] = self._collect_node_data(removed.node, ())
+
+        errors = [error for removed in nodes for error in self._remove_node(removed)]
         failed_ids = {error.node for error in errors}
-        forgotten_ids = tuple(removed_node.node.id for removed_node in nodes if removed_node.node.id not in failed_ids)
+        forgotten_ids = tuple(removed.node.id for removed in nodes if removed.node.id not in failed_ids)
         return replace(result, forgotten_ids=forgotten_ids, errors=tuple(errors))
 
     def _has_data_to_forget(self, removed_node: RemovedNode) -> bool:
