@@ -84,7 +84,12 @@ def follow_copies(
 
 
 def _find_new_copies(documents: Mapping[str, LoadedDocument], stored_values: Documents) -> Iterator[PluginCopy]:
-    """Yield the values that are new in a file, and that earlier runs wrote to the same key of another file."""
+    """Yield the values that are new in a file, and that earlier runs wrote to the same key of another file.
+
+    For example, a run has written ``storage.pg_num: 256`` to ``astute.yaml``. A plugin's task then saves
+    ``hiera('storage')`` in its own file, which had 128 or no such key. That 256 is a copy, and must end with the rule.
+    Had the plugin's file said 256 all along, the value would be the plugin's own.
+    """
     inputs = [
         (name, key, state)
         for name, (source, _) in documents.items()
