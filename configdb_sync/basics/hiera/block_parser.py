@@ -189,7 +189,11 @@ class BlockParser:
         )
 
     def _parse_key_by_children(self, text: str, max_depth: int) -> tuple[_SerializedChild, ...]:
-        """Parse a key whose value is a large mapping or list, child by child. Raises ``_CannotSplitError``."""
+        """Parse a key whose value is a large mapping or list, child by child. Raises ``_CannotSplitError``.
+
+        When a node joins a cloud, ``nodes`` gains one child and keeps all others. Those come from the cache, so only
+        the new one is parsed.
+        """
         body = split_body(text) if max_depth else None
         if body is None or len(body.chunks) < 2:
             raise _CannotSplitError
@@ -199,19 +203,11 @@ class BlockParser:
         key = self.scalar_cache.resolve(body.key)
         if not isinstance(key, str):
             raise _CannotSplitError
-        value: Json
-        if body.is_mapping:
-            value = {child.key: child.value for child in children}
-            if len(value) != len(children):
-                raise _CannotSplitError
-            json_text = "{" + ",".join([f"{json.dumps(child.key)}:{child.json_text}" for child in children]) + "}"
-            children.sort(key=lambda child: child.key or "")
-            canonical = "{" + ",".join([f"{json.dumps(child.key)}:{child.canonical_json}" for child in children]) + "}"
-        else:
-            value = [child.value for child in children]
-            json_text = "[" + ",".join([child.json_text for child in children]) + "]"
-            canonical = "[" + ",".join([child.canonical_json for child in children]) + "]"
-        return (_SerializedChild(key, value, json_text, json_text if canonical == json_text else canonical),)
+        join = _join_mapping if body.is_mapping else _join_list
+        value, json_text, canonical_json = join(children)
+        if canonical_json == json_text:
+            canonical_json = json_text  # The cache then keeps one string instead of two equal ones.
+        return (_SerializedChild(key, value, json_text, canonical_json),)
 
     def _parse_children_cached(self, text: str, max_depth: int, *, is_mapping: bool) -> tuple[_SerializedChild, ...]:
         """Return the entries or items of a chunk, from the cache if possible. Raises ``_CannotSplitError``."""
@@ -294,3 +290,21 @@ def _find_first_content_line(text: str) -> int:
         if line.strip() and not line.lstrip().startswith("#") and line.strip() != "---":
             return line_number
     return 1
+
+
+def _join_mapping(children: list[_SerializedChild]) -> tuple[Json, str, str]:
+    """Return a mapping, its JSON and its canonical JSON, without serializing any child again."""
+    value = {child.key: child.value for child in children}
+    if len(value) != len(children):
+        raise _CannotSplitError  # Only the parser of the whole block can report a duplicate key.
+    sorted_children = sorted(children, key=lambda child: child.key or "")
+    entries = ",".join([f"{json.dumps(child.key)}:{child.json_text}" for child in children])
+    canonical_entries = ",".join([f"{json.dumps(child.key)}:{child.canonical_json}" for child in sorted_children])
+    return value, "{" + entries + "}", "{" + canonical_entries + "}"
+
+
+def _join_list(children: list[_SerializedChild]) -> tuple[Json, str, str]:
+    """Like ``_join_mapping``, for a list."""
+    items = ",".join([child.json_text for child in children])
+    canonical_items = ",".join([child.canonical_json for child in children])
+    return [child.value for child in children], f"[{items}]", f"[{canonical_items}]"
