@@ -227,15 +227,21 @@ def _suggest_settlement(report: Report) -> str:
     return "; ".join(steps)
 
 
+def _describe_success(report: Report) -> str:
+    """Return the outcome of a stage that needs no action. Only one that saw every node may say "all in sync"."""
+    does_line_continue = _has_overridden_keys(report)
+    has_omitted_nodes = report.missing_ids or any(node.plan.is_skipped for node in report.nodes)
+    if has_omitted_nodes:
+        outcome = shorten_message(summarize_outcome(report))
+        return outcome.removesuffix(".") if does_line_continue else outcome
+    return "all in sync" if does_line_continue else "all in sync, nothing to do"
+
+
 def _suggest_next_step(report: Report, result: StageResult) -> str:
     if report.problems and not report.failures:
         return _suggest_settlement(report)
-    has_omitted_nodes = report.missing_ids or any(node.plan.is_skipped for node in report.nodes)
-    if report.exit_code is ExitCode.OK and has_omitted_nodes:
-        outcome = shorten_message(summarize_outcome(report))
-        return outcome.removesuffix(".") if _has_overridden_keys(report) else outcome  # The line continues.
     if report.exit_code is ExitCode.OK:
-        return "all in sync" if _has_overridden_keys(report) else "all in sync, nothing to do"
+        return _describe_success(report)
     if any(isinstance(failure, UnsafeError) for failure in report.failures):
         return (
             f"changes were withheld as unsafe: review them with `configdb-sync plan --env {report.environment}`,"
