@@ -64,6 +64,8 @@ class ChangeFinder:
         rule_set = view.read_rules()
         masker = view.load_masker(rule_set)
         tracked = self.tracker.fetch_current_keys(self.nailgun) if self.nailgun else self.tracker.list_keys()
+
+        # A node without values has no rendering, and so keeps this entry.
         changes = {node.id: NodeChanges(node, (), condition=conditions[node.id], is_pending=True) for node in nodes}
         secret_keys: set[KeyPath] = set()
         for rendering in _render(view, rule_set, nodes):
@@ -72,17 +74,31 @@ class ChangeFinder:
             secret_keys.update(
                 path for path in {key.path for key in keys} - secret_keys if _holds_secret(rendering, path, masker)
             )
-            warnings = tuple(warning.message for warning in find_state_warnings(rendering))
-            is_pending = bool(list_pending_keys(rendering)) or any(key.is_pending for key in keys)
-            names = tuple(name for key in keys for name in _name_changes(rendering, key, masker))
-            changes[node.id] = replace(
-                changes[node.id], keys=keys, is_pending=is_pending, warnings=warnings, changed_names=names
+            node_changes = replace(
+                changes[node.id],
+                keys=keys,
+                is_pending=bool(list_pending_keys(rendering)) or any(key.is_pending for key in keys),
+                warnings=tuple(warning.message for warning in find_state_warnings(rendering)),
+                changed_names=tuple(name for key in keys for name in _name_changes(rendering, key, masker)),
             )
-            changes[node.id] = self._add_options(changes[node.id], rendering, masker)
-        # Nodes are too large to keep in memory, so they are read again if a secret has changed.
-        for rendering in _render(view, rule_set, nodes if secret_keys else (), {key[0] for key in secret_keys}):
-            node_id = rendering.data.node.id
-            changes[node_id] = replace(changes[node_id], secrets=self._digest_secrets(rendering, secret_keys, masker))
+            changes[node.id] = self._add_options(node_changes, rendering, masker)
+
+        # The plan must know who else has a secret that has changed on any node. Those secrets are known only now, and
+        # nodes are too large to keep in memory, so they are read again.
+        if secret_keys:
+            for rendering in _render(view, rule_set, nodes, {key[0] for key in secret_keys}):
+                node_id = rendering.data.node.id
+                secrets = self._digest_secrets(rendering, secret_keys, masker)
+                changes[node_id] = replace(changes[node_id], secrets=secrets)
+
+        changes |= self._describe_unknown_nodes(view, rule_set, conditions)
+        return list(changes.values())
+
+    def _describe_unknown_nodes(
+        self, view: OverrideView, rule_set: RuleSet, conditions: Mapping[str, NodeCondition]
+    ) -> dict[str, NodeChanges]:
+        """Return entries without keys for the nodes that Fuel has but no sync has seen, by node ID."""
+        changes = {}
         for node in self.list_unknown_nodes(view.inventory):
             condition = conditions.get(node.id)
             if condition is None:
@@ -92,7 +108,7 @@ class ChangeFinder:
             # One that cannot be synced would be reported every time, so it is pending only if it lacks an override.
             is_pending = not condition.obstacle or bool(select_active_rules(rule_set.rules, node, view.now))
             changes[node.id] = NodeChanges(node, (), condition=condition, is_pending=is_pending)
-        return list(changes.values())
+        return changes
 
     def _add_options(self, changes: NodeChanges, rendering: Rendering, masker: Masker) -> NodeChanges:
         """Return a node's changes with what they want in the services' files, and whether that needs Fuel's tasks."""
