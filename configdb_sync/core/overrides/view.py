@@ -106,10 +106,13 @@ class OverrideView:
         node_states: dict[Rule | RawAddress, dict[str, NodeState]] = defaultdict(dict)
         raw_overrides: dict[RawAddress, RawOverride] = {}
         removed_states: dict[KeyPath, dict[str, NodeState]] = defaultdict(dict)
+
+        # States are computed node by node, to save memory, but are listed override by override.
         for data in self.read_nodes(self.inventory.nodes if nodes is None else nodes):
             check_rules_exist(rule_set, data.ledger)
             rendering = render(data, rule_set.rules, self.now)
             if rule_set.rules or data.raw:
+                # An override with a harmless name may repeat one of the node's passwords.
                 masker = masker.with_secrets_in([*data.values.values(), *rendering.effective.values()])
             for rule in rendering.rules:
                 node_states[rule] |= self._compute_node_state(rendering, rule)
@@ -120,18 +123,19 @@ class OverrideView:
                 for key, state in compute_key_states(rendering, self._deployments.get(data.node.id, ())).items():
                     if key not in rendering.targets:
                         removed_states[key][data.node.id] = state
+
         if nodes is None:
+            # A raw override that reaches no node was not seen above, but the operator must be able to find it.
             for levels in ((), *self.inventory.vacant_levels):
                 raw_overrides |= {override.address: override for override in self.storage.read_raw_overrides(levels)}
         rules = [rule for rule in rule_set.rules if nodes is None or any(map(rule.scope.matches, nodes))]
-        return (
-            [self._build_status(rule, node_states[rule], masker) for rule in rules]
-            + [
-                OverrideStatus(override, masker.mask((address.key,), override.value), node_states[address])
-                for address, override in raw_overrides.items()
-            ]
-            + [OverrideStatus(RemovedOverride(key), ABSENT, states) for key, states in sorted(removed_states.items())]
-        )
+
+        statuses = [self._build_status(rule, node_states[rule], masker) for rule in rules]
+        for address, override in raw_overrides.items():
+            statuses.append(OverrideStatus(override, masker.mask((address.key,), override.value), node_states[address]))
+        for key, states in sorted(removed_states.items()):
+            statuses.append(OverrideStatus(RemovedOverride(key), ABSENT, states))
+        return statuses
 
     def list_key_states(self, skipped_ids: Collection[str] = ()) -> list[KeyState]:
         """Return the state of each key that is or was overridden, on all nodes except ``skipped_ids`` (U29)."""
