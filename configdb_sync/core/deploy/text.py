@@ -58,15 +58,20 @@ def _iter_plan_lines(plan: RolloutPlan) -> Iterator[str]:
     if not plan.is_deployed_known:
         yield Note("Without Nailgun, it is unknown what is already deployed.")
     if plan.batches and not plan.is_noop:
-        if any(batch.is_quick for batch in plan.batches):
-            yield Note("After a quick rollout, other services may keep the old value.")
-            yield Note(f"If one does, run `fuel2 env redeploy {plan.environment}`.")
-        if any(key.option_types for keys in plan.keys.values() for key in keys):
-            yield Note("A service that has not read its changed options afterward is restarted.")
-        if any(batch.is_direct for batch in plan.batches):
-            yield Note("If writing options fails a node's check, that node gets its old lines back.")
-        if plan.runs_tasks:
-            yield Note("The tasks may restart services. The first failure stops the rollout.")
+        yield from _describe_side_effects(plan)
+
+
+def _describe_side_effects(plan: RolloutPlan) -> Iterator[Note]:
+    """Yield what the operator agrees to by confirming the plan."""
+    if any(batch.is_quick for batch in plan.batches):
+        yield Note("After a quick rollout, other services may keep the old value.")
+        yield Note(f"If one does, run `fuel2 env redeploy {plan.environment}`.")
+    if any(key.option_types for keys in plan.keys.values() for key in keys):
+        yield Note("A service that has not read its changed options afterward is restarted.")
+    if any(batch.is_direct for batch in plan.batches):
+        yield Note("If writing options fails a node's check, that node gets its old lines back.")
+    if plan.runs_tasks:
+        yield Note("The tasks may restart services. The first failure stops the rollout.")
 
 
 def _describe_changes(plan: RolloutPlan) -> Iterator[str]:
