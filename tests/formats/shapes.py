@@ -38,6 +38,7 @@ from configdb_sync.infrastructure.store import keyring
 from configdb_sync.infrastructure.store.bootstrap import STORE_TABLES
 from configdb_sync.infrastructure.store.records import _StoredRecord
 from configdb_sync.operations.backup.archive import BackupManifest
+from configdb_sync.operations.findings.model import FindingKind
 from configdb_sync.operations.findings.store import _StoredChanges
 from configdb_sync.tenants.usage import UsageEntry
 from tests.formats.frozen import thaw
@@ -90,6 +91,7 @@ def describe_formats(generation: Path, scratch: Path) -> dict[str, Description]:
                 records=_StoredRecord,
                 fingerprints=NodeFingerprint,
                 changes=_StoredChanges,
+                findings=FindingKind,
                 reports=ReportOutput,
                 tracked=_TrackedNode,
                 rollouts=JournalEntry,
