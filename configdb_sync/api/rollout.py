@@ -240,13 +240,10 @@ class _Target:
     def plan(self) -> RolloutPlan:
         nodes = dict(self.find_changes(None))
         plan = self._build_plan(nodes)
-        direct_keys = {
-            node_id: keys for batch in plan.batches if batch.is_direct for node_id, keys in batch.keys.items()
-        }
-        # Only the manifests know whether a service should run. If one is down, they start it.
-        if direct_keys and (unread := ServiceSupervisor(self.checker.services).find_unread_files(Batch(direct_keys))):
+        option_keys = {node_id: keys for node_id, keys in plan.keys.items() if nodes[node_id].wanted_options}
+        if unread := ServiceSupervisor(self.checker.services).find_unread_files(Batch(option_keys)):
             for node_id, path in unread.items():
-                nodes[node_id] = replace(nodes[node_id], direct_obstacle=f"no service that reads {path} is running")
+                nodes[node_id] = replace(nodes[node_id], unread_file=path)
             plan = self._build_plan(nodes)
         return self.option_check.add_to(plan, list(nodes.values()))
 

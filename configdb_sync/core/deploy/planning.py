@@ -163,6 +163,9 @@ def _choose_direct_nodes(
             reasons[changes.node.id] = "the last deployment failed"
         elif changes.direct_obstacle:
             reasons[changes.node.id] = changes.direct_obstacle
+        elif changes.unread_file:
+            # Only the manifests know whether a service should run. If one is down, they start it.
+            reasons[changes.node.id] = f"no service that reads {changes.unread_file} is running"
     direct_ids = {changes.node.id for changes in candidates} - reasons.keys()
     for group in groups:
         node_ids = {changes.node.id for changes in group.nodes}
@@ -240,7 +243,7 @@ def _find_complete_reasons(
 def _split_into_batches(
     nodes: Sequence[NodeChanges], size: BatchSize, methods: Mapping[str, _Method]
 ) -> Iterator[list[NodeChanges]]:
-    """Yield one node, and then the rest. The nodes of a batch have the same method."""
+    """Yield each canary alone, and then the rest. The nodes of a batch have the same method."""
     # A node that has failed goes first, so that a second attempt puts no other node at risk.
     ordered = sorted(
         nodes,
@@ -250,12 +253,25 @@ def _split_into_batches(
             natural_sort_key(changes.node.id),
         ),
     )
-    if ordered:
-        yield ordered[:1]
+    canaries = _choose_canaries(ordered)
+    yield from ([canary] for canary in canaries)
+    others = [changes for changes in ordered if changes not in canaries]
     count = size.resolve(len(ordered))
-    for _, same_kind in itertools.groupby(ordered[1:], key=lambda changes: methods[changes.node.id]):
+    for _, same_kind in itertools.groupby(others, key=lambda changes: methods[changes.node.id]):
         group = list(same_kind)
         yield from (group[start : start + count] for start in range(0, len(group), count))
+
+
+def _choose_canaries(nodes: Sequence[NodeChanges]) -> list[NodeChanges]:
+    """Return the first node and, if a bad option could not fail its check, the first one on which it could.
+
+    The check expects only the services that run before the batch, or that an earlier rollout has left down.
+    """
+    canaries = list(nodes[:1])
+    witnesses = [changes for changes in nodes if not changes.unread_file or changes.condition.down]
+    if witnesses and witnesses[0] not in canaries:
+        canaries.append(witnesses[0])
+    return canaries
 
 
 def _build_batch(

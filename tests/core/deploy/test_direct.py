@@ -242,6 +242,19 @@ def test_service_that_the_tasks_have_started_must_survive_its_option(fuel: FuelC
     assert (fuel.env.deploy().exit_code, fuel.list_remaining()) == (ExitCode.PARTIAL, ["4"])
 
 
+@pytest.mark.parametrize("node_count", [6])
+@pytest.mark.parametrize("redeploy", [False, True])
+def test_node_whose_service_is_down_does_not_clear_a_value_for_a_whole_batch(fuel: FuelCloud, redeploy: bool) -> None:
+    fuel.get_node(4).stop(NOVA)
+    for node_id in (4, 5, 6):
+        fuel.get_node(node_id).bad_values = {"bad": NOVA}
+    processes = dict(fuel.get_node(6).processes)
+    fuel.env.overrides.set(MANAGED_KEY, "bad", role="compute")
+    report = fuel.env.deploy(batch=2, redeploy=redeploy)
+    assert [batch.node_ids for batch in report.plan.batches] == [["4"], ["5"], ["6"]]
+    assert (report.exit_code, fuel.get_node(6).processes) == (ExitCode.PARTIAL, processes)
+
+
 class TestInterruption:
     def test_old_lines_outlast_fuels_tasks_while_the_override_stands(self, fuel: FuelCloud) -> None:
         fuel.env.overrides.set(BAD_KEY, BAD_VALUE, node=1)
