@@ -87,11 +87,10 @@ class HealthMonitor:
         }
 
     def list_healthy(self, programs: Mapping[str, Collection[str]]) -> dict[str, frozenset[str]]:
-        """Return the healthy items of some programs. Both are by node ID, and nodes that do not respond are omitted."""
+        """Return the healthy items of some programs. Both are by node ID. Raises ``RolloutFailedError``."""
         return {
             node_id: frozenset(item for item in health.healthy if get_program(item) in programs[node_id])
-            for node_id, health in self._sample(programs).items()
-            if isinstance(health, HealthSample)
+            for node_id, health in unwrap_results(self._sample(programs), "list the services").items()
         }
 
     def find_stopped(

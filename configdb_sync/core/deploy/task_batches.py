@@ -58,8 +58,12 @@ def finish_transaction(rollout: Rollout, request: OpenBatch, *, is_resumed: bool
     unsynced_ids = _sync_after_tasks(rollout, remaining.batch)
     unread = None
     if has_succeeded:
-        remaining = _expect_started_readers(rollout, remaining)
-        unread = activate_options(rollout, remaining)
+        try:
+            remaining = _expect_started_readers(rollout, remaining)
+        except RolloutFailedError as error:
+            rollout.add_errors(error)  # The batch must still be closed, or a node that is gone would block all others.
+        else:
+            unread = activate_options(rollout, remaining)
     verdict = inspect_batch(rollout, remaining, unread, unsynced_ids)
     if result is not None:
         history_id = rollout.transactions.find_history_id(result.id)

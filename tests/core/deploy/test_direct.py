@@ -9,6 +9,7 @@ from unittest import mock
 import pytest
 
 from configdb_sync.api import BusyError, DegradedClusterError, ExitCode, SettingsError
+from configdb_sync.core.deploy.health import HealthMonitor
 from configdb_sync.core.deploy.services import ServiceSupervisor
 from configdb_sync.errors import UnsafeError
 from tests.core.deploy.conftest import MANAGED_OPTION, NEW_OPTION, NOVA, FuelCloud, format_option_key
@@ -253,6 +254,21 @@ def test_node_whose_service_is_down_does_not_clear_a_value_for_a_whole_batch(fue
     report = fuel.env.deploy(batch=2, redeploy=redeploy)
     assert [batch.node_ids for batch in report.plan.batches] == [["4"], ["5"], ["6"]]
     assert (report.exit_code, fuel.get_node(6).processes) == (ExitCode.PARTIAL, processes)
+
+
+def test_one_missed_reply_does_not_hide_a_service_that_the_tasks_have_started(fuel: FuelCloud) -> None:
+    node, list_healthy = fuel.get_node(4), HealthMonitor.list_healthy
+    node.stop(NOVA)
+    node.bad_values = {"bad": NOVA}
+
+    def miss_reply(*arguments: Any) -> object:
+        with mock.patch.object(node, "is_reachable", new=False):
+            return list_healthy(*arguments)
+
+    fuel.env.overrides.set(NEW_KEY, "bad", node=4)
+    with mock.patch.object(HealthMonitor, "list_healthy", miss_reply):
+        assert (fuel.env.deploy().exit_code, fuel.list_remaining()) == (ExitCode.PARTIAL, ["4"])
+    assert NOVA in node.processes
 
 
 class TestInterruption:
