@@ -21,7 +21,7 @@ from configdb_sync.core.deploy.inspection import (
     activate_options,
     check_health,
     close_batch,
-    has_withdrawn_option,
+    find_withdrawn_options,
     inspect_batch,
     report_outcome,
     run_probe,
@@ -35,7 +35,7 @@ from configdb_sync.core.deploy.report import (
 )
 from configdb_sync.core.deploy.rollout import Rollout
 from configdb_sync.core.overrides.states import OriginalLines
-from configdb_sync.errors import UnsafeError
+from configdb_sync.errors import NodeError, UnsafeError
 
 
 def finish_direct(rollout: Rollout, request: OpenBatch) -> None:
@@ -69,17 +69,24 @@ def resume_direct(rollout: Rollout, request: OpenBatch) -> None:
         [node_id for node_id, node in conditions.items() if node.is_online or node_id in request.batch.keys]
     )
     batch = request.batch
-    is_withdrawn = has_withdrawn_option(batch, rollout.target.find_changes(batch.node_ids))
-    if not batch.keys or (is_withdrawn and rollout.transactions.has_deployed_since(request)):
+    withdrawn = find_withdrawn_options(batch, rollout.target.find_changes(batch.node_ids))
+    if not batch.keys or (withdrawn and rollout.transactions.has_deployed_since(request)):
         # While the override stands, Fuel can only write the same value again. Now it may have written another, which
         # is newer than the kept lines. The keys are still undeployed, so the new plan has them.
+        standing_keys = {
+            node_id: tuple(key for key in keys if (node_id, key.path) not in withdrawn)
+            for node_id, keys in batch.keys.items()
+        }
+        # The batch's other options are still unchecked, and the next batch must not take their lines for the old ones.
+        _restore_lines(rollout, Batch({node_id: keys for node_id, keys in standing_keys.items() if keys}))
         close_batch(rollout, batch, check_health(rollout, request))
         rollout.services.discard_saved_options(batch.keys)
         return
     rollout.services.check_restartable(batch)
     if rollout.lacks_probe(request):
         raise UnsafeError(describe_missing_probe(batch.keys), hint=MISSING_PROBE_HINT)
-    if not (request.is_rolling_back or rollout.allow_degraded):
+    is_going_back = request.is_rolling_back or bool(withdrawn)
+    if not (is_going_back or rollout.allow_degraded):
         rollout.health.check_peers([batch], rollout.target.plan().members, conditions)
     rollout.has_started = True
     if request.is_rolling_back:
@@ -89,16 +96,21 @@ def resume_direct(rollout: Rollout, request: OpenBatch) -> None:
         finish_direct(rollout, request)
 
 
+def _restore_lines(rollout: Rollout, batch: Batch) -> dict[str, NodeError]:
+    """Put a batch's old lines back, and restart nothing. Report the failures, and return them by node ID."""
+    # An earlier attempt may have recorded a success, and been killed before it could close the batch.
+    node_keys = batch.keys.items()
+    rollout.tracker.mark_undeployed({(node_id, key.path, key.digest) for node_id, keys in node_keys for key in keys})
+    failures = rollout.services.restore_options(batch.options)
+    for node_id, failure in failures.items():
+        rollout.add_errors(build_node_error(node_id, "put the old lines back", failure))
+    return failures
+
+
 def _roll_back(rollout: Rollout, request: OpenBatch) -> None:
     """Put the old lines back, restart their readers, and check again. One node's failure stops no other."""
     rollout.listener.on_rollback(request.batch)
-    # An earlier attempt may have recorded a success, and been killed before it could close the batch.
-    node_keys = request.batch.keys.items()
-    rollout.tracker.mark_undeployed({(node_id, key.path, key.digest) for node_id, keys in node_keys for key in keys})
-    failures = rollout.services.restore_options(request.batch.options)
-    rollout.add_errors(
-        *(build_node_error(node_id, "put the old lines back", failures[node_id]) for node_id in failures)
-    )
+    failures = _restore_lines(rollout, request.batch)
     down_before = rollout.transactions.journal.load().stopped_services
     restored_ids = set()
     for node_id in request.batch.select(request.batch.keys.keys() - failures.keys()).node_ids:

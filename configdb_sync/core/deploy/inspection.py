@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.basics.common.wording import group_by_line
-from configdb_sync.basics.hiera.keys import format_key
+from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.deploy.clusters import CONTROL_PLANE
 from configdb_sync.core.deploy.health import describe_stopped
 from configdb_sync.core.deploy.journal import OpenBatch
@@ -63,7 +63,7 @@ def activate_options(rollout: Rollout, request: OpenBatch) -> Mapping[str, Colle
     """Have the services read a batch's options. Return ``Verdict.unread``, or None after a failure."""
     batch = request.batch
     changes = rollout.target.find_changes(batch.node_ids) if any(batch.options.values()) else {}
-    if has_withdrawn_option(batch, changes):
+    if find_withdrawn_options(batch, changes):
         # The later batches rely on this one's check. A resumed batch has none, because a new plan follows it.
         if rollout.report.plan.batches:
             rollout.add_errors(PlanChangedError("an option's override changed during its batch", hint=RETRY_HINT))
@@ -84,14 +84,18 @@ def activate_options(rollout: Rollout, request: OpenBatch) -> Mapping[str, Colle
         return None
 
 
-def has_withdrawn_option(batch: Batch, nodes: Mapping[str, NodeChanges]) -> bool:
-    """Return whether an option's rule has changed since the batch began. A restart would activate the old value."""
+def find_withdrawn_options(batch: Batch, nodes: Mapping[str, NodeChanges]) -> set[tuple[str, KeyPath]]:
+    """Return the node ID and key of the options' rules that have changed since the batch began.
+
+    A restart would activate their former values.
+    """
     digests = {(node_id, key.path): key.digest for node_id, keys in batch.keys.items() for key in keys if key.options}
-    return any(
-        digests.get((node_id, key.path), key.digest) != key.digest
+    return {
+        (node_id, key.path)
         for node_id, changes in nodes.items()
         for key in changes.keys
-    )
+        if digests.get((node_id, key.path), key.digest) != key.digest
+    }
 
 
 def inspect_batch(

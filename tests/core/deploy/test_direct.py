@@ -272,6 +272,29 @@ def test_one_missed_reply_does_not_hide_a_service_that_the_tasks_have_started(fu
 
 
 class TestInterruption:
+    def test_changing_one_override_keeps_the_old_lines_of_the_others(self, fuel: FuelCloud) -> None:
+        fuel.env.overrides.set_many({BAD_KEY: BAD_VALUE, GOOD_OPTION: 7200}, node=1)
+        interrupt_after(fuel, "ensure_options")
+        fuel.run_by_hand("1", "globals", force=True)
+        fuel.env.overrides.set(GOOD_OPTION, 3600, node=1)
+        assert (fuel.env.deploy().rolled_back_ids, list_serving(fuel)) == (("1",), [1, 2, 3])
+
+    def test_other_overrides_arrive_although_fuel_has_deployed_them_meanwhile(self, fuel: FuelCloud) -> None:
+        fuel.env.overrides.set_many({MANAGED_KEY: 9, NEW_KEY: 600}, node=4)
+        interrupt_after(fuel, "ensure_options")
+        fuel.engine.deploy_changes(force=True)
+        fuel.env.overrides.set(NEW_KEY, 700, node=4)
+        assert (fuel.env.deploy().exit_code, fuel.list_remaining()) == (ExitCode.OK, [])
+        assert {"9", "700"} <= set(map(str, fuel.read_nova(4).values()))
+
+    def test_offline_peer_does_not_prevent_taking_a_bad_value_back(self, fuel: FuelCloud) -> None:
+        fuel.env.overrides.set(BAD_KEY, BAD_VALUE, node=1)
+        interrupt_after(fuel, "reload_options")
+        fuel.env.overrides.unset(BAD_KEY, node=1)
+        set_online(fuel, 3, is_online=False)
+        assert fuel.env.deploy().rolled_back_ids == ("1",)
+        assert 1 in list_serving(fuel)
+
     def test_old_lines_outlast_fuels_tasks_while_the_override_stands(self, fuel: FuelCloud) -> None:
         fuel.env.overrides.set(BAD_KEY, BAD_VALUE, node=1)
         interrupt_after(fuel, "ensure_options")
