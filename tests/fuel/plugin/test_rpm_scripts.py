@@ -138,7 +138,8 @@ def test_removing_all_versions_leaves_no_files(machine: Jail, build_rpm: RpmBuil
     assert list_remaining_plugin_files(machine) == []
 
 
-def test_install_waits_five_minutes_in_total_for_locks(machine: Jail, build_rpm: RpmBuilder, tmp_path: Path) -> None:
+@pytest.mark.parametrize("kind", ["environment", "rollout"])
+def test_install_waits_five_minutes_in_total_for_locks(machine: Jail, build_rpm: RpmBuilder, kind: str) -> None:
     """Two locks stay held, and a fake ``timeout`` shortens the wait to a second."""
     state = machine.root / "var/lib/configdb-sync"
     state.mkdir(mode=0o700)
@@ -149,7 +150,7 @@ def test_install_waits_five_minutes_in_total_for_locks(machine: Jail, build_rpm:
     (machine.root / "usr/bin/timeout").chmod(0o755)
     with ExitStack() as stack:
         for number in (5, 6):
-            lock = stack.enter_context((state / f"environment-{number}.lock").open("w"))
+            lock = stack.enter_context((state / f"{kind}-{number}.lock").open("w"))
             fcntl.flock(lock, fcntl.LOCK_EX)
         assert "still running" in install_rpm(machine, build_rpm("0.1.0"))
         assert (machine.root / "waits").read_text() == "300\n"
