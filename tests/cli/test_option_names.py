@@ -59,7 +59,6 @@ def test_format_always_has_its_short_flags() -> None:
         (("override", "apply"), ["-"], "--quick", "--syntax-only"),
         (("node", "forget"), ["2"], "--remove", "--delete"),
         (("admin", "status-page"), [], "--remove", "--disable"),
-        (("admin", "api"), [], "--remove", "--disable"),
     ],
 )
 def test_former_flag_works_but_is_hidden_and_deprecated(

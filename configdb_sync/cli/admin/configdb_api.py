@@ -19,7 +19,7 @@ from configdb_sync.cli.help import DocumentedCommand
 from configdb_sync.cli.output import show_error, show_message
 
 
-@click.command("api", cls=DocumentedCommand, example="configdb-sync admin api", renamed_flags={"--remove": "--disable"})
+@click.command("api", cls=DocumentedCommand, example="configdb-sync admin api")
 @listen_option("the API", DEFAULT_PORT)
 @click.option("--disable", is_flag=True, help="Turn the API off, and remove it from the catalog.")
 def api(*, listen: str | None, disable: bool) -> ExitCode:
