@@ -26,7 +26,7 @@ from configdb_sync.tenants.urls import build_url
 from tests.support import outputs
 from tests.support.command_line import CommandLine, Result
 from tests.support.processes import build_command, build_environ
-from tests.tenants import openapi_check
+from tests.tenant_service import openapi_check
 
 LISTEN_PATTERN = re.compile(r"listens on http://127\.0\.0\.1:(\d+)")
 CHANGE_INFO = ChangeInfo("test", "here", "req-test", 1)

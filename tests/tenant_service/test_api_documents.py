@@ -18,7 +18,7 @@ from configdb_sync.tenant_service.routes import ROUTER, ROUTES
 from configdb_sync.tenant_service.wadl import build_wadl
 from configdb_sync.tenants.errors import InvalidNameError
 from configdb_sync.tenants.paths import validate_tenant_id
-from tests.tenants import openapi_check
+from tests.tenant_service import openapi_check
 from tests.tenants.support import VALID_TENANT_IDS
 
 WADL = "{http://wadl.dev.java.net/2009/02}"
