@@ -16,17 +16,24 @@
     retries: 2
     timeout: 1800
 
+# Waits until every node has written its settings or has failed. Any other type of task would fail with that node, and so
+# stop all the others, even if Fuel tolerates the failure.
+- id: configdb_globals_end
+  type: stage
+  version: 2.1.0
+  requires: [deploy_start]
+  cross-depends:
+    - name: globals
+    # The tasks that write the nodes' settings: the first in Fuel 9, the others in Fuel 10 and later.
+    - name: /^(upload_configuration|upload_node_configuration|copy_cluster_configuration)$/
+
 # After `globals` on every node, and before all other deployment tasks.
 - id: upload_data_to_configdb
   type: shell
   version: 2.1.0
   role: [master]
-  requires: [pre_deployment_end]
+  requires: [configdb_globals_end]
   required_for: [deploy_end]
-  cross-depends:
-    - name: globals
-    # The tasks that write the nodes' settings: the first in Fuel 9, the others in Fuel 10 and later.
-    - name: /^(upload_configuration|upload_node_configuration|copy_cluster_configuration)$/
   cross-depended-by:
     - name: logging
   parameters:

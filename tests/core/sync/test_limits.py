@@ -85,5 +85,5 @@ def test_guard_is_called_before_each_step(clock: ManualClock) -> None:
 @pytest.mark.parametrize("release", ["9.2", "10.0", "11.0", "11.0.1"])
 def test_stage_limit_is_just_below_the_timeout_of_its_task(release: str) -> None:
     tasks = yaml.safe_load((PACKAGE_DIRECTORY.parent / "deployment_tasks.yaml").read_text())
-    [timeout] = {task["parameters"]["timeout"] for task in tasks if task["role"] == ["master"]}
+    [timeout] = {task["parameters"]["timeout"] for task in tasks if task.get("role") == ["master"]}
     assert 0.9 * timeout < get_stage_limit(release) < timeout

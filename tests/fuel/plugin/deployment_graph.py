@@ -51,6 +51,12 @@ class Graph:
         """Return the instances that may run concurrently with this one."""
         return self.predecessors.keys() - self.find_ancestors(instance) - self.find_descendants(instance) - {instance}
 
+    def find_nodes_failing_with(self, node: Node) -> set[Node]:
+        """Return the nodes that cannot finish if this one fails its first task. Only a stage stops a failure."""
+        edges = {instance: () if instance[1] is None else later for instance, later in self._successors.items()}
+        failed = [instance for instance in edges if instance[1] == node]
+        return {other for instance in failed for _, other in _find_reachable(instance, edges)} - {node, None}
+
     @functools.cached_property
     def _successors(self) -> Mapping[Instance, set[Instance]]:
         successors: dict[Instance, set[Instance]] = {instance: set() for instance in self.predecessors}

@@ -11,7 +11,7 @@ from tests.fuel.plugin.conftest import ROOT
 from tests.fuel.plugin.jail import Jail
 from tests.support.deployment_data import serialize_environment, serialize_plugin, write_yaml
 
-TASKS = {task["id"]: task["parameters"] for task in yaml.safe_load((ROOT / "deployment_tasks.yaml").read_text())}
+TASKS = {task["id"]: task for task in yaml.safe_load((ROOT / "deployment_tasks.yaml").read_text())}
 STAGES = {
     "pre": "upload_data_to_configdb_pre",
     "main": "upload_data_to_configdb",
@@ -34,7 +34,7 @@ def enable_plugin(
 
 def build_task_command(stage: str, env: int) -> str:
     """Return a stage's shell command as Astute runs it."""
-    task = TASKS[STAGES[stage]]
+    task = TASKS[STAGES[stage]]["parameters"]
     return f"cd {task['cwd']} && {task['cmd'].replace('{CLUSTER_ID}', str(env))}"
 
 

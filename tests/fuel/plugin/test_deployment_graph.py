@@ -75,6 +75,7 @@ def test_main_stage_runs_before_services_are_deployed_and_concurrently_with_no_t
     ) - {
         PRE,
         "deploy_start",
+        "configdb_globals_end",
     }
     assert between_pre_and_main == BEFORE_MAIN | (set() if release == "9.0.1" else BEFORE_MAIN_FROM_9_2)
     assert {"logging", "netconfig", "primary-openstack-controller", "deploy_end"} <= get_task_names(
@@ -103,6 +104,20 @@ def test_only_expected_tasks_run_concurrently_with_the_pre_and_post_stages(relea
     assert concurrent_with_post.isdisjoint({"update_hosts", "upload_cirros", "enable_quorum"})
     for name in concurrent_with_post:
         assert all((MAIN, MASTER) in graph.find_ancestors(instance) for instance in graph.find(name)), name
+
+
+@pytest.mark.parametrize("release", RELEASES)
+@pytest.mark.parametrize("node", ROLES)
+def test_failed_node_stops_the_same_nodes_as_without_the_plugin(release: str, node: str) -> None:
+    """F8: Fuel tolerates some failed nodes, and goes on with those that do not depend on them."""
+    without_plugin = build(load_fuel_tasks(release), ROLES)
+    assert build_graph(release).find_nodes_failing_with(node) == without_plugin.find_nodes_failing_with(node)
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_every_node_depends_directly_on_the_main_stage_so_that_its_failure_stops_them(release: str) -> None:
+    graph = build_graph(release)
+    assert all((MAIN, MASTER) in graph.predecessors["logging", node] for node in ROLES)
 
 
 @pytest.mark.parametrize("release", RELEASES)

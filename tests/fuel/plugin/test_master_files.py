@@ -17,7 +17,8 @@ ROOT = Path(__file__).resolve().parents[3]
 CONFIG_TEXT = (ROOT / "environment_config.yaml").read_text(encoding="utf-8")
 ATTRIBUTES: dict[str, Any] = yaml.safe_load(CONFIG_TEXT)["attributes"]
 METADATA: dict[str, Any] = yaml.safe_load((ROOT / "metadata.yaml").read_text(encoding="utf-8"))
-TASKS: list[dict[str, Any]] = yaml.safe_load((ROOT / "deployment_tasks.yaml").read_text(encoding="utf-8"))
+GRAPH: list[dict[str, Any]] = yaml.safe_load((ROOT / "deployment_tasks.yaml").read_text(encoding="utf-8"))
+TASKS = [task for task in GRAPH if task["type"] != "stage"]
 FIELDS = {name: field for name, field in ATTRIBUTES.items() if name != "metadata"}
 TYPES = {"checkbox", "hidden", "password", "radio", "select", "text", "textarea", "number"}
 
