@@ -40,6 +40,13 @@ SERVICE, NOVA_CONFIG = "nova-compute", "/etc/nova/nova.conf"
 CERTIFICATE = "/var/lib/fuel/keys/master/nginx/nginx.crt"
 POLL_SECONDS = 5
 COMMAND_SECONDS = 600
+SHARED_DATA_SOURCES = re.compile(
+    r"astute|node|cluster|globals|nodes|deleted_nodes|old_admin_user"
+    r"|(plugins|class|module|override/class|override/module)/[^/]+"
+    r"|override/(plugins|common|configuration)"
+    r"|override/configuration/(role|cluster|default_route|remove_ovs_usage)"
+)
+"""The default data sources that have the same path on every node. Asking ConfigDB would hide a missing upload."""
 
 # Runs on Ruby 1.9 and later. ConfigDB stores a Symbol as text with a leading colon.
 _DUMP_FILES = """
@@ -273,15 +280,15 @@ class Nailgun:
         return nodes
 
 
-def get_data_source(path: str, fqdn: str) -> str:
-    """Return the data source of a file below ``/etc/hiera``, according to the plugin's default list."""
+def get_data_source(path: str, fqdn: str) -> str | None:
+    """Return the data source of a file below ``/etc/hiera``, or None if the plugin's default list has none."""
     name = path.removesuffix(".yaml")
     per_node_data_sources = {
         f"override/node/{fqdn}": "override/node",
         f"override/configuration/{fqdn}": "override/configuration/node",
         f"override/{fqdn.partition('.')[0]}": "override/hostname",
     }
-    return per_node_data_sources.get(name, name)
+    return name if SHARED_DATA_SOURCES.fullmatch(name) else per_node_data_sources.get(name)
 
 
 def find_differing_keys(left: Mapping[str, Any], right: Mapping[str, Any]) -> list[str]:
@@ -291,27 +298,34 @@ def find_differing_keys(left: Mapping[str, Any], right: Mapping[str, Any]) -> li
 
 
 def check_nodes_match_configdb(master: Master, nodes: Sequence[JSONObject], overrides: Mapping[int, str]) -> None:
-    """Raise ``CheckError`` unless all files equal ConfigDB's effective data.
+    """Raise ``CheckError`` unless the files of all default data sources equal ConfigDB's effective data.
 
     ``overrides`` maps node IDs to the expected value of ``OVERRIDE_KEY``. Other nodes must not have that key.
     """
     problems = []
     file_count = 0
+    other_paths = set()
     for node in nodes:
         files = master.read_files(node)
-        file_count += len(files)
         if "globals.yaml" not in files:
             problems.append(f"node {node['id']}: globals.yaml is missing")
         elif files["globals.yaml"].get(OVERRIDE_KEY) != overrides.get(node["id"]):
             violation = "did not get" if node["id"] in overrides else "must not have"
             problems.append(f"node {node['id']}: globals.yaml {violation} the override of {OVERRIDE_KEY}")
         for path, values in files.items():
-            effective = master.read_effective_data(node, get_data_source(path, node["fqdn"]))
+            data_source = get_data_source(path, node["fqdn"])
+            if data_source is None:
+                other_paths.add(path)
+                continue
+            file_count += 1
+            effective = master.read_effective_data(node, data_source)
             if keys := find_differing_keys(values, effective):
                 problems.append(f"node {node['id']}: {path} differs from ConfigDB in {', '.join(keys)}")
     if problems:
         raise CheckError("\n".join(problems))
     click.echo(f"ok: {file_count} files on {len(nodes)} nodes match ConfigDB")
+    if other_paths:
+        click.echo(f"Not compared, because they are not default data sources: {', '.join(sorted(other_paths))}")
 
 
 @contextmanager

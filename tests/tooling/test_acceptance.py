@@ -25,6 +25,7 @@ import yaml
 from click.testing import CliRunner, Result
 from werkzeug.wrappers import Request, Response
 
+from configdb_sync.basics.hiera.data_source_config import DEFAULT_DATA_SOURCES
 from tests.fuel.nailgun.conftest import create_small_nailgun
 from tests.fuel.nodes.shell import PATH, run_command
 from tests.lab import nodes as lab_nodes
@@ -388,6 +389,23 @@ def test_per_node_files_map_to_their_data_sources() -> None:
     paths = ("plugins/ldap.yaml", "override/node/n.example.com.yaml", "override/configuration/n.example.com.yaml")
     names = [acceptance.get_data_source(path, "n.example.com") for path in paths]
     assert names == ["plugins/ldap", "override/node", "override/configuration/node"]
+
+
+def test_every_default_data_source_is_compared() -> None:
+    for sources in DEFAULT_DATA_SOURCES.values():
+        for source in sources:
+            path = source.path.replace("%{fqdn}", "n.example.com").replace("%{hostname}", "n")
+            assert acceptance.get_data_source(f"{path}.yaml", "n.example.com") == source.name
+
+
+def test_file_that_is_no_data_source_is_named_but_not_compared(
+    run_task: Callable[[], object], master: FakeMaster, laboratory: Laboratory, capsys: pytest.CaptureFixture[str]
+) -> None:
+    """The plugin lma_collector writes such files."""
+    write_files(next(iter(laboratory.nodes.values())).hiera, {"override/alarming.yaml": "lma_collector: {}\n"})
+    run_task()
+    acceptance.check_nodes_match_configdb(acceptance.Master(["sh", "-c"]), master.nailgun.nodes, {})
+    assert "not default data sources: override/alarming.yaml\n" in capsys.readouterr().out
 
 
 def test_os_password_is_not_passed_to_commands_on_the_master(monkeypatch: pytest.MonkeyPatch) -> None:
