@@ -142,3 +142,10 @@ def test_master_task_runs_the_launcher_with_its_stage_and_environment(task: dict
     assert command == f"./deployment_scripts/upload_data_to_configdb --stage {stage} --env {{CLUSTER_ID}}"
     assert (task["type"], task["version"], task["role"]) == ("shell", "2.1.0", ["master"])
     assert task["parameters"]["timeout"] >= 300
+
+
+@pytest.mark.parametrize("option", ["--update", "--downgrade"])
+def test_guide_has_nailgun_reload_the_tasks_after_a_change_of_version(option: str) -> None:
+    """With these options, the client sends only ``metadata.yaml``, so Nailgun keeps the other version's tasks."""
+    options = re.findall(r"fuel plugins (--\w+)", (ROOT / "docs/how-to/install.md").read_text(encoding="utf-8"))
+    assert options[options.index(option) + 1] == "--sync"
