@@ -15,6 +15,7 @@ A test that is marked ``slow`` is an integration test too, so that the default s
 
 from __future__ import annotations
 
+import os
 import subprocess
 from collections.abc import Generator, Iterable, Iterator
 from pathlib import Path
@@ -22,6 +23,8 @@ from typing import Any
 
 import pytest
 from peers import PEERS
+
+from tests.peers import tuning_box
 
 PARAMETER_PEERS = frozenset({"postgresql", "tuning-box", "nginx", "haproxy", "node-ruby"})
 
@@ -62,6 +65,9 @@ def _get_fixture_peers(fixture_names: Iterable[str]) -> set[str]:
 
 def _check_command(command: list[str]) -> None:
     """Fail the running test if a command line starts an undeclared peer."""
+    # The last test's teardown also stops the peers that earlier tests have started.
+    if os.environ.get("PYTEST_CURRENT_TEST", "").endswith("(teardown)"):
+        return
     program, *arguments = command
     if peer := _PEER_BY_PROGRAM.get(Path(program).name):
         check_declared(peer)
@@ -117,6 +123,8 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup(item: pytest.Item) -> None:
     for peer in sorted(get_declared_peers(item)):
+        if peer == "tuning-box" and (reason := tuning_box.get_skip_reason()):
+            pytest.skip(reason)
         for program in PEERS[peer]:
             if not program.is_installed():
                 pytest.skip(f"{program.name} is not installed here")

@@ -49,9 +49,6 @@ def client(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFact
             yield server_client
         return
     if request.param == "legacy-postgresql":
-        reason = tuning_box.get_skip_reason()
-        if reason:
-            pytest.skip(reason)
         database_url = request.getfixturevalue("cluster").create("legacy")
         with tuning_box.run_server(database_url) as url, connect(url, author=AUTHOR) as server_client:
             yield server_client

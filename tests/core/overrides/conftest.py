@@ -27,8 +27,6 @@ def server(request: pytest.FixtureRequest) -> str:
 @pytest.fixture(scope="session")
 def tuning_box_server(needs_tuning_box: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[str, Path]]:
     """The URL and database of a tuning-box that tests may empty."""
-    if reason := tuning_box.get_skip_reason():
-        pytest.skip(reason)
     database = tmp_path_factory.mktemp("tuning-box") / "configdb.sqlite"
     with tuning_box.run_server(f"sqlite:///{database}", "/api/v1/config") as url:
         yield url, database
