@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
@@ -39,10 +39,11 @@ def nodes_dir(tmp_path: Path) -> Path:
 
 
 @pytest.fixture
-def other_client(cli: CommandLine) -> ConfigDBClient:
+def other_client(cli: CommandLine) -> Iterator[ConfigDBClient]:
     """Another client of the same ConfigDB."""
     cli.state.mkdir(mode=0o700, exist_ok=True)
-    return connect_embedded(f"sqlite:///{cli.state / 'configdb.sqlite'}")
+    with connect_embedded(f"sqlite:///{cli.state / 'configdb.sqlite'}") as client:
+        yield client
 
 
 def sync(cli: CommandLine, nodes_dir: Path, *options: object) -> Result:
