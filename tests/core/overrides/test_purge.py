@@ -96,3 +96,12 @@ def test_next_sync_removes_all_overrides_except_those_of_fuels_secrets(cloud: Cl
     assert cloud.read(1)["nova"] == {"db_password": "CANARY-rule", "unrecognized": "CANARY-neighbor", "port": 1}
     assert (cloud.read(1)["workers"], cloud.path(1, "override/node").exists()) == (2, False)
     assert cloud.cli("plan", "--exit-code").code == 0
+
+
+@sqlite_only
+def test_purge_with_damaged_rules_takes_every_value_for_a_secret(cloud: Cloud, tmp_path: Path) -> None:
+    cloud.put_overrides(None, "bookkeeping", {"version": 1})
+    delete_and_purge_tenant(cloud, "admin")
+    assert find_canaries(tmp_path) == set()
+    cloud.sync()
+    assert "erased" not in cloud.path(1).read_text()

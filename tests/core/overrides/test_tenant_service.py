@@ -181,3 +181,28 @@ def test_purge_of_the_last_source_erases_all_rules(cloud: Cloud) -> None:
     assert "CANARY" not in read_rule_versions(cloud)
     cloud.sync()
     assert list_overrides(cloud) == []
+
+
+@sqlite_only
+def test_purge_waits_for_damaged_rules_that_another_tenant_needs(cloud: Cloud) -> None:
+    set_rules_and_move_globals_to_other_tenant(cloud)
+    intact_rules = cloud.read_overrides(None, "bookkeeping")
+    cloud.cli("tenant", "delete", "other", "--retention", 0)
+    cloud.put_overrides(None, "bookkeeping", {"version": 1})
+    assert cloud.cli("tenant", "purge").code != 0
+    cloud.put_overrides(None, "bookkeeping", intact_rules)
+    assert cloud.cli("tenant", "repair").code == 0
+    cloud.sync()
+    assert list_overrides(cloud) == [("rule", "nova.port"), ("rule", "workers")]
+    assert "extra" not in cloud.read(2, "globals")
+
+
+@sqlite_only
+def test_deleted_tenant_is_reported_although_no_node_has_changed(cloud: Cloud) -> None:
+    set_rules_and_move_globals_to_other_tenant(cloud)
+    cloud.sync()
+    cloud.sync()
+    cloud.cli("tenant", "delete", "other")
+    result = cloud.cli("sync")
+    assert result.code != 0
+    assert "marked for deletion" in result.out

@@ -13,6 +13,7 @@ import pytest
 from configdb_sync.core.sync import debug_log
 from configdb_sync.core.sync.run_options import Stage
 from tests.core.overrides.conftest import cloud, empty_cloud, server_settings
+from tests.core.sync.helpers import delete_local_records
 from tests.support.cloud import Cloud
 
 __all__ = ["cloud", "empty_cloud", "server_settings"]
@@ -119,4 +120,69 @@ def test_nothing_is_explained_while_the_log_is_off(cloud: Cloud, monkeypatch: py
     for name in ("sanitize_line", "_describe_author", "_explain_upload", "_explain_write"):
         monkeypatch.delattr(debug_log, name)
     override_workers(cloud)
+    assert cloud.read(2)["workers"] == 40
+
+
+def test_first_sync_of_a_node(cloud: Cloud, caplog: pytest.LogCaptureFixture) -> None:
+    cloud.add_node(3)
+    with caplog.at_level(logging.DEBUG, LOGGER):
+        cloud.sync(node=3)
+    assert "astute.yaml: has no record from this master; its values are taken for Fuel's" in caplog.text
+    assert "the node's first sync" in caplog.text
+    assert "astute.yaml: upload, because ConfigDB has no values yet" in caplog.text
+
+
+def test_edit_that_is_kept_and_then_undone(cloud: Cloud, explain: Explain) -> None:
+    cloud.edit(2, "astute", "workers: 2", "workers: 77")
+    assert "astute.yaml: no upload, because this run leaves the changes on the node" in explain(node_changes="keep")
+    assert "any hand edits are to be undone" in explain(node_changes="undo")
+    assert cloud.read(2)["workers"] == 2
+
+
+def test_kept_edit_of_which_a_rule_needs_a_part(cloud: Cloud, explain: Explain) -> None:
+    cloud.env.overrides.set("extra.ours", 1, node=2, new_key=True)
+    cloud.edit(2, "astute", "workers: 2", "workers: 77\nextra: {own: 1}")
+    assert "astute.yaml: upload in part" in explain(node_changes="keep")
+    stored = cloud.call_api("GET", 2, "values")
+    assert (stored["workers"], stored["extra"]) == (2, {"own": 1})
+
+
+def test_values_that_another_tool_has_replaced(cloud: Cloud, explain: Explain) -> None:
+    cloud.call_api("PUT", 2, "values", cloud.read(2) | {"workers": 77})
+    assert "astute.yaml: upload, because someone else has changed the values in ConfigDB" in explain()
+
+
+def test_file_that_exists_only_for_an_override(cloud: Cloud, explain: Explain) -> None:
+    cloud.put_overrides(2, "globals", {"added": 1})
+    cloud.sync()
+    cloud.path(2, "globals").unlink()
+    assert "globals.yaml: missing" in explain()
+    cloud.put_overrides(2, "globals", {})
+    assert "remove, because we created it for overrides that have ended" in explain()
+    assert not cloud.path(2, "globals").exists()
+
+
+def test_marker_whose_records_are_lost(cloud: Cloud, explain: Explain) -> None:
+    override_workers(cloud)
+    cloud.call_api("PUT", 2, "values", {}, source="bookkeeping")
+    cloud.close()
+    delete_local_records(cloud.command_line)
+    assert "its marker names overrides whose records are lost" in explain()
+
+
+def test_edit_that_a_stage_finds_to_agree_with_fuel(cloud: Cloud, explain: Explain) -> None:
+    cloud.write(2, "globals", {"workers": 1})
+    cloud.sync()
+    cloud.edit(2, "globals", "workers: 1", "workers: 2")
+    assert "taken for Fuel's, because Fuel has the same ones" in explain(stage=Stage.PRE)
+
+
+def test_hand_edit_does_not_settle_a_value_of_unknown_origin(cloud: Cloud, explain: Explain) -> None:
+    override_workers(cloud)
+    cloud.rewrite(2, workers=40)
+    cloud.sync()
+    cloud.edit(2, "astute", "workers: 40", "workers: 77")
+    assert "1 taken for a hand edit and discarded" in explain()
+    cloud.env.overrides.unset("workers", node=2)
+    assert "until you accept one: 1" in explain()
     assert cloud.read(2)["workers"] == 40

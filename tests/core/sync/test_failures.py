@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 import pytest
 
+from configdb_sync.api import session
 from configdb_sync.api.embedded import connect_embedded
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse
@@ -22,6 +23,7 @@ from tests.core.sync.helpers import (
     remove_override,
     set_override,
 )
+from tests.support.clocks import ManualClock
 from tests.support.command_line import SKIP_TYPO_CHECKS, CommandLine, Interceptor, snapshot_contents
 from tests.support.trees import GLOBALS, create_node_tree
 
@@ -704,3 +706,86 @@ def test_sync_leaves_no_temporary_files(cli: CommandLine, nodes_dir: Path) -> No
     names = {path.name for path in nodes_dir.rglob("*")}
     assert sync(cli, nodes_dir).code == ExitCode.OK
     assert {path.name for path in nodes_dir.rglob("*")} == names
+
+
+@pytest.mark.slow
+def test_plan_fails_if_credentials_are_rejected_midway(cli: CommandLine, nodes_dir: Path) -> None:
+    sync(cli, nodes_dir)
+    cli.interceptor = lambda request: HttpResponse(403, {}, b"") if "/nodes/2/" in request.path else None
+    result = cli("plan", "--env", 5, "--from", nodes_dir)
+    assert (result.code, result.out) == (ExitCode.ACCESS, "")
+
+
+@pytest.mark.slow
+def test_failure_to_index_the_nodes_is_reported_and_repaired(cli: CommandLine, nodes_dir: Path) -> None:
+    def is_index_write(request: HttpRequest) -> bool:
+        return request.method == "PUT" and "/nodes/" not in request.path
+
+    sync(cli, nodes_dir, "--node", 1)
+    cli.interceptor = lambda request: HttpResponse(503, {}, b"") if is_index_write(request) else None
+    code, text = sync(cli, nodes_dir)
+    assert code == ExitCode.CONFIGDB
+    assert "4 documents uploaded" in text
+    cli.interceptor = None
+    cli.pop_writes()
+    assert sync(cli, nodes_dir).code == ExitCode.OK
+    assert [is_index_write(request) for request in cli.pop_writes()] == [True]
+
+
+@pytest.mark.slow
+def test_file_is_not_written_if_its_upload_cannot_be_verified(cli: CommandLine, nodes_dir: Path) -> None:
+    def fail_after_upload(request: HttpRequest) -> HttpResponse | None:
+        has_uploaded = any(earlier.method == "PUT" for earlier in cli.requests)
+        return HttpResponse(400, {}, b"") if has_uploaded and request.path.endswith("/nodes/2/etags") else None
+
+    path = nodes_dir / "node-2/etc/hiera/globals.yaml"
+    sync(cli, nodes_dir)
+    set_override(cli, "globals", "2", "added", 1)
+    path.write_text(path.read_text() + "own: 1\n")
+    cli.pop_writes()
+    cli.interceptor = fail_after_upload
+    code, text = sync(cli, nodes_dir)
+    assert code == ExitCode.CONFIGDB
+    assert "returned 400" in text
+    assert "added" not in path.read_text()
+    cli.interceptor = None
+    assert sync(cli, nodes_dir).code == ExitCode.OK
+    assert "added: 1" in path.read_text()
+
+
+@pytest.mark.slow
+def test_override_stays_removable_if_configdb_fails_after_the_write(cli: CommandLine, nodes_dir: Path) -> None:
+    def fail_after_write(request: HttpRequest) -> HttpResponse | None:
+        return HttpResponse(400, {}, b"") if request.method == "PUT" and "added: 2" in path.read_text() else None
+
+    path = nodes_dir / "node-2/etc/hiera/globals.yaml"
+    original = path.read_bytes()
+    for value in (1, 2):
+        sync(cli, nodes_dir)
+        set_override(cli, "globals", "2", "added", value)
+    cli.interceptor = fail_after_write
+    code, text = sync(cli, nodes_dir)
+    assert code == ExitCode.CONFIGDB
+    assert "1 file written" in text
+    assert "returned 400" in text
+    cli.interceptor = None
+    remove_override(cli, "globals", "2", "added")
+    assert sync(cli, nodes_dir).code == ExitCode.OK
+    assert path.read_bytes() == original
+
+
+@pytest.mark.slow
+def test_no_node_is_started_if_loading_the_environment_takes_all_the_time(
+    cli: CommandLine, nodes_dir: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    clock = ManualClock()
+    monkeypatch.setattr(session, "SystemClock", lambda: clock)
+
+    def use_up_time(_request: HttpRequest) -> None:
+        clock.elapsed = 37
+
+    cli.interceptor = use_up_time
+    code, text = sync(cli, nodes_dir, "--time-limit", 40, "--stage", "main")
+    assert code == ExitCode.OUT_OF_TIME
+    assert "not processed: 1, 2, 3" in text
+    assert cli.pop_writes() == []

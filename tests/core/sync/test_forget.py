@@ -288,3 +288,16 @@ def test_forget_works_with_outer_levels(cli: CommandLine, nodes_dir: Path) -> No
     shutil.rmtree(nodes_dir / "node-3")
     assert forget(cli, "--from", nodes_dir, "--delete")["forgotten"] == ["3"]
     assert forget(cli, "--from", nodes_dir)["nodes"] == []
+
+
+@pytest.mark.slow
+def test_named_node_of_another_directory_is_not_taken_for_gone(
+    cli: CommandLine, nodes_dir: Path, tmp_path: Path
+) -> None:
+    sync(cli, create_node_trees(tmp_path / "other", "9"))
+    sync(cli, nodes_dir)
+    cli.pop_writes()
+    result = cli("node", "forget", 9, "--env", 5, "--delete")
+    assert result.code == ExitCode.USAGE
+    assert "cannot confirm" in result.err
+    assert cli.pop_writes() == []

@@ -105,3 +105,18 @@ def test_new_master_recognizes_the_overrides_by_their_markers(cli: CommandLine, 
         assert "overrides of nova.debug" in result.out
         assert "overrides of added" in result.out
         assert snapshot_contents(nodes_dir) == before
+
+
+def test_override_from_before_a_move_there_and_back_never_becomes_the_nodes_value(
+    cli: CommandLine, nodes_dir: Path
+) -> None:
+    apply_override(cli, nodes_dir, "astute", "nova.debug")
+    move_node(nodes_dir, 5, 6)
+    cli("sync", "--env", 6, "--from", nodes_dir)
+    file = move_node(nodes_dir, 6, 5)
+    file.write_text(file.read_text() + "extra: 1\n")
+    run_config(cli, "rm-override", "astute", "1", "--all-keys", env=5)
+    result = cli("sync", "--env", 5, "--from", nodes_dir)
+    assert result.code == ExitCode.OK, result.out
+    assert get_nova_values(cli, 5)["debug"] is False
+    assert yaml.safe_load(file.read_text())["nova"]["debug"] is False

@@ -108,3 +108,24 @@ def test_false_fqdn_stops_a_stage_if_it_is_a_level_or_nailgun_denies_it(
             assert cloud.cli("sync", "--stage", "main", *selection).code == code
         assert cloud.read_key("workers") == [2, 9]
         assert cloud.call_api("GET", 2, "values")["uid"] == "2"
+
+
+def test_level_of_a_node_that_nailgun_has_removed_is_free(cloud: Cloud) -> None:
+    cloud.remove_node(2)
+    cloud.add_node(3, fqdn="node-2.example.com")
+    nailgun = create_nailgun("9.2", cloud.environment_id, {1: ["compute"], 3: ["compute"]})
+    nailgun.get_node("3")["fqdn"] = "node-2.example.com"
+    with serve_with_login(nailgun) as url:
+        cloud.settings["nailgun"] = url
+        cloud.sync(node=3)
+    assert cloud.call_api("GET", 3, "values")["uid"] == "3"
+    assert (cloud.read(3)["workers"], cloud.read(3)["nova"]["db_password"]) == (9, "old")
+
+
+def test_override_is_not_called_orphaned_while_a_new_node_may_have_its_level(cloud: Cloud) -> None:
+    cloud.put_overrides(2, "globals", {"raw_key": 1})
+    cloud.remove_node(2)
+    assert "raw_key" in cloud.cli("plan", "--node", 1).out
+    cloud.add_node(3, fqdn="node-2.example.com")
+    result = cloud.cli("plan", "--node", 1)
+    assert (result.code, "raw_key" in result.out) == (0, False)

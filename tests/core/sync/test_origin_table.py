@@ -64,3 +64,10 @@ TABLE = dict(re.findall(r"(?m)^ +([ABC]\d+) +([A-Z]+) ", find_origin.__doc__ or 
 @pytest.mark.parametrize("row", sorted({*CASES, *TABLE}))
 def test_row_gives_the_documented_origin(row: str) -> None:
     assert find_origin(*CASES[row]).name == TABLE[row]
+
+
+@pytest.mark.parametrize("own_value", [["own"], [{"password": "own"}], {"own": "admin"}])
+def test_retired_secret_in_a_list_or_mapping_is_not_put_back(own_value: Any) -> None:
+    leaf = OURS._replace(node_value=own_value)
+    assert find_origin(leaf, Evidence()).name == "OVERRIDE"
+    assert find_origin(leaf, retire_own_value(Evidence(), "ours")).name == "UNKNOWN"

@@ -65,3 +65,33 @@ def test_summary_names_the_nodes_if_only_some_have_a_change() -> None:
     )
     assert "### `globals.yaml`: write\n\nNodes `1, 2`\n\n- `~ debug: false -> true`\n" in text
     assert "- `+ syslog: 1`, nodes `2`" in text
+
+
+@pytest.mark.parametrize("output_format", ["text", "markdown"])
+def test_summary_counts_the_changes_that_it_omits(output_format: str) -> None:
+    changes = [LeafChange((f"key_{number}",), None, "1") for number in range(23)]
+    text = render_plan(build_node_plan("1", build_file_write(*changes)), output_format=output_format, brief=True)
+    assert text.count("key_") == 20
+    assert "... and 3 more" in text
+
+
+@pytest.mark.parametrize(("output_format", "limit"), [("text", 20), ("markdown", 100)])
+def test_long_section_counts_the_lines_that_it_omits(output_format: str, limit: int) -> None:
+    notes = tuple(f"note_{number}" for number in range(limit + 3))
+    text = render_plan(*(build_node_plan(node_id, notes=notes) for node_id in "12"), output_format=output_format)
+    assert text.count("note_") == limit
+    assert "... and 3 more" in text
+
+
+def test_markdown_counts_the_nodes_that_it_omits() -> None:
+    nodes = [build_node_plan(str(number), build_file_write(DEBUG)) for number in range(52)]
+    text = render_plan(*nodes, output_format="markdown")
+    assert text.count("### Node") == 50
+    assert "... and 2 more nodes." in text
+
+
+def test_summary_shows_an_override_that_changes_no_file() -> None:
+    digests = Digests("f", "v", "e", "v", "t")
+    change = DocumentChange("astute", "astute.yaml", False, (), FileAction.NONE, (), digests, updates_overrides=True)
+    text = render_plan(build_node_plan("1", change), brief=True)
+    assert "astute: update the rendered overrides in ConfigDB (node 1)" in text

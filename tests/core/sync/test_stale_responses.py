@@ -193,3 +193,30 @@ def test_next_sync_repairs_what_a_stale_override_document_hid(cloud: Cloud, monk
     assert cloud.read(1)["workers"] == 4
     cloud.sync()
     assert cloud.read(1)["workers"] == 5
+
+
+def test_emptied_configdb_removes_no_override_until_it_is_accepted(cloud: Cloud) -> None:
+    cloud.sync()
+    cloud.put_overrides(1, "astute", {"workers": 4})
+    cloud.sync()
+    cloud.put_overrides(1, "astute", {})
+    for source in ("astute", "bookkeeping"):
+        cloud.call_api("PUT", 1, "values", {}, source=source)
+    result = cloud.cli("sync")
+    assert (result.code != 0, cloud.read(1)["workers"]) == (True, 4)
+    assert "ConfigDB has no data of this node" in result.out
+    assert cloud.cli("sync", "--node", 1, "--accept-configdb").code == 0
+    assert cloud.path(1).read_bytes() == cloud.read_original(1)
+
+
+def test_new_master_without_etags_distrusts_empty_values(cloud: Cloud) -> None:
+    cloud.command_line.mimics_tuning_box = True
+    cloud.sync()
+    cloud.put_overrides(1, "astute", {"workers": 4})
+    cloud.sync()
+    cloud.call_api("PUT", 1, "values", {})
+    cloud.close()
+    delete_local_records(cloud.command_line)
+    files = snapshot_contents(cloud.root)
+    assert "ConfigDB returned no values of astute" in str(cloud.env.sync())
+    assert (snapshot_contents(cloud.root), cloud.call_api("GET", 1, "values")) == (files, {})
