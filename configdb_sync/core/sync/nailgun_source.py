@@ -20,7 +20,7 @@ from configdb_sync.core.sync.decision import NodeValues, compute_values_digest, 
 from configdb_sync.core.sync.digest_records import NAILGUN_RECORD, RecordWriter, parse_digest_record
 from configdb_sync.core.sync.node_work import NodeWork, RunContext, SourceDocument
 from configdb_sync.core.sync.remote_node import RemoteNode
-from configdb_sync.errors import DocumentError, NodeError
+from configdb_sync.errors import NodeError
 from configdb_sync.fuel.nodes.nailgun import ASTUTE_FILE, NailgunNodes, build_document_file
 from configdb_sync.fuel.nodes.node_files import NodeFile, NodeSnapshot
 
@@ -59,11 +59,8 @@ class NailgunSource:
         return replace(snapshot, files=files)
 
     def parse(self, file: NodeFile) -> HieraDocument:
-        """Parse a file of JSON data. Raises ``DocumentError`` if it is not a mapping."""
-        data = jsonvalues.loads(file.content)
-        if not isinstance(data, dict):
-            raise DocumentError("Nailgun's data for this node is not a mapping", file=file.path)
-        return build_document_from_values(data)
+        """Parse a file from ``build_document_file``, which always holds a JSON object."""
+        return build_document_from_values(jsonvalues.loads(file.content))
 
     def derive_values(
         self, source: SourceDocument, remote: RemoteNode, context: RunContext

@@ -461,10 +461,7 @@ def _read_until_deadline(
         except (OutOfTimeError, BusyError) as error:
             yield error
             return
-        snapshot = next(snapshots, None)
-        if snapshot is None:
-            return
-        yield snapshot
+        yield next(snapshots)
 
 
 def _pop_finished_nodes(node_ids_by_future: dict[Future[T], str]) -> Iterator[tuple[str, T | ConfigDBSyncError]]:
