@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -22,8 +23,11 @@ from configdb_sync.api import (
     UndeployedChangesError,
 )
 from configdb_sync.core.deploy.transactions import PENDING_SECONDS
+from configdb_sync.errors import DamagedStateError
 from configdb_sync.infrastructure.http.transport import TransferLimits
-from tests.core.deploy.conftest import NEW_PASSWORD, OLD_PASSWORD, PASSWORD_KEY, FuelCloud, on_all_releases
+from configdb_sync.infrastructure.store.schema import ROLLOUTS
+from tests.core.deploy.conftest import NEW_PASSWORD, OLD_PASSWORD, PASSWORD_KEY, FuelCloud, Interrupter, on_all_releases
+from tests.core.deploy.controllers import set_online
 from tests.support.command_line import snapshot
 from tests.support.transactions import STAGE_TASKS
 
@@ -500,3 +504,36 @@ def test_change_of_a_rule_that_another_one_covers_affects_no_node(fuel: FuelClou
     fuel.deploy()
     fuel.env.overrides.set("workers", 5, role="compute")
     assert fuel.list_remaining() == ["3"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("body", [b"{", b'{"stopped_services": {"2": ["\xff"]}}'], ids=["truncated", "not UTF-8"])
+def test_damaged_journal_is_refused_until_its_row_is_deleted(fuel: FuelCloud, body: bytes) -> None:
+    fuel.env.overrides.set("workers", 5, node=2)
+    with pytest.raises(KeyboardInterrupt):
+        fuel.env.deploy(listener=Interrupter())
+    fuel.engine.advance()
+    with closing(fuel.env.session.open_database()) as database:
+        database.write(lambda connection: connection.execute(ROLLOUTS.update().values(body=body)))
+        with pytest.raises(DamagedStateError, match="journal"):
+            fuel.env.deploy()
+        database.write(lambda connection: connection.execute(ROLLOUTS.delete()))
+    fuel.deploy()
+    assert fuel.list_remaining() == []
+
+
+@pytest.mark.slow
+def test_node_that_fuel_takes_over_before_its_batch_gets_no_tasks(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set("workers", 5, role="compute")
+    fuel.engine.actions["update_hosts"] = lambda _: fuel.nailgun.get_node("3").update(status="deploying")
+    (error,) = fuel.env.deploy().errors
+    assert "Fuel must finish deploying it first" in error.message
+    assert fuel.list_batches() == ["2"]
+
+
+@pytest.mark.slow
+def test_plan_for_only_an_offline_node_does_not_claim_that_all_is_deployed(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set("workers", 5, node=3)
+    fuel.cloud.sync()
+    set_online(fuel, 3, is_online=False)
+    assert "Nothing can be deployed" in fuel.cloud.cli("deploy", "--dry-run").out

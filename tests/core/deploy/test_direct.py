@@ -21,6 +21,7 @@ from tests.core.deploy.controllers import (
     set_online,
     start_controllers,
 )
+from tests.support.node_services import ScriptError
 
 pytestmark = pytest.mark.slow
 
@@ -397,3 +398,49 @@ class TestNewNodes:
             self.install(fuel, 6)
         fuel.engine.deploy_changes()
         assert NEW_OPTION not in fuel.read_nova(6)
+
+
+def break_script(fuel: FuelCloud, node_id: int, name: str) -> set[str]:
+    """Make a script fail on a node from the next change of its file until the returned set is cleared."""
+    node, broken = fuel.get_node(node_id), {name}
+    run, changed_at = node.run, node.changed_at
+
+    def run_or_fail(script: str, arguments: list[str]) -> list[str]:
+        if script in broken and node.changed_at > changed_at:
+            raise ScriptError("Input/output error")
+        return run(script, arguments)
+
+    vars(node)["run"] = run_or_fail
+    return broken
+
+
+@pytest.mark.parametrize("node_count", [6])
+def test_node_whose_services_cannot_be_checked_does_not_stop_the_rollback_of_the_next(fuel: FuelCloud) -> None:
+    break_script(fuel, 5, "programs")
+    fuel.env.overrides.set(NEW_KEY, 600, role="compute")
+    report = fuel.env.deploy(batch=2)
+    assert (report.exit_code, report.deployed_ids, report.rolled_back_ids) == (ExitCode.PARTIAL, ("4",), ("6",))
+    assert "Input/output error" in report.errors[0].message
+    assert [fuel.get_node(node_id).options.get(NEW_OPTION) for node_id in (4, 5, 6)] == [600, None, None]
+    assert fuel.list_remaining() == ["5", "6"]
+
+
+def test_nothing_is_written_until_an_earlier_rollback_is_finished(fuel: FuelCloud) -> None:
+    node, broken = fuel.get_node(4), break_script(fuel, 4, "options-restore")
+    fuel.env.overrides.set(NEW_KEY, 600, node=4)
+    assert fuel.env.deploy(check="false").rolled_back_ids == ()
+    fuel.env.overrides.set(NEW_KEY, 700, node=4)
+    result = fuel.cloud.cli("deploy", "--yes", "--check", "true")
+    assert "cannot finish an earlier rollback on node 4" in result.out + result.err
+    assert (result.code != ExitCode.OK, list_writes(fuel), node.saved_options) == (True, ["4"], {NEW_OPTION: None})
+    broken.clear()
+    fuel.deploy(check="true")
+    assert fuel.read_nova(4)[NEW_OPTION] == 700
+
+
+def test_check_that_cannot_be_started_is_a_failure(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set(NEW_KEY, 600, node=4)
+    # The kernel refuses an argument of this length.
+    report = fuel.env.deploy(check="true " + "x" * 3_000_000)
+    assert "could not be started" in report.errors[0].message
+    assert (report.deployed_ids, NEW_OPTION in fuel.read_nova(4)) == ((), False)

@@ -80,3 +80,18 @@ def test_file_without_a_reader_counts_only_where_a_rollout_would_write_it(fuel: 
         fuel.get_node(node_id).stop(NOVA)
     watch(fuel)
     assert fuel.list_remaining() == ["3"]
+
+
+def test_node_that_does_not_reply_is_named_and_hides_no_edit_on_another(
+    fuel: FuelCloud, caplog: pytest.LogCaptureFixture
+) -> None:
+    fuel.get_node(2).is_reachable = False
+    fuel.get_node(3).write_options({NEW_OPTION: 700})
+    assert (watch(fuel).count(EDIT), "service options of node 2" in caplog.text) == (1, True)
+
+
+def test_file_that_changes_while_fuel_deploys_is_no_edit(fuel: FuelCloud) -> None:
+    fuel.get_node(3).write_options({NEW_OPTION: 700})
+    fuel.engine.add_transaction("deployment", "running")
+    with fuel.engine.hold():
+        assert EDIT not in watch(fuel)

@@ -60,3 +60,10 @@ def test_unfinished_rows_are_one_failure_that_blames_only_a_node_that_is_offline
     tasks = build_task_results(Batch({"2": ()}), runs, MASKER, is_noop=False)
     (failure,) = TransactionResult(1, "ready", tasks).find_failures(offline_ids)
     assert failure.message.endswith(cause)
+
+
+@pytest.mark.parametrize(("message", "reason"), [("Astute is down", "Astute is down"), ("", "gives no reason")])
+def test_transaction_that_fails_before_any_task_gives_nailguns_reason(message: str, reason: str) -> None:
+    tasks = build_task_results(Batch({"2": ()}), [TaskRun("2", "globals", "pending")], MASKER, is_noop=False)
+    (failure,) = TransactionResult(1, "error", tasks, message).find_failures()
+    assert failure.message.endswith(reason)

@@ -105,3 +105,14 @@ def test_purge_with_damaged_rules_takes_every_value_for_a_secret(cloud: Cloud, t
     assert find_canaries(tmp_path) == set()
     cloud.sync()
     assert "erased" not in cloud.path(1).read_text()
+
+
+@sqlite_only
+def test_purge_erases_rules_that_cannot_be_parsed(cloud: Cloud, tmp_path: Path) -> None:
+    document = cloud.read_overrides(None, "bookkeeping")
+    document["rules"].append({"key": [], "value": "CANARY-damaged"})
+    cloud.put_overrides(None, "bookkeeping", document)
+    delete_and_purge_tenant(cloud, "admin")
+    assert find_canaries(tmp_path) == set()
+    cloud.sync()
+    assert not cloud.env.overrides.list()

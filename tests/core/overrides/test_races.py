@@ -13,7 +13,8 @@ from typing import Any
 import pytest
 
 from configdb_sync.core.overrides.rules import Rule
-from configdb_sync.errors import BusyError
+from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.errors import BusyError, ConcurrentChangeError
 from configdb_sync.infrastructure.http.transport import HttpRequest
 from tests.core.overrides.interruptions import before_requests
 from tests.support.cloud import Cloud
@@ -179,3 +180,38 @@ def test_ledger_entry_added_by_another_master_while_blocks_are_checked_is_kept(c
     with before_requests(renew_after_ledger_is_read):
         OPERATIONS["set"](cloud)
     assert_both_operations_took_effect(cloud, ("set", "renew"))
+
+
+def change_rules_before_every_write(cloud: Cloud, patch: pytest.MonkeyPatch) -> None:
+    """Act as another master that always stores its revision first."""
+    write_rules = OverrideStorage.write_rules
+
+    def write_second(*arguments: Any) -> bool:
+        document = cloud.read_overrides(None, "bookkeeping")
+        cloud.put_overrides(None, "bookkeeping", document | {"revision": document["revision"] + 1})
+        return write_rules(*arguments)
+
+    patch.setattr(OverrideStorage, "write_rules", write_second)
+
+
+@pytest.mark.parametrize("server", ["sqlite"])
+def test_change_that_loses_every_race_stores_nothing(cloud: Cloud, monkeypatch: pytest.MonkeyPatch) -> None:
+    cloud.env.overrides.set("nova.port", 2, node=1)
+    change_rules_before_every_write(cloud, monkeypatch)
+    with pytest.raises(ConcurrentChangeError):
+        cloud.env.overrides.set("nova.port", 3, node=1)
+    cloud.sync()
+    assert cloud.read(1)["nova"]["port"] == 2
+
+
+@pytest.mark.parametrize("server", ["sqlite"])
+def test_purge_that_loses_a_race_fails_and_can_be_repaired(cloud: Cloud) -> None:
+    cloud.env.overrides.set("nova.port", 2, node=1)
+    cloud.cli("tenant", "delete", "admin", "--retention", 0)
+    with pytest.MonkeyPatch.context() as patch:
+        change_rules_before_every_write(cloud, patch)
+        result = cloud.cli("tenant", "purge")
+    assert (result.code != 0, "changed during the purge" in result.out + result.err) == (True, True)
+    assert cloud.cli("tenant", "repair").code == 0
+    cloud.sync()
+    assert (len(cloud.env.overrides.list()), cloud.read(1)["nova"]["port"]) == (0, 1)

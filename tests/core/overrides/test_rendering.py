@@ -147,3 +147,17 @@ def test_a_raw_override_written_after_reading_is_never_replaced() -> None:
     assert rendering.update_document("override/node", {"b": 2}) == {"a": 1, "b": 2}
     with pytest.raises(ConflictError):
         rendering.update_document("override/node", {"a": 2})
+
+
+def test_roles_may_disagree_in_different_data_sources() -> None:
+    rules = [
+        build_rule("nova.port", 2, CONTROLLER, data_source="globals"),
+        build_rule("nova.port", 3, CINDER, data_source="astute"),
+    ]
+    overrides = render(DATA_IN_TWO_SOURCES, rules, NOW).overrides
+    assert {source: blocks["nova"]["port"] for source, blocks in overrides.items()} == {"globals": 2, "astute": 3}
+
+
+def test_stored_rule_that_removes_a_top_level_key_is_blocked() -> None:
+    rule = build_rule("nova", remove=True)
+    assert (render(DATA, [rule], NOW).overrides, list_states(DATA, rule)) == ({}, [State.BLOCKED])

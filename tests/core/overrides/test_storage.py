@@ -9,7 +9,9 @@ from typing import Any
 import pytest
 
 from configdb_sync.api import Secret
+from configdb_sync.basics.common.masking import Masker
 from configdb_sync.core.overrides.rules import DamagedRulesError
+from configdb_sync.core.overrides.secrets import mask_bookkeeping
 from tests.support.cloud import Cloud
 
 pytestmark = pytest.mark.slow
@@ -124,3 +126,9 @@ def test_loading_an_older_dump_removes_the_rules_that_were_set_after_it(
     assert cloud.cli("sync", "--accept-configdb").code == 0
     assert [cloud.read(node_id, "override/node") for node_id in (1, 2, 3)] == [{"raw": 1}, {}, {}]
     assert cloud.read_key("workers", (1, 2, 3)) == [4 if has_rules else 2] * 3
+
+
+def test_rules_document_is_shown_with_only_its_secrets_masked() -> None:
+    rules: Any = [{"key": ["nova", "db_password"], "value": "hunter"}, {"key": ["motd"], "value": "welcome"}]
+    text = str(mask_bookkeeping({"rules": rules}, Masker(b"key")))
+    assert ("hunter" in text, "welcome" in text) == (False, True)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
@@ -19,6 +20,7 @@ from configdb_sync.core.overrides.validation import (
     UnknownKeyError,
     Untyped,
     check_conflicts,
+    check_value,
     convert_value,
 )
 from configdb_sync.errors import SettingsError
@@ -118,3 +120,14 @@ def test_an_option_of_the_wrong_type_leaves_the_rules_intact(cloud: Cloud, optio
     with pytest.raises(SettingsError):
         cloud.env.overrides.set("workers", 4, node=1, **options)
     assert not cloud.env.overrides.list()
+
+
+def test_empty_value_is_rejected_unless_it_is_quoted() -> None:
+    with pytest.raises(InvalidRuleError, match="empty"):
+        Untyped("").parse()
+    assert Untyped('""').parse() == ""
+
+
+def test_value_that_is_nested_too_deeply_is_rejected() -> None:
+    with pytest.raises(InvalidRuleError, match="key is nested too deeply"):
+        check_value(("key",), json.loads("[" * 101 + "]" * 101))
