@@ -89,7 +89,13 @@ class OverrideView:
         """Yield the stored data of nodes, restricted to the top-level ``keys`` if given."""
         for data in self.storage.read_nodes(nodes, LayerBuilder(self.inventory.data_sources), keys):
             seen = self._checks.get(data.node.id, KeyCheck()).seen
-            yield data if seen is None else replace(data, ledger=replace(data.ledger, synced=seen))
+            if seen is None:
+                yield data
+                continue
+            # The watch knows the files better than the ledger. A key that was not read must be left out here too, or
+            # it would look like an override that has ended.
+            synced = frozenset(entry for entry in seen if keys is None or entry.key[0] in keys)
+            yield replace(data, ledger=replace(data.ledger, synced=synced))
 
     def list_overrides(
         self,

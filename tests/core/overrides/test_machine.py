@@ -599,3 +599,17 @@ def test_next_sync_recovers_from_a_sync_killed_at_any_step(
         if len(steps) <= kill_after:
             break
     assert failpoints.RULES_NAMES - set(steps) == {"rules-written"}
+
+
+@pytest.mark.slow
+def test_change_after_a_watch_leaves_other_keys_synced(tmp_path: Path, request: pytest.FixtureRequest) -> None:
+    """A change reads only its own keys, so it must not judge the others that the watch has seen."""
+    machine = OverridesMachine(tmp_path)
+    request.addfinalizer(machine.teardown)
+    pinned = Rule(2, "nova.ips", ["a"], "override/node")
+    machine.deploy(rules=[pinned, Rule(2, "nova.ips", ["a", "b"], expiry=60)], inherited_key="new")
+    machine.fail_write_in_post_stage(pinned, index=5, source="astute")
+    machine.undo(kill_after=None, sync=False)
+    machine.assert_outputs_agree()
+    machine.unset_rule(index=1, kill_after=None, sync=False)
+    machine.assert_outputs_agree()
