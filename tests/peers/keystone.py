@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import contextlib
 import fcntl
-import functools
 import os
 import shutil
 import sqlite3
@@ -93,8 +92,9 @@ class Keystone:
         response.raise_for_status()
         return response.headers["X-Subject-Token"]
 
-    @functools.cached_property
+    @property
     def _admin_token(self) -> str:
+        # It is not cached, because a run of the long tests outlasts a token.
         return self.issue_token()
 
     def is_valid(self, token: str) -> bool:

@@ -44,7 +44,9 @@ def test_plan_is_shown_and_needs_confirmation(fuel: FuelCloud, monkeypatch: pyte
 def test_failure_is_reported_as_json(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("workers", 9, node=2)
     fuel.engine.failing.add(("2", "top-role-compute"))
-    assert fuel.cloud.cli("deploy", "--dry-run", "-f", "json").json["batches"] == [{"nodes": ["2"], "tasks": None}]
+    assert fuel.cloud.cli("deploy", "--dry-run", "-f", "json").json["batches"] == [
+        {"nodes": ["2"], "tasks": None, "direct": False}
+    ]
     result = fuel.cloud.cli("deploy", "--yes", "-f", "json")
     assert result.code == result.json["exit_code"] == ExitCode.PARTIAL
     assert [problem["kind"] for problem in result.json["problems"]] == ["RolloutFailed"]
