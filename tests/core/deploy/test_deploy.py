@@ -20,12 +20,13 @@ from configdb_sync.api import (
     RolloutPlan,
     SettingsError,
     TaskStatus,
+    TransactionResult,
     UndeployedChangesError,
 )
 from configdb_sync.core.deploy.transactions import PENDING_SECONDS
 from configdb_sync.errors import DamagedStateError
 from configdb_sync.infrastructure.http.transport import TransferLimits
-from configdb_sync.infrastructure.store.schema import ROLLOUTS
+from configdb_sync.infrastructure.store.schema import ROLLOUTS, TRACKED_NODES
 from tests.core.deploy.conftest import NEW_PASSWORD, OLD_PASSWORD, PASSWORD_KEY, FuelCloud, Interrupter, on_all_releases
 from tests.core.deploy.controllers import set_online
 from tests.support.command_line import snapshot
@@ -537,3 +538,25 @@ def test_plan_for_only_an_offline_node_does_not_claim_that_all_is_deployed(fuel:
     fuel.cloud.sync()
     set_online(fuel, 3, is_online=False)
     assert "Nothing can be deployed" in fuel.cloud.cli("deploy", "--dry-run").out
+
+
+@pytest.mark.slow
+def test_transaction_that_is_deleted_while_it_runs_deploys_nothing(fuel: FuelCloud) -> None:
+    class Deleter(RolloutListener):
+        def on_progress(self, transaction: TransactionResult) -> None:
+            fuel.engine.delete_transaction(transaction.id)
+
+    fuel.env.overrides.set("workers", 5, node=2)
+    with fuel.engine.hold():
+        report = fuel.env.deploy(listener=Deleter())
+    assert "was deleted" in report.errors[0].message
+    assert not report.deployed_ids
+
+
+@pytest.mark.slow
+def test_damaged_tracked_keys_are_replaced_and_do_not_count_as_deployed(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set("workers", 5, node=2)
+    fuel.cloud.sync()
+    with closing(fuel.env.session.open_database()) as database:
+        database.write(lambda connection: connection.execute(TRACKED_NODES.update().values(body=b"{")))
+    assert fuel.env.deploy().deployed_ids == ("2",)

@@ -11,7 +11,7 @@ import pytest
 from configdb_sync.api import BusyError, DegradedClusterError, ExitCode, SettingsError
 from configdb_sync.core.deploy.health import HealthMonitor
 from configdb_sync.core.deploy.services import ServiceSupervisor
-from configdb_sync.errors import UnsafeError
+from configdb_sync.errors import NodeError, UnsafeError
 from tests.core.deploy.conftest import MANAGED_OPTION, NEW_OPTION, NOVA, FuelCloud, format_option_key
 from tests.core.deploy.controllers import (
     BAD_VALUES,
@@ -272,6 +272,14 @@ def test_one_missed_reply_does_not_hide_a_service_that_the_tasks_have_started(fu
     assert NOVA in node.processes
 
 
+def test_option_that_changes_during_its_tasks_is_not_activated(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set(NEW_KEY, 600, node=4)
+    fuel.engine.actions["update_hosts"] = lambda _: fuel.env.overrides.set(NEW_KEY, 700, node=4)
+    report = fuel.env.deploy(redeploy=True)
+    assert "changed during its batch" in report.errors[0].message
+    assert (NEW_OPTION in fuel.read_nova(4), fuel.list_remaining()) == (False, ["4"])
+
+
 class TestInterruption:
     def test_changing_one_override_keeps_the_old_lines_of_the_others(self, fuel: FuelCloud) -> None:
         fuel.env.overrides.set_many({BAD_KEY: BAD_VALUE, GOOD_OPTION: 7200}, node=1)
@@ -385,6 +393,16 @@ class TestNewNodes:
             [f"down since a rollout: {NOVA}"],
             False,
         )
+
+    def test_silent_new_node_fails_neither_the_stage_nor_the_others(self, fuel: FuelCloud) -> None:
+        fuel.get_node(5).is_reachable = False
+        self.install(fuel, 5, 6)
+        assert (fuel.read_nova(6).get(NEW_OPTION), "5" in fuel.list_remaining()) == ("long", True)
+
+    def test_failed_restart_leaves_the_new_nodes_to_deploy(self, fuel: FuelCloud) -> None:
+        with mock.patch.object(type(fuel.get_node(5)), "restart_supervised", return_value=NodeError("timed out")):
+            self.install(fuel, 5, 6)
+        assert {"5", "6"} <= set(fuel.list_remaining())
 
     def test_stage_without_time_leaves_the_node_to_deploy_for_good(self, fuel: FuelCloud) -> None:
         self.install(fuel, 6, time_limit=280)

@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from configdb_sync.api import sources
+from configdb_sync.api import Secret, sources
 from configdb_sync.core.overrides.validation import InvalidRuleError
 from configdb_sync.core.overrides.warnings import WarningKind
 from configdb_sync.core.sync.run_options import Stage
@@ -299,3 +299,9 @@ def test_an_export_with_a_stored_rejected_value_can_be_applied(cloud: Cloud, nod
     result = cloud.cli("override", "apply", "-", stdin=text)
     assert (result.code, "cannot read" in result.out) == (0, True)
     assert cloud.cli("override", "apply", "-", stdin=text.replace("many", "more")).code == 2
+
+
+def test_rejection_does_not_show_a_sensitive_value(cloud: Cloud, nodes: InstalledServices) -> None:
+    with pytest.raises(SettingsError, match="<masked") as raised:
+        cloud.env.overrides.set(QUOTA, Secret("CANARY-many"), node=2)
+    assert "CANARY" not in str(raised.value)
