@@ -149,7 +149,8 @@ class Environment:
         ``PlanChangedError`` if the digest does not match. Once work on the nodes has begun, failures
         are reported instead of raised: check ``Report.exit_code``.
         """
-        from configdb_sync.api import rollout, runs
+        from configdb_sync.api import runs
+        from configdb_sync.api.tracking import find_running_batch
         from configdb_sync.core.sync.run_options import Stage
 
         session = replace(self.session, run_id=run_id or generate_run_id())
@@ -161,11 +162,13 @@ class Environment:
         job = runs.SyncJob(session, options)
         with supervise(job):
             if stage is not None and selection.selects_all_nodes:
-                selection = parse_selection(rollout.find_running_batch(session, self.id), None)
+                selection = parse_selection(find_running_batch(session, self.id), None)
             with runs.open_run(session, source, options, listener, on_note, selection=selection) as run:
                 report = replace(job.execute(run), default_source=self._format_default_source(source))
         if stage is Stage.POST:
-            rollout.finish_new_nodes(session, self.id, source, job.node_statuses or {}, job.deadline)
+            from configdb_sync.api.rollout import finish_new_nodes
+
+            finish_new_nodes(session, self.id, source, job.node_statuses or {}, job.deadline)
         report = replace(report, deployment=job.summarize_deployment(report))
         job.update_dashboard_link()
         return runs.PrintableReport(**vars(report))

@@ -28,7 +28,9 @@ from configdb_sync.core.overrides.expiry import parse_duration
 from configdb_sync.core.overrides.raw_documents import RawDocuments, RawEditor, RawResult, check_not_bookkeeping
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.infrastructure.http.session import NO_RETRIES
-from configdb_sync.infrastructure.store.runs import RunStore
+from configdb_sync.infrastructure.store.runs import RunNode, RunStore, StoredRun
+
+__all__ = ["LAST", "DocumentHistory", "History", "RunNode", "StoredRun"]
 
 LAST = "last"
 _DEFAULT_LIMIT = 20

@@ -20,7 +20,6 @@ from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.infrastructure.store.lease import lock_environment
 from configdb_sync.infrastructure.store.records import load_edited_keys
-from configdb_sync.tenants.task import TaskOwners
 
 
 @contextmanager
@@ -81,6 +80,9 @@ def _load_edited_keys(session: Session, environment_id: int, node_id: str) -> se
 @contextmanager
 def _lock_for_writing(session: Session, environment_id: int) -> Iterator[Callable[[str], None]]:
     """Lock an environment, and yield a function that raises if a data source must not be written."""
+    # Commands that only read should not wait for the code of the tenants.
+    from configdb_sync.tenants.task import TaskOwners
+
     settings = session.settings
     with (
         closing(session.open_database()) as database,

@@ -19,6 +19,7 @@ from configdb_sync.api.override_access import open_view
 from configdb_sync.api.readers import load_reader_map
 from configdb_sync.api.session import Session
 from configdb_sync.api.sources import get_provider
+from configdb_sync.api.tracking import find_running_batch
 from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.hiera.keys import KeyPath
@@ -161,24 +162,6 @@ def deploy(
             check_lock=lease.check,
         )
         return run_rollout(rollout)
-
-
-def find_running_batch(session: Session, environment_id: int) -> list[str] | None:
-    """Return the nodes of the batch that Fuel is running for ``deploy`` now, so that a stage need sync only those.
-
-    The result is None unless Nailgun confirms it: a batch stays open after an interruption, while Fuel moves on.
-    """
-    try:
-        with closing(session.open_database()) as database:
-            open_batch = RolloutJournal(database, environment_id).load().open_batch
-        if open_batch and open_batch.id is not None and (nailgun := session.connect_nailgun(fail_fast=True)):
-            with nailgun:
-                transaction = nailgun.get_transaction(open_batch.id)
-            if transaction is not None and transaction.is_running:
-                return open_batch.batch.node_ids
-    except ConfigDBSyncError as error:
-        _LOG.info("cannot tell whether this is a batch of `deploy`: %s", error)
-    return None
 
 
 def finish_new_nodes(

@@ -11,6 +11,7 @@ from configdb_sync.api.session import Session
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.core.deploy.count_stamp import CountStamp
+from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.deploy.tracker import Deployments, DeploymentTracker, find_first_usable_id
 from configdb_sync.core.deploy.tracking import add_sync
 from configdb_sync.core.overrides.editor import WriteAccess
@@ -30,6 +31,24 @@ def summarize_deployments(session: Session, environment_id: int, unknown_reason:
     """Return an environment's tracked keys as of the last refresh. Raises ``StateError``."""
     with closing(session.open_database()) as database:
         return DeploymentTracker(database, environment_id).summarize(unknown_reason)
+
+
+def find_running_batch(session: Session, environment_id: int) -> list[str] | None:
+    """Return the nodes of the batch that Fuel is running for ``deploy`` now, so that a stage need sync only those.
+
+    The result is None unless Nailgun confirms it: a batch stays open after an interruption, while Fuel moves on.
+    """
+    try:
+        with closing(session.open_database()) as database:
+            open_batch = RolloutJournal(database, environment_id).load().open_batch
+        if open_batch and open_batch.id is not None and (nailgun := session.connect_nailgun(fail_fast=True)):
+            with nailgun:
+                transaction = nailgun.get_transaction(open_batch.id)
+            if transaction is not None and transaction.is_running:
+                return open_batch.batch.node_ids
+    except ConfigDBSyncError as error:
+        _LOG.info("cannot tell whether this is a batch of `deploy`: %s", error)
+    return None
 
 
 def load_checks(session: Session, environment_id: int) -> Mapping[str, KeyCheck]:

@@ -15,7 +15,7 @@ from configdb_sync.basics.settings import parsers
 from configdb_sync.basics.settings.loader import MAX_ENVIRONMENT_ID, check_setting_names
 from configdb_sync.core.inventory.nodes import is_node_id
 from configdb_sync.errors import SettingsError
-from configdb_sync.infrastructure.store.approvals import Approvals
+from configdb_sync.infrastructure.store.approvals import APPROVAL_LIFETIME_RUNS, Approvals
 from configdb_sync.infrastructure.store.runs import RunStore
 from configdb_sync.operations.findings.store import FindingStore
 
@@ -23,6 +23,8 @@ if TYPE_CHECKING:
     from configdb_sync.api.history import History
     from configdb_sync.api.tenants import Tenants
     from configdb_sync.operations.status.representations import EnvironmentSummary
+
+__all__ = ["APPROVAL_LIFETIME_RUNS", "Workspace"]
 
 
 class Workspace:

@@ -8,8 +8,8 @@ from typing import Self
 import click
 from msgspec import Struct
 
-from configdb_sync.api import Batch, Environment, Report, RolloutListener, RolloutPlan, RolloutReport
 from configdb_sync.api.arguments import DEFAULT_BATCH_SIZE
+from configdb_sync.api.environment import Environment
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.wording import format_count, format_node_ids
 from configdb_sync.basics.hiera.keys import KeyedOutput
@@ -31,7 +31,9 @@ from configdb_sync.cli.output import (
     show_json_with_hints,
     show_notes,
 )
-from configdb_sync.core.deploy.report import TransactionResult
+from configdb_sync.core.deploy.plan import Batch, RolloutPlan
+from configdb_sync.core.deploy.report import RolloutReport, TransactionResult
+from configdb_sync.core.deploy.rollout import RolloutListener
 from configdb_sync.core.deploy.text import (
     format_batch,
     format_progress,
@@ -39,6 +41,7 @@ from configdb_sync.core.deploy.text import (
     render_rollout_report,
 )
 from configdb_sync.core.sync.render.outputs import ProblemOutput
+from configdb_sync.core.sync.report import Report
 from configdb_sync.errors import SettingsError
 
 

@@ -9,13 +9,20 @@ from datetime import datetime
 import click
 import msgspec
 
-from configdb_sync.api import RunNode, StoredRun
+from configdb_sync.api.history import RunNode, StoredRun
 from configdb_sync.basics.common.hints import add_environment
 from configdb_sync.basics.common.names import format_level_path, format_names, sanitize_line
 from configdb_sync.basics.common.wording import format_count, format_problems
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.cli.help import set_hint_environment
-from configdb_sync.cli.output import DATA_FORMATS, show_escaped_lines, show_json, show_lines, show_message
+from configdb_sync.cli.output import (
+    DATA_FORMATS,
+    SHORT_RUN_ID_LENGTH,
+    show_escaped_lines,
+    show_json,
+    show_lines,
+    show_message,
+)
 from configdb_sync.cli.override_output import format_assignment, format_rule_author
 from configdb_sync.cli.tables import Table, TableOutput
 from configdb_sync.configdb.client.model import DocumentAddress, DocumentVersion
@@ -27,8 +34,6 @@ from configdb_sync.core.sync.diff import LeafChange
 from configdb_sync.core.sync.render.outputs import LeafChangeOutput, ReportOutput, convert_leaf_change
 from configdb_sync.core.sync.render.plan_lines import format_leaf_change
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
-
-SHORT_RUN_ID_LENGTH = 12
 
 
 class RunRow(msgspec.Struct, tag_field="type", tag="run"):

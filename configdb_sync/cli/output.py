@@ -39,6 +39,7 @@ if TYPE_CHECKING:
 F = TypeVar("F", bound=Callable[..., Any])
 
 DATA_FORMATS = ("json", "yaml")
+SHORT_RUN_ID_LENGTH = 12
 
 _DEFAULT_WIDTH = 80
 _PROTECTED_SPACE = "\0"

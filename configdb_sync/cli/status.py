@@ -16,9 +16,8 @@ from configdb_sync.basics.common.hints import add_environment
 from configdb_sync.basics.common.names import format_names
 from configdb_sync.basics.common.wording import format_node_ids
 from configdb_sync.cli.help import command
-from configdb_sync.cli.history_output import SHORT_RUN_ID_LENGTH
 from configdb_sync.cli.options import CONNECTION_SETTINGS, READER_SETTINGS, env_option, file_option, with_session
-from configdb_sync.cli.output import show_note, show_notes, write_output_file
+from configdb_sync.cli.output import SHORT_RUN_ID_LENGTH, show_note, show_notes, write_output_file
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.operations.status.export import StatusExport
 from configdb_sync.operations.status.representations import EnvironmentStatus, EnvironmentSummary

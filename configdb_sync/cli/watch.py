@@ -13,7 +13,6 @@ from typing import Any
 import click
 import msgspec
 
-from configdb_sync.api import SKIPPED, StoredFinding
 from configdb_sync.api.session import Session
 from configdb_sync.api.watch import EnvironmentCheck, Watcher, WatchReport
 from configdb_sync.basics.common.exit_codes import ExitCode
@@ -26,13 +25,21 @@ from configdb_sync.cli.help import (
     replace_parameter_names,
     set_hint_environment,
 )
-from configdb_sync.cli.history_output import SHORT_RUN_ID_LENGTH
 from configdb_sync.cli.options import PLAN_SETTINGS, env_option, file_option, target_option, with_session
-from configdb_sync.cli.output import create_progress, set_log_run_id, show_error, show_lines, write_output_file
+from configdb_sync.cli.output import (
+    SHORT_RUN_ID_LENGTH,
+    create_progress,
+    set_log_run_id,
+    show_error,
+    show_lines,
+    write_output_file,
+)
 from configdb_sync.cli.service_options import with_service_options
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.core.overrides.expiry import format_time, parse_duration
 from configdb_sync.errors import identify_cause
+from configdb_sync.operations.findings.model import StoredFinding
+from configdb_sync.operations.findings.store import SKIPPED
 from configdb_sync.operations.watch.round import WatchLimits
 
 

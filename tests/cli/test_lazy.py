@@ -34,6 +34,10 @@ except SystemExit:
     pass
 print(*sys.modules, file=sys.stderr)
 """
+IMPORT_ALL_COMMANDS = (
+    "import pkgutil, configdb_sync.cli as package;"
+    "[__import__(module.name) for module in pkgutil.walk_packages(package.__path__, 'configdb_sync.cli.')]"
+)
 
 
 def list_imported_modules(*arguments: str, call: str = "main(sys.argv[1:])") -> set[str]:
@@ -85,6 +89,32 @@ def test_lookup_does_not_import_other_operations(cli: CommandLine, tmp_path: Pat
         "operations.watch",
     )
     assert not select_modules_in_packages(modules, (f"configdb_sync.{package}" for package in operations))
+
+
+@pytest.mark.slow
+def test_no_command_imports_the_whole_api() -> None:
+    """A single name from ``configdb_sync.api`` itself would load every operation."""
+    modules = list_imported_modules(call=IMPORT_ALL_COMMANDS)
+    assert "configdb_sync.cli.admin.encryption" in modules
+    assert "configdb_sync.api.public" not in modules
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("arguments", "unneeded_packages"),
+    [
+        ("sync", ("core.deploy.runner", "core.history", "operations.status", "operations.watch")),
+        ("override list", ("core.deploy.runner", "core.sync.run", "fuel.nodes.health", "tenants")),
+        ("status", ("core.deploy.runner", "core.history", "core.sync.run", "fuel.nodes.health")),
+    ],
+)
+def test_frequent_commands_do_not_import_other_operations(
+    cli: CommandLine, tmp_path: Path, arguments: str, unneeded_packages: tuple[str, ...]
+) -> None:
+    assert cli("sync", "--env", 5, "--from", create_node_trees(tmp_path / "trees", "1")).code == ExitCode.OK
+    modules = list_imported_modules(*arguments.split(), "--state", str(cli.state))
+    assert "configdb_sync.configdb.server.documents" in modules, "the command did not get as far as the documents"
+    assert not select_modules_in_packages(modules, (f"configdb_sync.{package}" for package in unneeded_packages))
 
 
 def test_api_exports_every_public_name() -> None:

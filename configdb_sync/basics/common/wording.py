@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 
 from configdb_sync.basics.common.names import format_names
@@ -58,3 +58,8 @@ def _format_cause(problems: Sequence[ConfigDBSyncError]) -> str:
         phrases.append("for example")
     text = str(replace(problems[0], node=None, file=None, data_source=None))
     return f"{', '.join(phrases)}: {text}" if phrases else text
+
+
+def describe_outage(items: Collection[str]) -> str:
+    """Return the sentence with which plans and findings name the health items that are down on a node."""
+    return f"down since a rollout: {format_names(sorted(items))}"

@@ -6,15 +6,17 @@ import math
 import re
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.basics.hiera.keys import KeyPath
-from configdb_sync.core.deploy.clusters import ClusterKind
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.option_values import OptionTexts, WantedOption
 from configdb_sync.core.overrides.service_options import ServiceOption, is_file_option
 from configdb_sync.errors import SettingsError
+
+if TYPE_CHECKING:
+    from configdb_sync.core.deploy.clusters import ClusterKind
 
 
 class BatchSize(NamedTuple):

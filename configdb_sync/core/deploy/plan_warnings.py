@@ -6,7 +6,7 @@ from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from configdb_sync.basics.common.names import format_names
-from configdb_sync.basics.common.wording import format_node_ids, group_by_line
+from configdb_sync.basics.common.wording import describe_outage, format_node_ids, group_by_line
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.deploy.clusters import list_peers
 from configdb_sync.core.deploy.hazards import HAZARDS, match_keys
@@ -31,11 +31,6 @@ def list_warnings(plan: RolloutPlan, nodes: Sequence[NodeChanges], selected: Seq
     elif plan.batches:
         warnings.append(f"in a noop run {GLOBALS_TASK} writes nothing, so changes to the values it derives are missed")
     return warnings
-
-
-def describe_outage(items: Collection[str]) -> str:
-    """Return the sentence with which plans and findings name the health items that are down on a node."""
-    return f"down since a rollout: {format_names(sorted(items))}"
 
 
 def _warn_about_outages(nodes: Sequence[NodeChanges]) -> list[str]:

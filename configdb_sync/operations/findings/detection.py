@@ -9,9 +9,8 @@ from datetime import datetime, timedelta
 from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.basics.common.hints import shorten_message
 from configdb_sync.basics.common.names import natural_sort_key, sanitize_line
-from configdb_sync.basics.common.wording import format_node_ids
+from configdb_sync.basics.common.wording import describe_outage, format_node_ids
 from configdb_sync.basics.hiera.keys import format_key
-from configdb_sync.core.deploy.plan_warnings import describe_outage
 from configdb_sync.core.overrides.expiry import format_time
 from configdb_sync.core.overrides.progress import DeploymentSummary, KeyState
 from configdb_sync.core.overrides.rules import DamagedRulesError

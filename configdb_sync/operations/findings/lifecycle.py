@@ -16,7 +16,6 @@ from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.overrides.progress import DeploymentSummary
 from configdb_sync.core.sync.plan import Plan
 from configdb_sync.core.sync.report import NodeReport, Report
-from configdb_sync.core.sync.run import Run
 from configdb_sync.core.sync.run_options import ChangeHandling, RunOptions, Stage
 from configdb_sync.errors import DoubtError
 from configdb_sync.infrastructure.store.runs import RunStore
@@ -34,6 +33,7 @@ from configdb_sync.operations.findings.store import DELETED, FORGOTTEN, FindingS
 
 if TYPE_CHECKING:
     from configdb_sync.core.deploy.option_edits import OptionEdit
+    from configdb_sync.core.sync.run import Run
 
 _PLAN_FAILURE_KINDS = frozenset(
     {FindingKind.CONFIGDB_UNAVAILABLE, FindingKind.NODES_UNAVAILABLE, FindingKind.NOT_WATCHED}
