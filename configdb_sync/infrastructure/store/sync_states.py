@@ -50,36 +50,48 @@ def read_source_states(database: Database, run_store: RunStore, environment_id: 
     _, documents, problems = database.read(
         lambda connection: _read_fqdns_sources_and_problems(connection, environment_id)
     )
-    node_ids_by_data_source: dict[str, set[str]] = defaultdict(set)
-    for node_id in sorted({*documents, *problems}, key=natural_sort_key):
-        for data_source in (
-            *documents.get(node_id, ()),
-            *(problem.data_source for problem in problems.get(node_id, ())),
-        ):
-            if data_source is not None:
-                node_ids_by_data_source[data_source].add(node_id)
+    node_ids_by_data_source = _group_nodes_by_data_source(documents, problems)
     if active_run is not None:
-        return dict.fromkeys(
-            sorted(node_ids_by_data_source), SourceState(SyncState.BUILD, f"run {active_run.id} is in progress")
-        )
+        building = SourceState(SyncState.BUILD, f"run {active_run.id} is in progress")
+        return dict.fromkeys(node_ids_by_data_source, building)
+
     last_dead_ids = {run.id for run in run_store.list_recent(environment_id, limit=1) if run.outcome == DIED}
     dead_runs = {node: run for node, run in run_store.get_awaited_runs(environment_id).items() if run.outcome == DIED}
     states = {}
-    for data_source, node_ids in sorted(node_ids_by_data_source.items()):
+    for data_source, node_ids in node_ids_by_data_source.items():
         # A later run for other nodes does not make up for the nodes that a killed run has left.
         dead_run_ids = last_dead_ids | {dead_runs[node_id].id for node_id in node_ids & dead_runs.keys()}
         problem_texts = [f"run {run_id} died" for run_id in sorted(dead_run_ids)]
-        problem_texts += [
-            f"node {node_id}: {problem.message}"
-            for node_id in sorted(problems, key=natural_sort_key)
-            for problem in problems[node_id]
-            if problem.data_source == data_source
-            or (problem.data_source is None and node_id in node_ids_by_data_source[data_source])
-        ]
-        suffix = f" ... ({len(problem_texts)})" if len(problem_texts) > _MAX_PROBLEMS_LISTED else ""
-        details = shorten_message("; ".join(problem_texts[:_MAX_PROBLEMS_LISTED]) + suffix)
-        states[data_source] = SourceState(SyncState.ERROR if problem_texts else SyncState.ACTIVE, details)
+        for node_id in sorted(node_ids & problems.keys(), key=natural_sort_key):
+            # A problem without a data source is one of the whole node, so it counts for all that the node has.
+            messages = [problem.message for problem in problems[node_id] if problem.data_source in {data_source, None}]
+            problem_texts += [f"node {node_id}: {message}" for message in messages]
+        states[data_source] = _build_source_state(problem_texts)
     return states
+
+
+def _group_nodes_by_data_source(
+    documents: Mapping[str, Collection[str]], problems: Mapping[str, Sequence[Problem]]
+) -> dict[str, set[str]]:
+    """Return the IDs of the nodes that have a record or a problem in each data source, sorted by data source."""
+    node_ids_by_data_source: dict[str, set[str]] = defaultdict(set)
+    for node_id, data_sources in documents.items():
+        for data_source in data_sources:
+            node_ids_by_data_source[data_source].add(node_id)
+    for node_id, node_problems in problems.items():
+        for problem in node_problems:
+            if problem.data_source is not None:
+                node_ids_by_data_source[problem.data_source].add(node_id)
+    return dict(sorted(node_ids_by_data_source.items()))
+
+
+def _build_source_state(problem_texts: Sequence[str]) -> SourceState:
+    if not problem_texts:
+        return SourceState(SyncState.ACTIVE)
+    details = "; ".join(problem_texts[:_MAX_PROBLEMS_LISTED])
+    if len(problem_texts) > _MAX_PROBLEMS_LISTED:
+        details += f" ... ({len(problem_texts)})"
+    return SourceState(SyncState.ERROR, shorten_message(details))
 
 
 class NodeRow(NamedTuple):
@@ -180,13 +192,11 @@ def build_matrix(environment_id: int, inputs: MatrixInput, data_sources: Collect
     def compute_states(
         documents: tuple[str, ...], failed_sources: frozenset[str | None], node_state: SyncState | None
     ) -> _States:
-        node_data_sources = {*documents, *failed_sources}
-        return tuple(
-            node_state or (SyncState.ERROR if name in failed_sources else SyncState.ACTIVE)
-            if name in node_data_sources
-            else None
-            for name in columns
-        )
+        states: dict[str | None, SyncState] = dict.fromkeys(documents, SyncState.ACTIVE)
+        states.update(dict.fromkeys(failed_sources, SyncState.ERROR))
+        if node_state is not None:
+            states = dict.fromkeys(states, node_state)
+        return tuple(states.get(name) for name in columns)
 
     rows = [_build_row(node_id, inputs, compute_states) for node_id in sorted(inputs.fqdns, key=natural_sort_key)]
     latest_run = next((run for run, _ in inputs.runs), None)
