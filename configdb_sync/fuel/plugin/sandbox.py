@@ -30,15 +30,22 @@ def check_path(setting: str, path: Path, *, writable: bool, root: Path = Path("/
     """
     if not path.is_absolute():
         raise SettingsError(f"{setting} is a relative path", hint="use an absolute path")
-    problem = f"{setting}: the service cannot {'write to' if writable else 'read'} {path}"
     real_path = path.resolve()
-    for directory in (*_PRIVATE_DIRECTORIES, *(_READ_ONLY_DIRECTORIES if writable else ())):
+    if writable:
+        problem = f"{setting}: the service cannot write to {path}"
+        protected_directories = [*_PRIVATE_DIRECTORIES, *_READ_ONLY_DIRECTORIES]
+        exists, missing_hint, needed_mode = real_path.is_dir, f"run `mkdir -p {path}`", os.W_OK | os.X_OK
+    else:
+        problem = f"{setting}: the service cannot read {path}"
+        protected_directories = [*_PRIVATE_DIRECTORIES]
+        exists, missing_hint, needed_mode = real_path.exists, "correct the path", os.R_OK
+
+    for directory in protected_directories:
         if real_path.is_relative_to(root / directory):
             raise SettingsError(f"{problem}, because its unit protects /{directory}", hint="use a path in /var/lib")
-    if not (real_path.is_dir() if writable else real_path.exists()):
-        hint = f"run `mkdir -p {path}`" if writable else "correct the path"
-        raise SettingsError(f"{problem}, which does not exist", hint=hint)
-    modes = dict.fromkeys(real_path.parents, os.X_OK) | {real_path: os.W_OK | os.X_OK if writable else os.R_OK}
+    if not exists():
+        raise SettingsError(f"{problem}, which does not exist", hint=missing_hint)
+    modes = dict.fromkeys(real_path.parents, os.X_OK) | {real_path: needed_mode}
     for needed_path, mode in modes.items():
         if not _has_permission(needed_path.stat(), mode):
             raise SettingsError(
@@ -49,8 +56,13 @@ def check_path(setting: str, path: Path, *, writable: bool, root: Path = Path("/
 
 def _has_permission(status: os.stat_result, mode: int) -> bool:
     """Like ``os.access``, but only the permission bits count, even for root."""
-    bit_offset = 6 if status.st_uid == os.geteuid() else 3 if status.st_gid == os.getegid() else 0
-    return (status.st_mode >> bit_offset) & mode == mode
+    if status.st_uid == os.geteuid():
+        granted_mode = status.st_mode >> 6
+    elif status.st_gid == os.getegid():
+        granted_mode = status.st_mode >> 3
+    else:
+        granted_mode = status.st_mode
+    return granted_mode & mode == mode
 
 
 def check_address(setting: str, address: ListenAddress, running_pid: int | None) -> None:
