@@ -51,10 +51,12 @@ def show_change_and_sync(env: Environment, result: ChangeResult) -> ExitCode:
 
 
 def _show_documents(result: RawResult, verb: str, *, dry_run: bool) -> None:
+    if dry_run:
+        verb = f"would be {verb}"
     for document in result.documents:
         address = document.address
         keys = format_names(format_key(result.masker.mask_path(key)) for key in document.changed_keys)
-        outcome = f"{'would be ' if dry_run else ''}{verb}: {keys}" if keys else "nothing to do"
+        outcome = f"{verb}: {keys}" if keys else "nothing to do"
         show_message(
             sanitize_line(f"{address.data_source} at {address.level_text}, environment {address.env}: {outcome}.")
         )

@@ -44,7 +44,12 @@ def _accept_options(function: Callable[..., Any]) -> Callable[..., Any]:
     def wrapper(*args: Any, accept_node: bool, accept_configdb: bool, **kwargs: Any) -> Any:
         if accept_node and accept_configdb:
             raise SettingsError("--accept-node cannot be combined with --accept-configdb", hint="use only one of them")
-        return function(*args, accept="node" if accept_node else "configdb" if accept_configdb else None, **kwargs)
+        accept = None
+        if accept_node:
+            accept = "node"
+        elif accept_configdb:
+            accept = "configdb"
+        return function(*args, accept=accept, **kwargs)
 
     return wrapper
 

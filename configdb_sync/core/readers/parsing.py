@@ -210,7 +210,9 @@ class _ManifestParser:
         if kind is String.Double:
             text = _VARIABLE_IN_STRING.sub(lambda match: self._constants.get(match[1] or match[2], "$"), text)
             return None if "$" in text else text[1:-1]
-        return text if kind is Name else text[1:-1] if kind is String.Single else None
+        if kind is String.Single:
+            return text[1:-1]
+        return text if kind is Name else None
 
     def _parse_word(self, index: int, *, is_nested: bool) -> None:
         word, following = self._tokens[index].text, self._get(index + 1)

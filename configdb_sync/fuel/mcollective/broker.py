@@ -350,7 +350,9 @@ def check_broker(host: BrokerHost, settings: BusSettings, clock: Clock, probe_id
                 )
     finally:
         connection.close()
-    tls_status = "without TLS" if host.tls is None else "TLS verified" if host.tls.verify else "TLS not verified"
+    if host.tls is None:
+        return f"{host} (without TLS)"
+    tls_status = "TLS verified" if host.tls.verify else "TLS not verified"
     return f"{host} ({tls_status})"
 
 
