@@ -6,6 +6,7 @@ most one.
 
 from __future__ import annotations
 
+from configdb_sync.basics.common.wording import format_count
 from configdb_sync.basics.settings.loader import ENABLED_KEY, Settings
 from configdb_sync.fuel.nailgun.client import NailgunClient
 from configdb_sync.fuel.nailgun.model import PluginLink
@@ -43,20 +44,32 @@ def update_link(client: NailgunClient, env: int, base_url: str | None, finding_c
     whether anything changed. Raises ``NailgunError``, ``AccessError`` or ``EnvironmentMismatchError``.
     """
     links = [link for link in client.list_links(env) if link.title == TITLE]
-    current_link = None
-    is_updated = False
-    if base_url is not None:
-        url = build_page_url(base_url, env)
-        current_link = next((link for link in links if link.url == url), links[0] if links else None)
-        description = DESCRIPTION if current_link is None or finding_count == 0 else current_link.description
-        if finding_count:
-            description = f"{DESCRIPTION}. {finding_count} open finding{'s' if finding_count > 1 else ''}"
-        desired_link = PluginLink(TITLE, url, description, None if current_link is None else current_link.id)
-        if desired_link != current_link:
-            client.put_link(env, desired_link)
-            is_updated = True
-    stale_links = [link for link in links if link is not current_link]
-    for link in stale_links:
+    if base_url is None:
+        return _delete_links(client, env, links)
+
+    url = build_page_url(base_url, env)
+    if not links:
+        client.put_link(env, PluginLink(TITLE, url, _describe(finding_count or 0), None))
+        return True
+    # Of several links, the one that already has the URL stays, because since Fuel 10 no two may share one.
+    current_link, *other_links = sorted(links, key=lambda link: link.url != url)
+    description = current_link.description if finding_count is None else _describe(finding_count)
+    desired_link = PluginLink(TITLE, url, description, current_link.id)
+    if desired_link != current_link:
+        client.put_link(env, desired_link)
+    has_deleted = _delete_links(client, env, other_links)
+    return has_deleted or desired_link != current_link
+
+
+def _describe(finding_count: int) -> str:
+    if not finding_count:
+        return DESCRIPTION
+    return f"{DESCRIPTION}. {format_count(finding_count, 'open finding')}"
+
+
+def _delete_links(client: NailgunClient, env: int, links: list[PluginLink]) -> bool:
+    """Delete links, and return whether there were any."""
+    for link in links:
         if link.id is not None:
             client.delete_link(env, link.id)
-    return is_updated or bool(stale_links)
+    return bool(links)
