@@ -117,27 +117,44 @@ def suggest_keys(documents: Iterable[Document], path: KeyPath) -> list[str]:
 
     A key qualifies if one segment is spelled similarly, or if it has the same last segment in another block or as
     a service option. If the path looks like an option and its parent does not exist, that option comes first.
+
+    >>> suggest_keys([{"debug": False, "nova": {"degub": 1}}], ("degub",))
+    ['debug', 'nova.degub']
     """
     scores: dict[KeyPath, float] = {}
     guessed_option = guess_option_key(path)
     for document in documents:
         if path[2:] and isinstance(get_value(document, path[:-1]), Mapping):
             guessed_option = None
-        for option, _ in iter_leaves(document.get(CONFIGURATION_KEY), (CONFIGURATION_KEY,)):
-            if (get_option_title(option) or "").endswith(f"/{get_option_title(path) or path[-1]}"):
-                scores.setdefault(option, _OTHER_BLOCK_SCORE)
-        for depth, segment in enumerate(path):
-            parent = get_value(document, path[:depth])
-            if not isinstance(parent, Mapping):
-                break
-            for name, similarity in find_similar_names(segment, parent, _MIN_SIMILARITY).items():
-                candidate = (*path[:depth], name, *path[depth + 1 :])
-                if get_value(document, candidate) is not ABSENT and not may_be_secret(name):
-                    scores[candidate] = similarity
-        for top_key, top_value in document.items():
-            if isinstance(top_value, dict) and path[-1] in top_value and (top_key, path[-1]) != path:
-                scores.setdefault((top_key, path[-1]), _OTHER_BLOCK_SCORE)
+        scores.update(_find_similar_spellings(document, path))
+        for candidate in _find_namesakes(document, path):
+            scores.setdefault(candidate, _OTHER_BLOCK_SCORE)
     if guessed_option:
         scores[parse_key(guessed_option)] = 1
     ranked_paths = sorted(scores, key=lambda candidate: (-scores[candidate], candidate))
     return [format_key(candidate) for candidate in ranked_paths[:_MAX_SUGGESTIONS]]
+
+
+def _find_similar_spellings(document: Document, path: KeyPath) -> Iterator[tuple[KeyPath, float]]:
+    """Yield each existing key that differs from ``path`` in one similar segment, with a similarity of up to 1."""
+    for depth, segment in enumerate(path):
+        parent = get_value(document, path[:depth])
+        if not isinstance(parent, Mapping):
+            return
+        for name, similarity in find_similar_names(segment, parent, _MIN_SIMILARITY).items():
+            candidate = (*path[:depth], name, *path[depth + 1 :])
+            if get_value(document, candidate) is not ABSENT and not may_be_secret(name):
+                yield candidate, similarity
+
+
+def _find_namesakes(document: Document, path: KeyPath) -> Iterator[KeyPath]:
+    """Yield the service options, and the keys in other top-level blocks, that have the name of ``path``."""
+    option_name = get_option_title(path) or path[-1]
+    for option, _ in iter_leaves(document.get(CONFIGURATION_KEY), (CONFIGURATION_KEY,)):
+        title = get_option_title(option)
+        if title and title.endswith(f"/{option_name}"):
+            yield option
+    for top_key, top_value in document.items():
+        candidate = (top_key, path[-1])
+        if isinstance(top_value, dict) and path[-1] in top_value and candidate != path:
+            yield candidate
