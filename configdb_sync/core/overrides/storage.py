@@ -175,10 +175,20 @@ class OverrideStorage:
         """Store a node's rendered blocks in the given data sources, and return whether anything was written.
 
         The ledger lists a block before it is written and until it is removed, so a crash never turns one into a raw
-        override. Raises ``ConflictError`` if someone else changed one of the blocks after it was read.
+        override. For example, a rule that changes the block ``debug`` from A to B takes three writes:
+
+        =========================  ========  ============  ===========
+        after                      document  ``rendered``  ``pending``
+        =========================  ========  ============  ===========
+        (at first)                 A         A
+        1. announcing the block    A         A             B
+        2. writing the document    B         A             B
+        3. recording the result    B         B
+        =========================  ========  ============  ===========
+
+        Raises ``ConflictError`` if someone else changed one of the blocks after it was read.
         """
-        data = rendering.data
-        levels, ledger = data.node.levels, data.ledger
+        levels, ledger = rendering.data.node.levels, rendering.data.ledger
         new_blocks = frozenset(
             BlockDigest(source, key, compute_digest(block))
             for source in sources
@@ -186,6 +196,7 @@ class OverrideStorage:
         )
         added_blocks = new_blocks - ledger.rendered
         obsolete_blocks = {block for block in ledger.rendered - new_blocks if block.data_source in sources}
+        # What an interrupted write has left pending in these data sources is settled by this one too.
         finished_blocks = added_blocks | {block for block in ledger.pending if block.data_source in sources}
         if revision < ledger.revision and (added_blocks or obsolete_blocks):
             self._confirm_revision(revision)
@@ -194,14 +205,7 @@ class OverrideStorage:
                 levels, lambda stored: replace(stored, revision=revision, pending=stored.pending | added_blocks)
             )
             failpoints.hit("render-announced")
-        changed_sources = [source for source in sources if rendering.is_changed(source)]
-        for source in changed_sources:
-            self._update_overrides_document(levels, source, partial(rendering.update_document, source))
-            _LOG.debug("node %s: stored the overrides of %s, whose rendered blocks changed", data.node.id, source)
-            failpoints.hit("render-written")
-        for source in rendering.overrides:
-            if source in sources and source not in changed_sources:
-                _LOG.debug("node %s: left the overrides of %s, whose rendered blocks are current", data.node.id, source)
+        changed_sources = self._write_changed_documents(rendering, sources)
 
         def record_written_blocks(ledger: Ledger) -> Ledger:
             # Apply only the difference, and keep what is still stored: another master may have rendered it meanwhile.
@@ -212,6 +216,19 @@ class OverrideStorage:
         if obsolete_blocks or finished_blocks:
             self.update_ledger(levels, record_written_blocks, reread=True)
         return bool(changed_sources or obsolete_blocks or finished_blocks)
+
+    def _write_changed_documents(self, rendering: Rendering, sources: Collection[str]) -> list[str]:
+        """Store the override documents whose rendered blocks have changed, and return their data sources."""
+        node = rendering.data.node
+        changed_sources = [source for source in sources if rendering.is_changed(source)]
+        for source in changed_sources:
+            self._update_overrides_document(node.levels, source, partial(rendering.update_document, source))
+            _LOG.debug("node %s: stored the overrides of %s, whose rendered blocks changed", node.id, source)
+            failpoints.hit("render-written")
+        for source in rendering.overrides:
+            if source in sources and source not in changed_sources:
+                _LOG.debug("node %s: left the overrides of %s, whose rendered blocks are current", node.id, source)
+        return changed_sources
 
     def _confirm_revision(self, revision: int) -> None:
         """Raise ``ConcurrentChangeError`` unless a second, independent read shows this revision of the rules (R8).
