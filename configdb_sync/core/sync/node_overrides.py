@@ -10,7 +10,7 @@ from itertools import product
 
 from configdb_sync.basics.common.jsonvalues import Document, JsonOrAbsent, hash_value, is_json_equal
 from configdb_sync.basics.common.masking import Masker
-from configdb_sync.basics.common.names import format_level_path, format_names
+from configdb_sync.basics.common.names import LevelPath, format_level_path, format_names
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.keys import get_value, is_prefix
 from configdb_sync.core.inventory.nodes import Inventory, Node, get_innermost_value
@@ -178,6 +178,17 @@ def find_orphan_warnings(
         if rule.scope.kind == "node" and rule.scope.name not in node_ids and not rule.is_expired(rules.now):
             message = f"{rule} reaches no node; {hint}"
             yield OverrideWarning(WarningKind.ORPHANED, rule.key, message, rule.scope, rule.data_source)
+    for levels in _list_abandoned_levels(inventory, examined_nodes, node_ids):
+        key_paths = sorted({override.key for override in storage.read_raw_overrides(levels)})
+        if key_paths:
+            subject = f"the raw overrides of {format_names(map(format_key, key_paths))} at {format_level_path(levels)}"
+            yield OverrideWarning(WarningKind.ORPHANED, key_paths[0], f"{subject} reach no node; {hint}", levels)
+
+
+def _list_abandoned_levels(
+    inventory: Inventory, examined_nodes: Collection[Node], node_ids: Collection[str]
+) -> Iterator[LevelPath]:
+    """Yield the stored levels of single nodes that belong to none of the environment's ``node_ids``."""
     addresses = inventory.addresses
     level_values = {node.id: get_innermost_value(node.levels) for node in (*inventory.nodes, *examined_nodes)}
     occupied_values = {level_values.get(node_id) or addresses.get_level_value(node_id, None) for node_id in node_ids}
@@ -186,9 +197,4 @@ def find_orphan_warnings(
     for levels in (*(node.levels for node in inventory.nodes), *inventory.vacant_levels):
         name, value = levels[-1]
         if name == addresses.node_level and value not in occupied_values:
-            key_paths = sorted({override.key for override in storage.read_raw_overrides(levels)})
-            if key_paths:
-                subject = (
-                    f"the raw overrides of {format_names(map(format_key, key_paths))} at {format_level_path(levels)}"
-                )
-                yield OverrideWarning(WarningKind.ORPHANED, key_paths[0], f"{subject} reach no node; {hint}", levels)
+            yield levels

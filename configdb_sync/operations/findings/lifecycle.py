@@ -45,7 +45,9 @@ _RUN_KINDS = frozenset({FindingKind.RUN_FAILED, FindingKind.RUN_MISSING})
 def record_sync(run: Run, report: Report) -> None:
     """Open findings for what a finished sync has left undecided, and resolve those that it has fixed."""
     environment_id, options = report.environment, run.options
-    nodes = {node.plan.node: node for node in report.nodes if not node.plan.is_skipped} if can_judge_nodes(run) else {}
+    nodes: dict[str, NodeReport] = {}
+    if can_judge_nodes(run):
+        nodes = {node.plan.node: node for node in report.nodes if not node.plan.is_skipped}
     synced_ids = {node_id for node_id, node in nodes.items() if not node.failures}
     # The value of an expired rule stays in every file that this run left out.
     is_complete = options.stage is not Stage.PRE and synced_ids >= set(run.nodes.list_ids())
