@@ -14,9 +14,11 @@ closed              what the tracker says                plans what is left
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from dataclasses import replace
 
 from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.deploy.inspection import (
     activate_options,
     check_health,
@@ -73,14 +75,7 @@ def resume_direct(rollout: Rollout, request: OpenBatch) -> None:
     if not batch.keys or (withdrawn and rollout.transactions.has_deployed_since(request)):
         # While the override stands, Fuel can only write the same value again. Now it may have written another, which
         # is newer than the kept lines. The keys are still undeployed, so the new plan has them.
-        standing_keys = {
-            node_id: tuple(key for key in keys if (node_id, key.path) not in withdrawn)
-            for node_id, keys in batch.keys.items()
-        }
-        # The batch's other options are still unchecked, and the next batch must not take their lines for the old ones.
-        _restore_lines(rollout, Batch({node_id: keys for node_id, keys in standing_keys.items() if keys}))
-        close_batch(rollout, batch, check_health(rollout, request))
-        rollout.services.discard_saved_options(batch.keys)
+        _abandon(rollout, request, withdrawn)
         return
     rollout.services.check_restartable(batch)
     if rollout.lacks_probe(request):
@@ -94,6 +89,34 @@ def resume_direct(rollout: Rollout, request: OpenBatch) -> None:
         _roll_back(rollout, request)
     else:
         finish_direct(rollout, request)
+
+
+def _abandon(rollout: Rollout, request: OpenBatch, withdrawn: Collection[tuple[str, KeyPath]]) -> None:
+    """Close a batch whose ``withdrawn`` options, by node ID and key, must keep their present lines.
+
+    Its other options are still unchecked, and the next batch must not take their lines for the old ones, so those go
+    back. No running service is restarted, because it might read a withdrawn value.
+    """
+    batch = request.batch
+    standing_keys = {
+        node_id: tuple(key for key in keys if (node_id, key.path) not in withdrawn)
+        for node_id, keys in batch.keys.items()
+    }
+    standing = Batch({node_id: keys for node_id, keys in standing_keys.items() if keys})
+    failures = _restore_lines(rollout, standing)
+    restored = standing.select(standing.keys.keys() - failures.keys())
+    for node_id in restored.node_ids:
+        rollout.services.notes.append((node_id, "put back the old lines of an interrupted batch"))
+        expected_items = rollout.health.drop_ignored(request.services.get(node_id, ()))
+        try:
+            rollout.services.revive(restored.select([node_id]), {node_id: expected_items})
+        except RolloutFailedError as error:
+            rollout.add_errors(error)
+
+    down = check_health(rollout, request)
+    journal = rollout.transactions.journal
+    journal.save(journal.load().close_batch(batch, down).add_unrestored(standing.select(failures)))
+    rollout.services.discard_saved_options(batch.keys.keys() - failures.keys())
 
 
 def _restore_lines(rollout: Rollout, batch: Batch) -> dict[str, NodeError]:

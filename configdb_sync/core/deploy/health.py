@@ -65,12 +65,12 @@ class HealthMonitor:
         """
         baseline = {}
         for node_id, health in unwrap_results(self._sample(node_ids), "list the services").items():
-            if expected := self._drop_ignored({*health.healthy, *down.get(node_id, ())}):
+            if expected := self.drop_ignored({*health.healthy, *down.get(node_id, ())}):
                 baseline[node_id] = expected
             self.unchecked += [
                 (node_id, f"{title} were not checked: {reason}") for title, reason in health.unchecked.items()
             ]
-            if broken := self._drop_ignored(health.unhealthy - expected):
+            if broken := self.drop_ignored(health.unhealthy - expected):
                 self.unchecked.append((node_id, f"already unhealthy, so not checked: {format_names(sorted(broken))}"))
         return baseline
 
@@ -106,7 +106,7 @@ class HealthMonitor:
             current = self._sample(previous)
             stopped = {}
             for node_id, health in current.items():
-                if result := _find_unstable(self._drop_ignored(expected[node_id]), previous[node_id], health):
+                if result := _find_unstable(self.drop_ignored(expected[node_id]), previous[node_id], health):
                     stopped[node_id] = result
                 elif isinstance(health, HealthSample) and node_id in batch_ids:  # A peer has passed only a part.
                     self.checked.append((node_id, ", ".join(health.checked)))
@@ -148,7 +148,7 @@ class HealthMonitor:
         for node_id, peer_id in pairs:
             if not conditions[peer_id].is_online:
                 problems[peer_id] = "offline"
-            elif items := self._drop_ignored(conditions[peer_id].down - conditions[node_id].down):
+            elif items := self.drop_ignored(conditions[peer_id].down - conditions[node_id].down):
                 problems[peer_id] = f"unhealthy: {format_names(sorted(items))}"
         # HAProxy shows a single slow reply for some seconds, which is no reason to refuse.
         if not problems and self._find_weak_peers(pairs, members):
@@ -175,7 +175,7 @@ class HealthMonitor:
                 continue  # That stops the node's own batch, when its baseline is taken.
             if isinstance(peer, NodeError):
                 problems[peer_id] = f"unreachable: {peer.message}"
-            elif items := self._drop_ignored(find_weak_items(own, members[node_id], peer, members[peer_id])):
+            elif items := self.drop_ignored(find_weak_items(own, members[node_id], peer, members[peer_id])):
                 problems[peer_id] = f"unhealthy: {format_names(sorted(items))}"
         return problems
 
@@ -189,7 +189,8 @@ class HealthMonitor:
         globs = (*_TRANSIENT_SERVICES, *self.allowed_stops)
         return any(fnmatchcase(item, glob) or fnmatchcase(get_program(item), glob) for glob in globs)
 
-    def _drop_ignored(self, items: Iterable[str]) -> frozenset[str]:
+    def drop_ignored(self, items: Iterable[str]) -> frozenset[str]:
+        """Return the items without those that may stop."""
         return frozenset(item for item in items if not self.may_stop(item))
 
 

@@ -93,8 +93,12 @@ class JournalEntry:
             if (rest := items.difference(request.services.get(node_id, ())))
         }
         entry = self.replace_stopped(unchecked).close_batch(request.batch, down)
-        unrestored = {node_id: frozenset(request.batch.options[node_id]) for node_id in unrestored_ids}
-        return replace(entry, unrestored={**entry.unrestored, **unrestored})
+        return entry.add_unrestored(request.batch.select(unrestored_ids))
+
+    def add_unrestored(self, batch: Batch) -> JournalEntry:
+        """Return the entry after the old lines of a batch's options could not be put back."""
+        unrestored = {node_id: frozenset(options) for node_id, options in batch.options.items()}
+        return replace(self, unrestored={**self.unrestored, **unrestored})
 
 
 @dataclass(frozen=True)

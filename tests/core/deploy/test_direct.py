@@ -288,6 +288,29 @@ class TestInterruption:
         fuel.env.overrides.set(GOOD_OPTION, 3600, node=1)
         assert (fuel.env.deploy().rolled_back_ids, list_serving(fuel)) == (("1",), [1, 2, 3])
 
+    def test_changing_one_override_keeps_the_old_lines_of_an_unreachable_node(self, fuel: FuelCloud) -> None:
+        node = fuel.get_node(1)
+        node.write_options({"DEFAULT/scheduler_driver": "by hand"})
+        fuel.env.overrides.set_many({BAD_KEY: BAD_VALUE, GOOD_OPTION: 7200}, node=1)
+        interrupt_after(fuel, "ensure_options")
+        fuel.run_by_hand("1", "globals", force=True)
+        fuel.env.overrides.set(GOOD_OPTION, 3600, node=1)
+        node.is_reachable = False
+        assert fuel.env.deploy().exit_code is ExitCode.PARTIAL
+        node.is_reachable = True
+        fuel.env.deploy()
+        assert (node.options["DEFAULT/scheduler_driver"], list_serving(fuel)) == ("by hand", [1, 2, 3])
+
+    def test_changing_one_override_starts_the_daemon_that_another_has_stopped(self, fuel: FuelCloud) -> None:
+        fuel.env.overrides.set_many({BAD_KEY: BAD_VALUE, GOOD_OPTION: 7200}, node=1)
+        interrupt_after(fuel, "reload_options")
+        assert list_serving(fuel) == [2, 3]
+        fuel.run_by_hand("1", "globals", force=True)
+        fuel.env.overrides.set(GOOD_OPTION, 3600, node=1)
+        report = fuel.env.deploy()
+        assert (report.rolled_back_ids, list_serving(fuel)) == (("1",), [1, 2, 3])
+        assert any("old lines of an interrupted batch" in note for note in report.notes)
+
     def test_other_overrides_arrive_although_fuel_has_deployed_them_meanwhile(self, fuel: FuelCloud) -> None:
         fuel.env.overrides.set_many({MANAGED_KEY: 9, NEW_KEY: 600}, node=4)
         interrupt_after(fuel, "ensure_options")
