@@ -195,7 +195,7 @@ class Environment:
             redeploy: Run all tasks even on a node that only gets service options, and so needs none (U38).
             quick: Run only the tasks that the changed keys are known to need. Other services may keep the old value.
             task: With ``quick``, also run these tasks, and those that Fuel always runs together with them.
-            batch: How many nodes to deploy at once after the clusters and one other node: ``5`` or ``"20%"``.
+            batch: How many nodes to deploy at once after the clusters and the canaries: ``5`` or ``"20%"``.
             together: The clusters, such as ``"controller"``, whose members go at once instead of one at a time (U37).
             noop: Run Puppet in noop mode, which changes nothing and deploys nothing.
 

@@ -224,9 +224,9 @@ class _Target:
         nodes = dict(self.find_changes(None))
         plan = self._build_plan(nodes)
         option_keys = {node_id: keys for node_id, keys in plan.keys.items() if nodes[node_id].wanted_options}
-        if unread := ServiceSupervisor(self.checker.services).find_unread_files(Batch(option_keys)):
-            for node_id, path in unread.items():
-                nodes[node_id] = replace(nodes[node_id], unread_file=path)
+        if unread := ServiceSupervisor(self.checker.services).find_unread_types(Batch(option_keys)):
+            for node_id, resource_types in unread.items():
+                nodes[node_id] = replace(nodes[node_id], unread_types=frozenset(resource_types))
             plan = self._build_plan(nodes)
         return self.option_check.add_to(plan, list(nodes.values()))
 

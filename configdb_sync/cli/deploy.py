@@ -208,7 +208,7 @@ class _ProgressPrinter(RolloutListener):
     metavar="SIZE",
     default=DEFAULT_BATCH_SIZE,
     show_default=True,
-    help="Nodes per batch after the first: a number or a percentage.",
+    help="Nodes per batch after the canaries: a number or a percentage.",
 )
 @click.option(
     "--together",
@@ -248,8 +248,9 @@ def deploy(
 ) -> ExitCode:
     """Redeploy the nodes whose overrides have changed.
 
-    Shows the plan and asks. Then deploys one controller at a time, one other node, and the rest in batches. Service
-    options need no task of Fuel. Services may restart. Stops if a task or a health check fails.
+    Shows the plan and asks. Then deploys one controller at a time, a canary of each other role, and the rest in
+    batches. Service options need no task of Fuel. Services may restart. Stops if a task or a health check
+    fails.
 
     After an interruption, run it again. Exits with 3 if a key stays undeployed.
     """

@@ -128,7 +128,7 @@ class NodeChanges:
         reverted_options: What Fuel's own ``configuration`` has for those that are no longer overridden.
         direct_obstacle: Why writing those options would not replace Fuel's tasks. See ``direct``.
         data_obstacle: Why those tasks may not write them either.
-        unread_file: A file of those options that the node has, but of whose readers none runs.
+        unread_types: The resource types of those options whose file the node has, but of whose readers none runs.
     """
 
     node: Node
@@ -142,7 +142,7 @@ class NodeChanges:
     reverted_options: Mapping[ServiceOption, OptionTexts] = field(default_factory=dict, repr=False)
     direct_obstacle: str | None = None
     data_obstacle: str | None = None
-    unread_file: str | None = None
+    unread_types: frozenset[str] = frozenset()
 
     @property
     def file_options(self) -> dict[ServiceOption, OptionTexts]:

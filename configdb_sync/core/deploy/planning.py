@@ -3,19 +3,23 @@
 from __future__ import annotations
 
 import itertools
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections import Counter
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from enum import IntEnum, auto
 from functools import cache, partial
 from typing import NamedTuple
 
 from configdb_sync.basics.common.names import format_names, natural_sort_key
+from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.basics.hiera.option_files import OPTION_FILES
 from configdb_sync.core.deploy import quick
 from configdb_sync.core.deploy.clusters import CLUSTERS, CONTROL_PLANE, ClusterKind, list_clustered_roles
 from configdb_sync.core.deploy.hazards import match_keys
 from configdb_sync.core.deploy.plan import (
     Batch,
     BatchSize,
+    ChangedKey,
     NodeChanges,
     PlanOptions,
     RolloutPlan,
@@ -60,6 +64,14 @@ class _Group(NamedTuple):
     error: str = ""
 
 
+class _Trial(NamedTuple):
+    """A change that one node can try for others with the same roles. A ``digest`` of None stands for any value."""
+
+    roles: frozenset[str]
+    path: KeyPath
+    digest: str | None
+
+
 def build_plan(
     environment_id: int,
     nodes: Sequence[NodeChanges],
@@ -69,7 +81,7 @@ def build_plan(
 ) -> RolloutPlan:
     """Plan the rollout of the changed keys. Raises ``UnknownTaskError``.
 
-    The members of clusters go first, one at a time. One other node follows alone, and then the rest in batches. With
+    The members of clusters go first, one at a time. The canaries follow alone, and then the rest in batches. With
     the controllers 1 to 3, the computes 4 to 8 and a batch size of 2, that is: 1; 2; 3; 4; 5 and 6; 7 and 8.
 
     Every node that is due ends up in exactly one place: a batch, ``left_out`` or ``postponed_ids``. If node 6 is
@@ -163,9 +175,10 @@ def _choose_direct_nodes(
             reasons[changes.node.id] = "the last deployment failed"
         elif changes.direct_obstacle:
             reasons[changes.node.id] = changes.direct_obstacle
-        elif changes.unread_file:
+        elif changes.unread_types:
             # Only the manifests know whether a service should run. If one is down, they start it.
-            reasons[changes.node.id] = f"no service that reads {changes.unread_file} is running"
+            path = OPTION_FILES[max(changes.unread_types)].path
+            reasons[changes.node.id] = f"no service that reads {path} is running"
     direct_ids = {changes.node.id for changes in candidates} - reasons.keys()
     for group in groups:
         node_ids = {changes.node.id for changes in group.nodes}
@@ -255,7 +268,8 @@ def _split_into_batches(
     )
     canaries = _choose_canaries(ordered)
     yield from ([canary] for canary in canaries)
-    others = [changes for changes in ordered if changes not in canaries]
+    canary_ids = {canary.node.id for canary in canaries}
+    others = [changes for changes in ordered if changes.node.id not in canary_ids]
     count = size.resolve(len(ordered))
     for _, same_kind in itertools.groupby(others, key=lambda changes: methods[changes.node.id]):
         group = list(same_kind)
@@ -263,15 +277,48 @@ def _split_into_batches(
 
 
 def _choose_canaries(nodes: Sequence[NodeChanges]) -> list[NodeChanges]:
-    """Return the first node and, if a bad option could not fail its check, the first one on which it could.
+    """Return the nodes that go alone, so that whatever several nodes get has passed on a single one before.
+
+    The first node always does. A later one does if it is the first that can try one of the shared changes. For the
+    nodes 4 to 8, which all get the same option of ``nova.conf``:
+
+    ====  =======  ======================  =====================================
+    node  role     ``nova-compute``        goes alone
+    ====  =======  ======================  =====================================
+    4     compute  is down                 yes, as the first, but proves nothing
+    5     compute  runs                    yes
+    6     compute  runs                    no, node 5 has tried it
+    7, 8  cinder   is not installed there  only node 7, because of its role
+    ====  =======  ======================  =====================================
+    """
+    node_counts = Counter(trial for changes in nodes for trial in _list_trials(changes, changes.keys))
+    untried = {trial for trial, count in node_counts.items() if count > 1}
+    canaries: list[NodeChanges] = []
+    for changes in nodes:
+        trials = _list_trials(changes, _list_checked_keys(changes))
+        if not canaries or trials & untried:
+            canaries.append(changes)
+            untried -= trials
+    return canaries
+
+
+def _list_trials(changes: NodeChanges, keys: Iterable[ChangedKey]) -> set[_Trial]:
+    """Return what deploying these keys of a node tries: each key with its value, and each key as such.
+
+    The latter covers the nodes that each have a value of their own, which may all be wrong in the same way.
+    """
+    roles = frozenset(changes.node.roles)
+    return {_Trial(roles, key.path, digest) for key in keys for digest in (key.digest, None)}
+
+
+def _list_checked_keys(changes: NodeChanges) -> Iterable[ChangedKey]:
+    """Return the keys of which a bad value could fail the node's check.
 
     The check expects only the services that run before the batch, or that an earlier rollout has left down.
     """
-    canaries = list(nodes[:1])
-    witnesses = [changes for changes in nodes if not changes.unread_file or changes.condition.down]
-    if witnesses and witnesses[0] not in canaries:
-        canaries.append(witnesses[0])
-    return canaries
+    if changes.condition.down:
+        return changes.keys
+    return [key for key in changes.keys if key.option_types.isdisjoint(changes.unread_types)]
 
 
 def _build_batch(

@@ -107,9 +107,21 @@ def _run_batches(rollout: Rollout, first_ids: set[str], unsynced_ids: Collection
                 hint="see `configdb-sync plan` for the cause, or leave the nodes out with `node`",
             )
         _finish(rollout, _start(rollout, batch, noop=plan.is_noop), is_resumed=False)
-        # A value that a member's daemon has not read is untested. On the others, it would wait for their restart.
-        if rollout.report.errors or rollout.report.undeployed.keys() & batch.keys.keys() & plan.members.keys():
+        if rollout.report.errors or _is_trial_unfinished(rollout, batch, plan.batches[number:]):
             return
+
+
+def _is_trial_unfinished(rollout: Rollout, batch: Batch, later_batches: Sequence[Batch]) -> bool:
+    """Return whether a batch was to try a value for others, but a daemon has not read it.
+
+    On the other members of a cluster, the value would wait for their next restart. After a canary, it would reach
+    several nodes at once.
+    """
+    undeployed_ids = rollout.report.undeployed.keys() & batch.keys.keys()
+    if undeployed_ids & rollout.report.plan.members.keys():
+        return True
+    is_canary = len(batch.keys) == 1 and any(len(later.keys) > 1 for later in later_batches)
+    return is_canary and bool(undeployed_ids)
 
 
 def _check_safe(rollout: Rollout, plan: RolloutPlan, batches: Sequence[Batch]) -> None:

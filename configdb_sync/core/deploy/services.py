@@ -52,14 +52,14 @@ class ServiceSupervisor:
                     hint="set a single value. If the option is a comma-separated list, give that list as one string",
                 )
 
-    def find_unread_files(self, batch: Batch) -> dict[str, str]:
-        """Return, by node ID, a file of a batch's options that the node has, but of whose readers none runs.
+    def find_unread_types(self, batch: Batch) -> dict[str, set[str]]:
+        """Return, by node ID, the types of a batch's options whose file the node has, but of whose readers none runs.
 
         Nodes that cannot be asked are omitted, because their batch will fail anyway.
         """
-        paths: dict[str, str] = {}
+        unread_types: dict[str, set[str]] = defaultdict(set)
         if self.nodes is None:
-            return paths
+            return unread_types
         with suppress(BusError):
             for resource_type, node_ids in self._group_by_option_type(batch).items():
                 path, programs = OPTION_FILES[resource_type]
@@ -68,8 +68,8 @@ class ServiceSupervisor:
                 options = {node_id: [(resource_type, "DEFAULT/debug")] for node_id in running if not running[node_id]}
                 for node_id, texts in self.nodes.read_options(options).items():
                     if texts and not isinstance(texts, NodeError):
-                        paths[node_id] = path
-        return paths
+                        unread_types[node_id].add(resource_type)
+        return unread_types
 
     def check_restartable(self, batch: Batch) -> None:
         """Raise ``UnsafeError`` if a direct batch could not be finished without stopping the ``ROUTING_AGENTS``."""

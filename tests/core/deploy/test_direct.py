@@ -11,6 +11,7 @@ import pytest
 from configdb_sync.api import BusyError, DegradedClusterError, ExitCode, SettingsError
 from configdb_sync.core.deploy.health import HealthMonitor
 from configdb_sync.core.deploy.services import ServiceSupervisor
+from configdb_sync.core.deploy.text import render_rollout_report
 from configdb_sync.errors import NodeError, UnsafeError
 from tests.core.deploy.conftest import MANAGED_OPTION, NEW_OPTION, NOVA, FuelCloud, format_option_key
 from tests.core.deploy.controllers import (
@@ -278,6 +279,15 @@ def test_option_that_changes_during_its_tasks_is_not_activated(fuel: FuelCloud) 
     report = fuel.env.deploy(redeploy=True)
     assert "changed during its batch" in report.errors[0].message
     assert (NEW_OPTION in fuel.read_nova(4), fuel.list_remaining()) == (False, ["4"])
+
+
+@pytest.mark.parametrize("node_count", [6])
+def test_canary_whose_daemon_has_not_read_the_value_stops_the_rollout(fuel: FuelCloud) -> None:
+    fuel.get_node(4).unmanaged = {NOVA}
+    fuel.env.overrides.set(NEW_KEY, 600, role="compute")
+    report = fuel.env.deploy(batch=2, redeploy=True)
+    assert (report.exit_code, list(report.undeployed), len(report.transactions)) == (ExitCode.PARTIAL, ["4"], 1)
+    assert "Not started: nodes 5, 6" in render_rollout_report(report)
 
 
 class TestInterruption:

@@ -2,7 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+from itertools import starmap
+
 import pytest
+from hypothesis import given
+from hypothesis import strategies as st
 
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.core.deploy.clusters import CONTROL_PLANE
@@ -11,6 +16,7 @@ from configdb_sync.core.deploy.plan import BatchSize, ChangedKey, NodeChanges, P
 from configdb_sync.core.deploy.planning import build_plan
 from configdb_sync.core.deploy.text import render_rollout_plan
 from configdb_sync.core.inventory.nodes import Node
+from configdb_sync.core.overrides.service_options import ServiceOption
 from configdb_sync.core.readers.model import HieraCall, LookupType, ReaderMap, ScannedTask
 from configdb_sync.errors import SettingsError
 
@@ -29,6 +35,72 @@ def test_controllers_go_singly_then_one_node_then_batches(size: int | str, expec
     batches = build_plan(1, nodes, None, PlanOptions(BatchSize.parse(size)), None).batches
     assert [len(batch.node_ids) for batch in batches] == [1, 1, 1, 1, *expected_sizes]
     assert [node_id for batch in batches for node_id in batch.node_ids] == list(map(str, (13, 14, 12, *range(1, 12))))
+
+
+def build_key(name: str, value: str = "value", resource_type: str | None = None) -> ChangedKey:
+    options = frozenset({ServiceOption(resource_type, f"DEFAULT/{name}")} if resource_type else ())
+    return ChangedKey((name,), (name,), value, options=options)
+
+
+DEBUG, NOVA_OPTION = build_key("debug"), build_key("a", resource_type="nova_config")
+CEILOMETER_OPTION = build_key("b", resource_type="ceilometer_config")
+
+
+def plan_order(nodes: list[NodeChanges]) -> list[str]:
+    """Return each batch of one-digit node IDs as a string."""
+    batches = build_plan(1, nodes, None, PlanOptions(BatchSize.parse("100%")), None).batches
+    return ["".join(batch.node_ids) for batch in batches]
+
+
+def build_node(number: int, *keys: ChangedKey, role: str = "compute", unread: Iterable[str] = ()) -> NodeChanges:
+    return NodeChanges(Node(str(number), roles=(role,)), keys, unread_types=frozenset(unread))
+
+
+@pytest.mark.parametrize(
+    "first_node",
+    [
+        build_node(1, DEBUG),
+        build_node(1, build_key("a", "another value", "nova_config")),
+        build_node(1, NOVA_OPTION, role="cinder"),
+        build_node(1, NOVA_OPTION, unread=["nova_config"]),
+    ],
+    ids=["other key", "other value", "other role", "no reader"],
+)
+def test_node_that_cannot_try_a_change_is_not_its_canary(first_node: NodeChanges) -> None:
+    assert plan_order([first_node, *(build_node(number, NOVA_OPTION) for number in (2, 3, 4))]) == ["1", "2", "34"]
+
+
+def test_file_that_nothing_reads_anywhere_does_not_disqualify_every_canary() -> None:
+    keys = (NOVA_OPTION, CEILOMETER_OPTION)
+    nodes = [build_node(1, *keys, unread=["nova_config", "ceilometer_config"])]
+    nodes += [build_node(number, *keys, unread=["ceilometer_config"]) for number in (2, 3, 4)]
+    assert plan_order(nodes) == ["1", "2", "34"]
+
+
+def test_key_with_a_value_per_node_has_one_canary() -> None:
+    nodes = [build_node(1, DEBUG), *(build_node(number, build_key("my_ip", str(number))) for number in (2, 3, 4))]
+    assert plan_order(nodes) == ["1", "2", "34"]
+
+
+@given(
+    st.lists(
+        st.tuples(
+            st.sampled_from(["compute", "cinder"]), st.dictionaries(st.sampled_from("ab"), st.sampled_from("xy"))
+        ),
+        max_size=9,
+    )
+)
+def test_no_change_first_reaches_two_like_nodes_at_once(changes: list[tuple[str, dict[str, str]]]) -> None:
+    nodes = [
+        build_node(number, *starmap(build_key, values.items()), role=role)
+        for number, (role, values) in enumerate(changes)
+    ]
+    tried: set[tuple[str, str, str]] = set()
+    for batch in plan_order(nodes):
+        batch_changes = [changes[int(node_id)] for node_id in batch]
+        trials = [(role, *item) for role, values in batch_changes for item in values.items()]
+        assert all(trials.count(trial) == 1 for trial in set(trials) - tried)
+        tried.update(trials)
 
 
 @pytest.mark.parametrize("size", [0, -1, "0%", "101%", "1.5", "", "five", True])
