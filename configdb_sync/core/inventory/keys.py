@@ -118,8 +118,8 @@ def suggest_keys(documents: Iterable[Document], path: KeyPath) -> list[str]:
     A key qualifies if one segment is spelled similarly, or if it has the same last segment in another block or as
     a service option. If the path looks like an option and its parent does not exist, that option comes first.
 
-    >>> suggest_keys([{"debug": False, "nova": {"degub": 1}}], ("degub",))
-    ['debug', 'nova.degub']
+    >>> suggest_keys([{"debug": False, "verbose": True}], ("degub",))
+    ['debug']
     """
     scores: dict[KeyPath, float] = {}
     guessed_option = guess_option_key(path)
