@@ -1,7 +1,7 @@
 """The exception hierarchy.
 
-``common.exit_codes`` maps these classes to exit codes. A package that needs a more specific error subclasses one of
-them.
+``basics.common.exit_codes`` maps these classes to exit codes. A package that needs a more specific error subclasses
+one of them.
 """
 
 from __future__ import annotations

@@ -27,7 +27,7 @@ def register_configdb(session: Session, registration: Registration) -> Iterator[
     """Create or update ConfigDB's service, endpoints and user, yielding a step for each.
 
     The session's login must be an administrator's. The region defaults to that of the login. Raises the errors of
-    ``keystone.registration.register``.
+    ``infrastructure.keystone.registration.register``.
     """
     if registration.user is None and (registration.password is not None or registration.new_password):
         raise SettingsError("a password was given without a user", hint="pass `user`")

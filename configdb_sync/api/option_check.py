@@ -51,7 +51,7 @@ class OptionChecker:
 
     @property
     def cache_file(self) -> Path:
-        """The file for ``overrides.option_cache``."""
+        """The file for ``core.overrides.option_cache``."""
         return self.session.state.get_option_cache_file(self.environment_id)
 
     @cached_property

@@ -201,7 +201,7 @@ class Overrides:
         """Set the rules that an overrides file declares, and record that the file manages them (U28).
 
         Args:
-            file: A path, or the result of ``overrides.file.parse_file``.
+            file: A path, or the result of ``core.overrides.file.parse_file``.
             node, role, all_nodes: The scope for a file in the format of Fuel's ``openstack-config`` (U38).
             prune: Remove the rules that the file manages but no longer declares.
             force: Take over rules that have a different value instead of raising ``TakeoverError``, and replace a

@@ -167,7 +167,7 @@ def deploy(
 def finish_new_nodes(
     session: Session, environment_id: int, source: str | Path, statuses: Mapping[str, str], deadline: Deadline
 ) -> None:
-    """Have the nodes that this deployment has installed read their options. See ``deploy.new_nodes``.
+    """Have the nodes that this deployment has installed read their options. See ``core.deploy.new_nodes``.
 
     ``statuses`` are Nailgun's by node ID, as far as they are known. Failures are only logged, because this is a part
     of the stage ``post``. The options then wait for ``deploy``.

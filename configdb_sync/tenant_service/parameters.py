@@ -1,6 +1,6 @@
 """Convert query strings to the routes' query types, which also generate the OpenAPI document.
 
-The types that the use cases take are in ``tenants.parameters`` and ``status.parameters``.
+The types that the use cases take are in ``tenants.parameters`` and ``operations.status.parameters``.
 """
 
 from __future__ import annotations

@@ -48,7 +48,7 @@ def build_change_info(clock: Clock, actor: str, origin: str) -> ChangeInfo:
 
 @dataclass(frozen=True)
 class StatusRow:
-    """The columns that tenants, holdings and resources share. See ``store.tenant_schema``."""
+    """The columns that tenants, holdings and resources share. See ``infrastructure.store.tenant_schema``."""
 
     number: int
     status: Status | None

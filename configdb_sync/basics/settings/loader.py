@@ -1,7 +1,7 @@
 """Loads the settings from flags, environment variables, a file and defaults into one frozen value (U3).
 
 In order of precedence, the sources are: the command's flags, ``CONFIGDB_SYNC_<NAME>`` variables, the settings file
-(mode 0600), additional layers such as the Fuel plugin's settings (``plugin.fuel_settings``), and the defaults. The
+(mode 0600), additional layers such as the Fuel plugin's settings (``fuel.plugin.fuel_settings``), and the defaults. The
 origin of each value is recorded. The Keystone login comes from the same sources, and is stored as keystoneauth's
 ``OS_*`` variables.
 """
@@ -38,7 +38,7 @@ DEFAULT_WRITABLE = (
 """The default for ``writable``: the paths that Fuel writes on nodes."""
 
 FAILURE_POLICY_CHOICES = ("deploying", "ready", "configdb", "post")
-"""The kinds of failure that ``failure_policy`` can make fatal to a deployment (``sync.stages``)."""
+"""The kinds of failure that ``failure_policy`` can make fatal to a deployment (``core.sync.stages``)."""
 
 LOGIN_OPTIONS = frozenset(
     {

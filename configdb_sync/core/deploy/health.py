@@ -1,8 +1,8 @@
 """Compare the nodes' health before and after a batch, and with that of their peers (U34, U37).
 
 Fuel calls a deployment successful if every task has ended well, even if a service is down. So the nodes are observed.
-``nodes.health`` describes each as a set of *items*, such as ``nova-api`` or ``haproxy:keystone-1``. This module has the
-one rule for all of them: what was healthy before must be healthy after.
+``fuel.nodes.health`` describes each as a set of *items*, such as ``nova-api`` or ``haproxy:keystone-1``. This module
+has the one rule for all of them: what was healthy before must be healthy after.
 """
 
 from __future__ import annotations

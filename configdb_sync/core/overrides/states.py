@@ -75,7 +75,7 @@ class OriginalLines(StrEnum):
 
 
 class KeyDeployment(msgspec.Struct, frozen=True, omit_defaults=True):
-    """Whether one key is deployed on one node, as ``deploy.tracking`` has found.
+    """Whether one key is deployed on one node, as ``core.deploy.tracking`` has found.
 
     Attributes:
         digest: What the last sync left in the files: one of ``Rendering.digests``, ``NO_OVERRIDE`` or ``NOT_WRITTEN``.

@@ -146,7 +146,10 @@ def find_origin(leaf: OverriddenLeaf, evidence: Evidence, *, was_unknown: bool =
     override on the same own value, and it is in ``globals`` or hides a retired secret. The *stage pre* is the sync
     right after Fuel has uploaded the base files.
 
-    So only a changed value can be a person's, and only an unchanged one can be unknown. Nailgun is asked only by the
+    ``FUEL`` names the consequence, not always the author: in A1, even a person's deletion becomes the node's own
+    value, because undoing it would bring back the rest of the mapping, which may hold a retired password.
+
+    Only a changed value can be a person's, and only an unchanged one can be unknown. Nailgun is asked only by the
     rows that name it, because that costs a request for each node.
 
     For example, Fuel deployed ``workers: 2``, we wrote 8, and the file now says 4. If the marker is still there, that

@@ -27,7 +27,7 @@ REPEATED_CALL_KEY = "configdb_sync.is_repeated_call"
 _MAX_ADDRESS_LENGTH = 64
 _MAX_NAME_LENGTH = 80
 _RAW_TARGET_KEYS = ("RAW_URI", "REQUEST_URI")
-"""The WSGI keys for the raw target: ``web.server`` and gunicorn set the first; uWSGI and mod_wsgi set the second."""
+"""The WSGI keys for the raw target: our server and gunicorn set the first; uWSGI and mod_wsgi set the second."""
 
 _VALID_TARGET = re.compile(r"[\x21\x22\x24-\x7e]*")
 _ABSOLUTE_FORM = re.compile(r"[A-Za-z][A-Za-z0-9+.-]*://[^/?]*")

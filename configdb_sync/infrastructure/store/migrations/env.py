@@ -1,4 +1,4 @@
-"""The Alembic environment for all databases. Migrations run in the transaction that ``store.bootstrap`` opens."""
+"""The Alembic environment for all databases. Migrations run in the transaction that ``bootstrap`` opens."""
 
 from __future__ import annotations
 
