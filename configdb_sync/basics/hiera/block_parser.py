@@ -181,7 +181,8 @@ class BlockParser:
                 if duplicate.is_collision:
                     raise _build_collision_error(duplicate) from None
             raise build_document_error(
-                "two merged keys of different types are the same in JSON", hint="rename one of them"
+                "a merged key also appears with a different type, and JSON cannot distinguish them",
+                hint="rename or remove one of the two",
             ) from None
         duplicates = find_duplicate_keys(text, self.scalar_cache) if parsed.has_duplicates else ()
         return Block(
@@ -253,7 +254,10 @@ def hash_anchor(anchor: Anchor) -> str:
     try:
         value_and_marks = to_json(anchor.value) if anchor.has_ruby_types else (anchor.value, None)
     except KeyCollisionError:
-        raise build_document_error("an anchor has two keys that are the same in JSON") from None
+        raise build_document_error(
+            "a key of an anchor also appears with a different type, and JSON cannot distinguish them",
+            hint="rename or remove one of the two",
+        ) from None
     return hashlib.sha256(dumps_canonical(list(value_and_marks)).encode("ascii")).hexdigest()
 
 

@@ -29,7 +29,6 @@ _LIMIT_ERRORS = (
     "cannot represent",
     "NUL",
     "recursive",
-    "two keys of different types",
 )
 
 

@@ -149,6 +149,13 @@ def test_y14_keys_that_collide_in_json_are_rejected() -> None:
     assert read_expecting_error(":a: 1\n':a': 2\n").line == 2
 
 
+@pytest.mark.parametrize(
+    "text", ["1: a\n<<: {'1': b}\n", "a: {1: a, <<: {'1': b}}\n", "a: &x {1: a, <<: {'1': b}}\nb: *x\n"]
+)
+def test_y14_a_collision_through_a_merge_gets_the_same_explanation(text: str) -> None:
+    assert "with a different type, and JSON cannot distinguish them" in read_expecting_error(text).message
+
+
 @pytest.mark.parametrize("key", ["true", "~", "1.5", "? [1, 2]\n ", "? {a: 1}\n ", "on"])
 def test_y14_keys_that_json_cannot_represent_are_rejected(key: str) -> None:
     error = read_expecting_error(f"a: 1\nb:\n  c: 2\n  {key}: x\n")
