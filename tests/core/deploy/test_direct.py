@@ -321,6 +321,15 @@ class TestInterruption:
         assert (report.rolled_back_ids, list_serving(fuel)) == (("1",), [1, 2, 3])
         assert any("old lines of an interrupted batch" in note for note in report.notes)
 
+    def test_lines_that_went_back_are_reported_if_the_rollout_is_then_refused(self, fuel: FuelCloud) -> None:
+        fuel.env.overrides.set_many({MANAGED_KEY: 9, NEW_KEY: 600}, node=4)
+        interrupt_after(fuel, "ensure_options")
+        fuel.engine.deploy_changes(force=True)
+        fuel.env.overrides.set(NEW_KEY, 700, node=4)
+        result = fuel.cloud.cli("deploy")  # Without a terminal, it ends at the question.
+        assert "put back the old lines of an interrupted batch" in result.out + result.err
+        assert "--yes" in result.out + result.err
+
     def test_other_overrides_arrive_although_fuel_has_deployed_them_meanwhile(self, fuel: FuelCloud) -> None:
         fuel.env.overrides.set_many({MANAGED_KEY: 9, NEW_KEY: 600}, node=4)
         interrupt_after(fuel, "ensure_options")
