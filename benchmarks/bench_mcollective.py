@@ -66,6 +66,8 @@ def measure(full: bool) -> Iterator[Measurement]:
             BusRpc(lab.build_settings()) as bus,
         ):
             nodes = MCollectiveNodes(bus, env=1, timeout=timeout)
+            # Warm up: one process compresses the replies of all simulated nodes, which is not the reader's time.
+            _read_nodes(nodes, [node_id for node_id in node_ids if node_id not in silent_ids])
             seconds = time_call(lambda: _read_nodes(nodes, node_ids, expected_failures=len(silent_ids)))
         yield Measurement(f"read with {SILENT_NODE_COUNT} silent nodes / timeout", seconds / timeout, maximum=1.05)
 

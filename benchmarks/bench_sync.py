@@ -119,7 +119,7 @@ def _estimate_loader_seconds(nodes_dir: Path) -> float:
     return seconds * sum(path.stat().st_size for path in paths) / sum(map(len, sample))
 
 
-def _measure_tuning_box(directory: Path, node_count: int, _rounds: int) -> Iterator[Measurement]:
+def _measure_tuning_box(directory: Path, node_count: int, rounds: int) -> Iterator[Measurement]:
     """Count and time the requests to tuning-box, which has no digests and accounts for nearly all of the time."""
     first_log, idle_log, empty_nodes_dir = directory / "first", directory / "idle", directory / "empty"
     with postgresql.run_cluster() as cluster:
@@ -144,13 +144,14 @@ def _measure_tuning_box(directory: Path, node_count: int, _rounds: int) -> Itera
             run_tuning_box(cluster.create("sync"), directory) as server,
         ):
             command = (*CLI, "sync", *_build_sync_options(directory, "state"), *server.options)
-            for name, request_log in (("first", first_log), ("idle", idle_log)):
-                time_pair = (
-                    measure_command(*command).seconds,
-                    _time_bare_client(empty_nodes_dir, request_log, bare_server),
-                )
+            # A first sync cannot be repeated on the same server.
+            for name, request_log, round_count in (("first", first_log, 1), ("idle", idle_log, rounds)):
+                time_pairs = [
+                    (measure_command(*command).seconds, _time_bare_client(empty_nodes_dir, request_log, bare_server))
+                    for _ in range(round_count)
+                ]
                 yield _build_time_ratio(
-                    f"{name} sync of {node_count} nodes to tuning-box / bare client", [time_pair], maximum=2
+                    f"{name} sync of {node_count} nodes to tuning-box / bare client", time_pairs, maximum=2
                 )
 
 
