@@ -32,10 +32,10 @@ class Rule(NamedTuple):
         return self.scope, self.key, self.expiry is not None
 
     @property
-    def precedence(self) -> tuple[bool, bool, int, bool]:
-        """The sort key: the rule that sorts last wins."""
+    def precedence(self) -> tuple[bool, bool, int, bool, str]:
+        """The sort key: the rule that sorts last wins. The order in which rules were set never matters."""
         is_node_rule, depth, is_temporary = isinstance(self.scope, int), self.key.count("."), self.expiry is not None
-        return self.scope != "all", is_node_rule, depth, is_temporary
+        return self.scope != "all", is_node_rule, depth, is_temporary, self.key
 
 
 @dataclass

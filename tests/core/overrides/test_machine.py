@@ -569,6 +569,18 @@ def test_node_files_match_the_model_after_random_operations(tmp_path: Path, exam
     run_state_machine_as_test(lambda: OverridesMachine(tmp_path), settings=options)  # type: ignore[arg-type]
 
 
+@pytest.mark.parametrize("step", [1, -1])
+def test_rule_below_a_copied_block_is_shadowed_whichever_was_set_first(
+    tmp_path: Path, step: int, request: pytest.FixtureRequest
+) -> None:
+    machine = OverridesMachine(tmp_path)
+    request.addfinalizer(machine.teardown)
+    rules = [Rule("all", "nova.ips", ["a", "b"], "globals"), Rule("all", "nova.db", {"host": "inner"}, "override/node")]
+    machine.deploy(rules[::step], inherited_key=None)
+    states = {status.override.key: status.nodes["1"].state for status in machine.cloud.env.overrides.list()}
+    assert states["nova", "ips"] is State.SHADOWED
+
+
 @pytest.mark.parametrize(
     "follow_up",
     [

@@ -254,7 +254,7 @@ class SyncMachine(RuleBasedStateMachine):
     def add_override(self, node: str, source: str, key: str) -> None:
         # Overrides are unique strings of letters, so they cannot be confused with the node's numbers.
         value = "".join(chr(ord("a") + int(digit)) for digit in str(next(self.numbers)))
-        if "." in key and isinstance(self.get_overrides(node, source).get("block"), str):
+        if "." in key and isinstance(self.find_overriding_block(node, source), str):
             return  # A string has no keys to override.
         assignment = ("--key", key, "--type", "str", "--value", value)
         if has_succeeded(
@@ -264,6 +264,13 @@ class SyncMachine(RuleBasedStateMachine):
         ):
             assert get_value(self.get_overrides(node, source), parse_key(key)) == value
         self.mark_overrides_changed()
+
+    def find_overriding_block(self, node: str, source: str) -> Any:
+        """Return the override of ``block`` that a nested key would go into. A file without the block copies it."""
+        overrides = self.get_overrides(node, source)
+        if "block" in overrides or "block" in self.get_values(node, source):
+            return overrides.get("block")
+        return self.get_overrides(node, "globals").get("block")
 
     @precondition(lambda self: self.is_environment_synced)
     @rule(node=st.sampled_from(NODES), source=st.sampled_from(SOURCES))
