@@ -8,6 +8,7 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
 
 import yaml
@@ -48,8 +49,8 @@ def _record_sync(request_log: Path, *options: str) -> list[list[str]]:
     return [json.loads(line) for line in request_log.read_text().splitlines()]
 
 
-def _time_bare_client(nodes_dir: Path, request_log: Path, server: Server) -> float:
-    arguments = (nodes_dir, request_log, server.url, server.token_file or "/dev/null", CONNECTIONS)
+def _time_bare_client(nodes_dir: Path, request_log: Path, server: Server, connections: str = CONNECTIONS) -> float:
+    arguments = (nodes_dir, request_log, server.url, server.token_file or "/dev/null", connections)
     return measure_command(sys.executable, "-m", "benchmarks.bare_client", *arguments).seconds
 
 
@@ -105,8 +106,10 @@ def _measure_queries(directory: Path, node_count: int, rounds: int) -> Iterator[
     )
     for query in (("find", "*_password"), ("diff", "--key", "debug")):
         command = (*CLI, *query, "--state", str(directory / "state"))
+        # These runs are short and therefore noisy, so they get more rounds.
         time_pairs = [
-            (measure_command(*command).seconds, measure_command(*CLI, "plan", *options).seconds) for _ in range(rounds)
+            (measure_command(*command).seconds, measure_command(*CLI, "plan", *options).seconds)
+            for _ in range(3 * rounds)
         ]
         yield _build_time_ratio(f"{query[0]} over {node_count} nodes / idle plan", time_pairs, maximum=2)
 
@@ -144,12 +147,11 @@ def _measure_tuning_box(directory: Path, node_count: int, rounds: int) -> Iterat
             run_tuning_box(cluster.create("sync"), directory) as server,
         ):
             command = (*CLI, "sync", *_build_sync_options(directory, "state"), *server.options)
+            # Parallel requests fail at random on tuning-box, so the floor sends one at a time, as a sync does.
+            time_floor = partial(_time_bare_client, empty_nodes_dir, server=bare_server, connections="1")
             # A first sync cannot be repeated on the same server.
             for name, request_log, round_count in (("first", first_log, 1), ("idle", idle_log, rounds)):
-                time_pairs = [
-                    (measure_command(*command).seconds, _time_bare_client(empty_nodes_dir, request_log, bare_server))
-                    for _ in range(round_count)
-                ]
+                time_pairs = [(measure_command(*command).seconds, time_floor(request_log)) for _ in range(round_count)]
                 yield _build_time_ratio(
                     f"{name} sync of {node_count} nodes to tuning-box / bare client", time_pairs, maximum=2
                 )
