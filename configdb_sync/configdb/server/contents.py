@@ -20,6 +20,8 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any
 
+from cachetools import LRUCache, cached
+
 from configdb_sync.basics.common.blocks import BlockReader
 from configdb_sync.basics.common.jsonvalues import (
     DamagedValueError,
@@ -44,6 +46,9 @@ MAX_KEYS = 20_000
 
 MIN_BLOCK_CHARS = 4096
 """Smaller members stay in the body, where they compress better and need no row of their own."""
+
+_MAX_CACHED_BLOCK_CHARS = 4 << 20
+"""The blocks of a node in a cloud of 1,000 nodes have 2 MB."""
 
 _JSON_STRING = re.compile(r'"(?:[^"\\]++|\\.)*+"?', re.DOTALL)
 _ESCAPED_NUL = re.compile(r"(?<!\\)(?:\\\\)*\\u0000")
@@ -190,12 +195,23 @@ def unpack_content(lines: list[str], key_digests: bytes, block_bodies: Iterable[
     Raises ``DamagedValueError`` if a block is missing, or is not the one that was stored.
     """
     digests = unpack_digests(key_digests)
-    blocks = {hashlib.sha256(text).hexdigest(): text.decode("ascii") for text in map(decompress, block_bodies)}
+    blocks = dict(map(_unpack_block, block_bodies))
     if len(digests) != len(lines) or blocks.keys() != find_block_hashes(lines):
         raise DamagedValueError
     return DocumentContent(
         {key: Member(digests[key], blocks.get(line, line)) for key, line in zip(digests, lines, strict=True)}
     )
+
+
+@cached(LRUCache(_MAX_CACHED_BLOCK_CHARS, getsizeof=lambda block: len(block[1])), lock=threading.Lock())
+def _unpack_block(body: bytes) -> tuple[str, str]:
+    """Return the ``text_hash`` and the text of a compressed block.
+
+    A query reads the same large blocks for every node, and would spend much of its time unpacking them. The cache is
+    keyed by the stored bytes, so it cannot go stale or hide damage.
+    """
+    text = decompress(body)
+    return hashlib.sha256(text).hexdigest(), text.decode("ascii")
 
 
 def _pack_digests(digests: Mapping[str, str]) -> bytes:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Callable
 from functools import partial
 from typing import Any
 
@@ -10,7 +11,14 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from configdb_sync.basics.common.jsonvalues import describe_type, dumps, hash_document, hash_value, is_json_equal
+from configdb_sync.basics.common.jsonvalues import (
+    DamagedValueError,
+    describe_type,
+    dumps,
+    hash_document,
+    hash_value,
+    is_json_equal,
+)
 from configdb_sync.configdb.server import contents
 from configdb_sync.configdb.server.errors import InvalidDataError
 
@@ -60,6 +68,17 @@ def test_cache_does_not_affect_the_result(documents: list[dict[str, Any]]) -> No
     reader = contents.ContentReader()
     for document in documents:
         assert reader.read("astute", dumps(document)) == contents.build_content(document)
+
+
+@pytest.mark.parametrize("damage", [lambda body: body[:-1], lambda _body: contents.compress_text('"nodes":[]')])
+def test_damaged_block_is_detected_after_the_intact_one_was_read(damage: Callable[[bytes], bytes]) -> None:
+    content = contents.build_content({"nodes": "x" * contents.MIN_BLOCK_CHARS})
+    row = contents.pack_content(content)
+    unpack = partial(contents.unpack_content, contents.unpack_body(row["body"]), row["key_digests"])
+    block_body = contents.compress_text(content.members["nodes"].text)
+    assert unpack([block_body]) == content
+    with pytest.raises(DamagedValueError):
+        unpack([damage(block_body)])
 
 
 def test_depth_limit_includes_the_top_level() -> None:
