@@ -179,11 +179,11 @@ class BlockParser:
         except KeyCollisionError:
             for duplicate in find_duplicate_keys(text, self.scalar_cache):
                 if duplicate.is_collision:
-                    raise _build_collision_error(duplicate) from None
-            raise build_document_error(
-                "a merged key also appears with a different type, and JSON cannot distinguish them",
-                hint="rename or remove one of the two",
-            ) from None
+                    position = Position(duplicate.second.line, duplicate.second.column)
+                    subject = f"the key also appears on line {duplicate.first.line}"
+                    raise _build_collision_error(subject, position) from None
+            # The two keys are not written in the same mapping, so a merge has brought them together.
+            raise _build_collision_error("a merged key also appears") from None
         duplicates = find_duplicate_keys(text, self.scalar_cache) if parsed.has_duplicates else ()
         return Block(
             entries, tuple(islice(duplicates, _MAX_DUPLICATE_WARNINGS + 1)), parsed.anchors, parsed.external_anchors
@@ -254,10 +254,7 @@ def hash_anchor(anchor: Anchor) -> str:
     try:
         value_and_marks = to_json(anchor.value) if anchor.has_ruby_types else (anchor.value, None)
     except KeyCollisionError:
-        raise build_document_error(
-            "a key of an anchor also appears with a different type, and JSON cannot distinguish them",
-            hint="rename or remove one of the two",
-        ) from None
+        raise _build_collision_error("a key of an anchor also appears") from None
     return hashlib.sha256(dumps_canonical(list(value_and_marks)).encode("ascii")).hexdigest()
 
 
@@ -281,10 +278,11 @@ def _build_key_entries(values: Mapping[str, Value], *, has_ruby_types: bool) -> 
     return tuple(entries_by_key.values())
 
 
-def _build_collision_error(duplicate: DuplicateKey) -> UnreadableDocumentError:
+def _build_collision_error(subject: str, position: Position | None = None) -> UnreadableDocumentError:
+    """Return the error for two keys, such as ``1`` and ``"1"``, that would be the same in JSON."""
     return build_document_error(
-        f"the key also appears on line {duplicate.first.line} with a different type, and JSON cannot distinguish them",
-        Position(duplicate.second.line, duplicate.second.column),
+        f"{subject} with a different type, and JSON cannot distinguish them",
+        position,
         "rename or remove one of the two",
     )
 
