@@ -120,6 +120,8 @@ def suggest_keys(documents: Iterable[Document], path: KeyPath) -> list[str]:
 
     >>> suggest_keys([{"debug": False, "verbose": True}], ("degub",))
     ['debug']
+    >>> suggest_keys([{"rabbit": {"user": "nova"}}], ("user",))
+    ['rabbit.user']
     """
     scores: dict[KeyPath, float] = {}
     guessed_option = guess_option_key(path)
