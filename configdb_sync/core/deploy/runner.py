@@ -13,14 +13,14 @@ from dataclasses import replace
 
 from configdb_sync.basics.common.names import format_names, natural_sort_key
 from configdb_sync.basics.common.wording import format_node_ids, group_by_line
-from configdb_sync.basics.hiera.keys import format_key
+from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.deploy.clusters import CLUSTERS, CONTROL_PLANE
 from configdb_sync.core.deploy.direct_batches import finish_direct, restore_leftovers, resume_direct
 from configdb_sync.core.deploy.inspection import (
     take_baseline,
 )
 from configdb_sync.core.deploy.journal import OpenBatch
-from configdb_sync.core.deploy.plan import Batch, RolloutPlan
+from configdb_sync.core.deploy.plan import Batch, ChangedKey, RolloutPlan
 from configdb_sync.core.deploy.probe import MISSING_PROBE_HINT, PROBE_ITEM, describe_missing_probe
 from configdb_sync.core.deploy.report import (
     RETRY_HINT,
@@ -229,23 +229,44 @@ def _list_blind_spots(rollout: Rollout) -> Iterator[str]:
 
 def _describe_way_back(rollout: Rollout) -> str:
     """Return how to revert the values that have begun to be deployed, also where they are still waiting."""
-    planned_keys = rollout.report.plan.keys
-    begun_effects = {key.effect for keys in (rollout.begun_keys or planned_keys).values() for key in keys}
-    suspect_keys = [
-        (node_id, key.path)
-        for node_id, keys in (planned_keys | rollout.begun_keys).items()
-        for key in keys
-        if key.effect in begun_effects
-    ]
     causes: list[Change] = []
     down: Mapping[str, frozenset[str]] = {}
     # The state or ConfigDB may be what has failed. The advice is then less specific.
     with suppress(ConfigDBSyncError):
         down = rollout.transactions.journal.load().stopped_services
-        causes = rollout.target.find_causes(suspect_keys)
+        causes = rollout.target.find_causes(_list_suspect_keys(rollout))
     report = rollout.report
     is_rolled_back = bool(report.rolled_back_ids) and not (down or report.undeployed or report.deployed_ids)
     return describe_way_back(causes, list(_iter_way_back_arguments(rollout, down)), is_rolled_back=is_rolled_back)
+
+
+def _list_suspect_keys(rollout: Rollout) -> list[tuple[str, KeyPath]]:
+    """Return the node IDs and keys that have a value which the rollout has begun to deploy, or are waiting for it.
+
+    A key whose override has changed again is left out. Its last change is then probably the correction, and to undo
+    that would bring the bad value back.
+    """
+    planned_keys = rollout.report.plan.keys
+    begun_effects = {key.effect for keys in (rollout.begun_keys or planned_keys).values() for key in keys}
+    keys_by_node = planned_keys | rollout.begun_keys
+    undeployed_digests = {
+        (node_id, key.path): key.digest
+        for node_id, changes in rollout.target.find_changes(keys_by_node).items()
+        for key in changes.keys
+    }
+
+    def is_still_set(node_id: str, key: ChangedKey) -> bool:
+        if (node_id, key.path) in undeployed_digests:
+            return undeployed_digests[node_id, key.path] == key.digest
+        # Nothing is left to deploy: either the node has passed with this value, or the former one has been set again.
+        return node_id in rollout.report.deployed_ids
+
+    return [
+        (node_id, key.path)
+        for node_id, keys in keys_by_node.items()
+        for key in keys
+        if key.effect in begun_effects and is_still_set(node_id, key)
+    ]
 
 
 def _iter_way_back_arguments(rollout: Rollout, down: Mapping[str, frozenset[str]]) -> Iterator[str]:

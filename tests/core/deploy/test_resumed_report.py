@@ -1,0 +1,61 @@
+"""U34, U37: the report tells the truth about what a rollout did to finish an earlier one, however it ends."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.core.deploy.conftest import NEW_OPTION, FuelCloud, format_option_key
+from tests.core.deploy.controllers import BAD_VALUES, start_controllers
+from tests.core.deploy.test_direct import interrupt_after
+from tests.core.deploy.test_interruption import interrupt
+
+pytestmark = pytest.mark.slow
+
+NEW_KEY = format_option_key(NEW_OPTION)
+BAD_KEY, BAD_VALUE, _ = BAD_VALUES[0]
+
+
+@pytest.fixture
+def node_count() -> int:
+    return 4
+
+
+@pytest.fixture
+def controller_count() -> int:
+    return 3
+
+
+@pytest.fixture(autouse=True)
+def _run_controllers(fuel: FuelCloud, monkeypatch: pytest.MonkeyPatch) -> None:
+    # The health checks advance the test's clock, while the lock is renewed in real time.
+    monkeypatch.setattr("configdb_sync.infrastructure.store.lease.LEASE_SECONDS", 3600)
+    start_controllers(fuel)
+
+
+@pytest.mark.parametrize("correction", ["a new value", "the deployed value", "a removal"])
+@pytest.mark.parametrize("has_fuel_deployed", [False, True])
+def test_way_back_does_not_undo_a_correction(fuel: FuelCloud, correction: str, has_fuel_deployed: bool) -> None:
+    fuel.env.overrides.set(BAD_KEY, "good", node=1)
+    fuel.deploy()
+    fuel.env.overrides.set(BAD_KEY, BAD_VALUE, node=1)
+    interrupt_after(fuel, "reload_options")
+    if has_fuel_deployed:
+        fuel.run_by_hand("1", "globals", force=True)
+    if correction == "a removal":
+        fuel.env.overrides.unset(BAD_KEY, node=1)
+    else:
+        fuel.env.overrides.set(BAD_KEY, "better" if correction == "a new value" else "good", node=1)
+    way_back = fuel.env.deploy().way_back
+    assert way_back is not None
+    assert "history undo" not in way_back
+
+
+@pytest.mark.parametrize("is_corrected", [False, True])
+def test_way_back_after_a_resumed_transaction_undoes_only_what_it_tried(fuel: FuelCloud, is_corrected: bool) -> None:
+    fuel.env.overrides.set("workers", 9, node=4)
+    interrupt(fuel)
+    if is_corrected:
+        fuel.env.overrides.set("workers", 4, node=4)
+    way_back = fuel.env.deploy(check="false").way_back
+    assert way_back is not None
+    assert ("history undo" in way_back) is not is_corrected
