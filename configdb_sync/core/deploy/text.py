@@ -224,7 +224,7 @@ def _summarize(report: RolloutReport) -> str:
         return "Canceled." if report.syncs or report.transactions else "Canceled. Nothing was changed."
     if report.problems:
         return "Stopped." if report.errors else "Not everything was deployed."
-    if report.transactions and report.transactions[-1].is_noop:
+    if report.plan.is_noop and report.transactions and report.transactions[-1].is_noop:
         return "This was a noop run, so the keys are not deployed."
     if report.undeployed or report.plan.left_out:
         return "Not everything was deployed."

@@ -59,3 +59,9 @@ def test_way_back_after_a_resumed_transaction_undoes_only_what_it_tried(fuel: Fu
     way_back = fuel.env.deploy(check="false").way_back
     assert way_back is not None
     assert ("history undo" in way_back) is not is_corrected
+
+
+def test_direct_batch_after_a_resumed_noop_run_is_not_called_a_noop(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set(NEW_KEY, 600, node=4)
+    interrupt(fuel, noop=True)
+    assert fuel.cloud.cli("deploy", "--yes").out.endswith("Deployed node 4.\n")
