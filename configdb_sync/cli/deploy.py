@@ -270,7 +270,12 @@ def deploy(
     def confirm(plan: RolloutPlan) -> bool:
         # The question must not appear without the plan, even if standard output is redirected.
         show_escaped_lines(render_rollout_plan(plan), err=not (is_text and yes))
-        return ask_for_confirmation("Sync and run Puppet in noop mode?" if noop else "Deploy?", yes=yes)
+        try:
+            return ask_for_confirmation("Sync and run Puppet in noop mode?" if noop else "Deploy?", yes=yes)
+        except click.Abort:
+            # Ctrl-C and Ctrl-D mean no. An interrupted batch may just have been finished, which the report must show.
+            click.echo(err=True)
+            return False
 
     printer = _ProgressPrinter()
     try:

@@ -103,9 +103,8 @@ def _abandon(rollout: Rollout, request: OpenBatch, withdrawn: Collection[tuple[s
         for node_id, keys in batch.keys.items()
     }
     standing = Batch({node_id: keys for node_id, keys in standing_keys.items() if keys})
-    if standing.keys:
-        # The operator must learn of these lines even if the rollout is refused afterward.
-        rollout.has_started = True
+    # The operator must learn of these lines, and of what is down, even if the rollout is refused afterward.
+    rollout.has_started = True
     failures = _restore_lines(rollout, standing)
     restored = standing.select(standing.keys.keys() - failures.keys())
     for node_id in restored.node_ids:

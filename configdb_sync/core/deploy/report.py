@@ -213,6 +213,7 @@ class RolloutReport:
         not_checked: What is beyond those checks.
         way_back: How to revert it, if it has stopped halfway.
         rolled_back_ids: The nodes of a failed direct batch that have their old lines, and are healthy again (U38).
+        has_started: It has worked on some nodes, if only to finish an earlier rollout.
     """
 
     plan: RolloutPlan
@@ -228,6 +229,7 @@ class RolloutReport:
     not_checked: tuple[str, ...] = ()
     way_back: str | None = None
     rolled_back_ids: tuple[str, ...] = ()
+    has_started: bool = False
 
     @property
     def problems(self) -> tuple[ConfigDBSyncError, ...]:

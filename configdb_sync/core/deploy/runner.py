@@ -49,6 +49,7 @@ def run_rollout(rollout: Rollout) -> RolloutReport:
         rollout.report,
         notes=tuple(group_by_line(dict.fromkeys([*rollout.services.notes, *unchecked]))),
         has_unchecked=bool(unchecked),
+        has_started=rollout.has_started,
         checked=tuple(
             group_by_line(sorted(set(rollout.health.checked), key=lambda pair: (pair[1], natural_sort_key(pair[0]))))
         ),

@@ -221,7 +221,7 @@ def _is_named_after(resource: str, key: ChangedKey) -> bool:
 
 def _summarize(report: RolloutReport) -> str:
     if report.is_declined:
-        return "Canceled." if report.syncs or report.transactions else "Canceled. Nothing was changed."
+        return "Canceled." if report.has_started else "Canceled. Nothing was changed."
     if report.problems:
         return "Stopped." if report.errors else "Not everything was deployed."
     if report.plan.is_noop and report.transactions and report.transactions[-1].is_noop:

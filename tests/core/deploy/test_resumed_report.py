@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import pytest
 
+from configdb_sync.api import ExitCode
+from configdb_sync.cli import output
 from tests.core.deploy.conftest import NEW_OPTION, FuelCloud, format_option_key
-from tests.core.deploy.controllers import BAD_VALUES, start_controllers
+from tests.core.deploy.controllers import BAD_VALUES, GOOD_OPTION, start_controllers
 from tests.core.deploy.test_direct import interrupt_after
 from tests.core.deploy.test_interruption import interrupt
 
@@ -65,3 +67,19 @@ def test_direct_batch_after_a_resumed_noop_run_is_not_called_a_noop(fuel: FuelCl
     fuel.env.overrides.set(NEW_KEY, 600, node=4)
     interrupt(fuel, noop=True)
     assert fuel.cloud.cli("deploy", "--yes").out.endswith("Deployed node 4.\n")
+
+
+@pytest.mark.parametrize("answer", ["n\n", ""], ids=["no", "end of input"])
+@pytest.mark.parametrize("ending", ["finished", "rolled back", "abandoned"])
+def test_declined_plan_does_not_hide_the_resumed_batch(
+    fuel: FuelCloud, monkeypatch: pytest.MonkeyPatch, ending: str, answer: str
+) -> None:
+    fuel.env.overrides.set(GOOD_OPTION, 7200, role="controller")
+    interrupt_after(fuel, "ensure_options")
+    if ending == "abandoned":
+        fuel.run_by_hand("1", "globals", force=True)
+    if ending != "finished":
+        fuel.env.overrides.set(GOOD_OPTION, 3600, role="controller")
+    monkeypatch.setattr(output, "_is_interactive", lambda: True)
+    result = fuel.cloud.cli("deploy", stdin=answer)
+    assert (result.code, result.out.splitlines()[-1]) == (ExitCode.PARTIAL, "Canceled.")
