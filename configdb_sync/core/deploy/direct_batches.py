@@ -119,6 +119,7 @@ def _abandon(rollout: Rollout, request: OpenBatch, withdrawn: Collection[tuple[s
     journal = rollout.transactions.journal
     journal.save(journal.load().close_batch(batch, down).add_unrestored(standing.select(failures)))
     rollout.services.discard_saved_options(batch.keys.keys() - failures.keys())
+    rollout.target.refresh()
 
 
 def _restore_lines(rollout: Rollout, batch: Batch) -> dict[str, NodeError]:

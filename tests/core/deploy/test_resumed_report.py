@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+from unittest import mock
+
 import pytest
 
 from configdb_sync.api import ExitCode
 from configdb_sync.cli import output
+from configdb_sync.errors import NailgunError
 from tests.core.deploy.conftest import NEW_OPTION, FuelCloud, format_option_key
-from tests.core.deploy.controllers import BAD_VALUES, GOOD_OPTION, start_controllers
+from tests.core.deploy.controllers import BAD_VALUES, GOOD_OPTION, list_outages, start_controllers
 from tests.core.deploy.test_direct import interrupt_after
 from tests.core.deploy.test_interruption import interrupt
 
@@ -83,3 +86,14 @@ def test_declined_plan_does_not_hide_the_resumed_batch(
     monkeypatch.setattr(output, "_is_interactive", lambda: True)
     result = fuel.cloud.cli("deploy", stdin=answer)
     assert (result.code, result.out.splitlines()[-1]) == (ExitCode.PARTIAL, "Canceled.")
+
+
+def test_outage_after_an_abandoned_batch_is_reported_and_recorded(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set(BAD_KEY, BAD_VALUE, node=1)
+    interrupt_after(fuel, "reload_options")
+    fuel.run_by_hand("1", "globals", force=True)
+    fuel.env.overrides.set(BAD_KEY, "good", node=1)
+    with mock.patch("configdb_sync.api.rollout._Target.plan", side_effect=NailgunError("Nailgun is unavailable")):
+        report = fuel.env.deploy()
+    assert "down on node 1" in report.errors[0].message
+    assert list_outages(fuel, "--last")
