@@ -66,6 +66,8 @@ def resume_direct(rollout: Rollout, request: OpenBatch) -> None:
     """Continue an interrupted direct batch. It may restart services, so it stays open unless that is still safe."""
     rollout.transactions.check_idle(runs_tasks=False)
     conditions = rollout.transactions.find_conditions()
+    removed_ids = request.batch.keys.keys() - conditions.keys()
+    rollout.set_outcome(request.batch.select(removed_ids), {})
     # A peer that has gone offline meanwhile was not harmed by the batch.
     request = request.select(
         [node_id for node_id, node in conditions.items() if node.is_online or node_id in request.batch.keys]

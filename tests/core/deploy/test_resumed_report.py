@@ -97,3 +97,12 @@ def test_outage_after_an_abandoned_batch_is_reported_and_recorded(fuel: FuelClou
         report = fuel.env.deploy()
     assert "down on node 1" in report.errors[0].message
     assert list_outages(fuel, "--last")
+
+
+def test_removed_node_of_a_direct_batch_is_no_failure(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set(NEW_KEY, 600, role="compute")
+    interrupt_after(fuel, "ensure_options")
+    fuel.nailgun.nodes.remove(fuel.nailgun.get_node("4"))
+    fuel.cloud.remove_node(4)
+    report = fuel.env.deploy()
+    assert (report.exit_code, report.way_back) == (ExitCode.OK, None)
