@@ -30,6 +30,7 @@ from configdb_sync.errors import (
     RunOutcomeUnknownError,
     RunRefusedError,
     SettingsError,
+    StateError,
     UnsafeError,
 )
 from configdb_sync.fuel.nailgun.client import NailgunClient
@@ -139,7 +140,13 @@ class FuelTransactions:
             raise replace(error, hint=f"{RETRY_HINT}; it follows the transaction if there is one") from None
         failpoints.hit("transaction-requested")
         started = replace(request, id=transaction.id)
-        self.save(started)
+        try:
+            self.save(started)
+        except StateError as error:
+            raise RunOutcomeUnknownError(
+                f"transaction {transaction.id} has started, but cannot be recorded: {error.message}",
+                hint=f"{error.hint}; then {RETRY_HINT}",
+            ) from None
         failpoints.hit("transaction-started")
         return started
 

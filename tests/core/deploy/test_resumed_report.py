@@ -8,7 +8,9 @@ import pytest
 
 from configdb_sync.api import ExitCode
 from configdb_sync.cli import output
-from configdb_sync.errors import NailgunError
+from configdb_sync.core.deploy.journal import OpenBatch
+from configdb_sync.core.deploy.transactions import FuelTransactions
+from configdb_sync.errors import NailgunError, StateError
 from tests.core.deploy.conftest import NEW_OPTION, FuelCloud, format_option_key
 from tests.core.deploy.controllers import BAD_VALUES, GOOD_OPTION, list_outages, start_controllers
 from tests.core.deploy.test_direct import interrupt_after
@@ -106,3 +108,18 @@ def test_removed_node_of_a_direct_batch_is_no_failure(fuel: FuelCloud) -> None:
     fuel.cloud.remove_node(4)
     report = fuel.env.deploy()
     assert (report.exit_code, report.way_back) == (ExitCode.OK, None)
+
+
+def test_transaction_that_cannot_be_recorded_is_not_called_unstarted(fuel: FuelCloud) -> None:
+    save = FuelTransactions.save
+
+    def save_until_started(transactions: FuelTransactions, request: OpenBatch | None) -> None:
+        if request and request.id:
+            raise StateError("the disk is full", hint="free some space")
+        save(transactions, request)
+
+    fuel.env.overrides.set("workers", 9, node=4)
+    with mock.patch.object(FuelTransactions, "save", save_until_started):
+        report = fuel.env.deploy()
+    assert (fuel.list_batches(), list(report.undeployed), report.unstarted_ids) == (["4"], ["4"], [])
+    assert "has started, but cannot be recorded: the disk is full" in report.errors[0].message
