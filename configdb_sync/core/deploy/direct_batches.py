@@ -169,7 +169,10 @@ def restore_leftovers(rollout: Rollout, batch: Batch) -> None:
     """Put back the lines that an earlier rollback could not, so that this batch does not take bad ones for old."""
     unrestored = rollout.transactions.journal.load().unrestored
     options = {node_id: unrestored[node_id] for node_id in batch.keys if node_id in unrestored}
-    for node_id, error in rollout.services.restore_options(options).items():
+    failures = rollout.services.restore_options(options)
+    for node_id in options.keys() - failures.keys():
+        rollout.services.notes.append((node_id, "put back the old lines that an earlier rollback could not"))
+    for node_id, error in failures.items():
         if batch.is_direct:
             raise RolloutFailedError(
                 f"cannot finish an earlier rollback on node {node_id}: {error.message}",

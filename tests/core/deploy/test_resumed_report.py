@@ -13,7 +13,7 @@ from configdb_sync.core.deploy.transactions import FuelTransactions
 from configdb_sync.errors import NailgunError, StateError
 from tests.core.deploy.conftest import NEW_OPTION, FuelCloud, format_option_key
 from tests.core.deploy.controllers import BAD_VALUES, GOOD_OPTION, list_outages, start_controllers
-from tests.core.deploy.test_direct import interrupt_after
+from tests.core.deploy.test_direct import break_script, interrupt_after
 from tests.core.deploy.test_interruption import interrupt
 
 pytestmark = pytest.mark.slow
@@ -123,3 +123,12 @@ def test_transaction_that_cannot_be_recorded_is_not_called_unstarted(fuel: FuelC
         report = fuel.env.deploy()
     assert (fuel.list_batches(), list(report.undeployed), report.unstarted_ids) == (["4"], ["4"], [])
     assert "has started, but cannot be recorded: the disk is full" in report.errors[0].message
+
+
+def test_late_rollback_is_reported(fuel: FuelCloud) -> None:
+    broken_nodes = break_script(fuel, 4, "options-restore")
+    fuel.env.overrides.set(NEW_KEY, 600, node=4)
+    fuel.env.deploy(check="false")
+    broken_nodes.clear()
+    notes = fuel.env.deploy(redeploy=True, check="true").notes
+    assert any("an earlier rollback could not" in note for note in notes)
