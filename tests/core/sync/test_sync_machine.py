@@ -311,14 +311,17 @@ class SyncMachine(RuleBasedStateMachine):
             if result.code == ExitCode.PARTIAL and self.has_lost_records and "--accept-node" in result.out:
                 self.resolve_ambiguity(env, side)
             else:
-                assert result.code in {ExitCode.OK, ExitCode.UNSAFE}, result.out + result.err
-            if result.code == ExitCode.UNSAFE:
-                digest = result.out.split("configdb-sync approve ")[1].split("`")[0]
-                assert self.command_line("approve", digest).code == 0
-                result = self.sync(env=env)
-                assert result.code == 0, result.out
+                self.approve_if_withheld(result, env=env)
         self.has_lost_records, self.is_in_sync, self.are_overrides_recognizable = False, True, True
         self.check_files_and_values()
+
+    def approve_if_withheld(self, result: Result, *options: object, env: int) -> None:
+        """Approve what a sync with these options has withheld, and repeat it. It must have had no other problem."""
+        if result.code == ExitCode.UNSAFE:
+            digest = result.out.split("configdb-sync approve ")[1].split("`")[0]
+            assert self.command_line("approve", digest).code == ExitCode.OK
+            result = self.sync(*options, env=env)
+        assert result.code == ExitCode.OK, result.out + result.err
 
     def resolve_ambiguity(self, env: int, side: str) -> None:
         """Check that ambiguous keys are unchanged on both sides, then accept one side."""
@@ -330,7 +333,7 @@ class SyncMachine(RuleBasedStateMachine):
         assert result.code in {ExitCode.PARTIAL, ExitCode.UNSAFE}
         assert {document: path.read_bytes() for document, path in files.items() if path.exists()} == before
         assert {document: self.get_values(*document) for document in files} == stored
-        assert self.sync(f"--accept-{side}", env=env).code in {ExitCode.OK, ExitCode.UNSAFE}
+        self.approve_if_withheld(self.sync(f"--accept-{side}", env=env), f"--accept-{side}", env=env)
         for document in files:
             values, node_text = self.get_values(*document), self.node_texts[document]
             if self.are_overrides_recognizable:
@@ -456,6 +459,19 @@ TestSyncMachine.settings = settings(
     phases=[Phase.explicit, Phase.reuse, Phase.generate],
     suppress_health_check=list(HealthCheck),
 )
+
+
+@pytest.mark.slow
+def test_accepted_side_that_removes_all_keys_still_needs_approval(request: pytest.FixtureRequest) -> None:
+    machine = SyncMachine()
+    request.addfinalizer(machine.teardown)
+    machine.create_nodes()
+    machine.node_rewrites_file("2", "globals", "block")
+    machine.run_to_completion()
+    machine.lose_records(keeps_digests=False)
+    machine.node_rewrites_file("2", "globals", "flat")
+    machine.run_to_completion()
+    assert list(machine.get_values("2", "globals")) == ["flat"]
 
 
 @pytest.mark.long
