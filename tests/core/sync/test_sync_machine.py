@@ -82,6 +82,8 @@ class SyncMachine(RuleBasedStateMachine):
         self.node_texts: dict[tuple[str, str], NodeText] = {}
         self.has_lost_records, self.keeps_digests = False, True
         self.env = dict.fromkeys(NODES, ENV)
+        self.moved_nodes: set[str] = set()  # No complete run has seen them in their new environment.
+        self.synced_files: dict[str, list[bytes | None]] = {}  # Each node's files after the last complete run.
         self.is_in_sync = True  # The last run wrote all current overrides.
         self.are_overrides_recognizable = True  # Every written value can still be recognized as an override.
 
@@ -142,13 +144,22 @@ class SyncMachine(RuleBasedStateMachine):
         """The node keeps its files, including the overrides of the environment that it leaves."""
         self.env[node] = ENV if self.env[node] == OTHER_ENV else OTHER_ENV
         self.write_base_file(node)
+        self.moved_nodes.add(node)
         if edits_file:
             self.apply_edit(node, "globals", self.create_restyle_edit(3, first=False))
-            self.has_lost_records, self.are_overrides_recognizable = True, False
-            self.forget_original_texts()
         if moves_back:
             self.run_to_completion()
             self.node_moves_to_another_environment(node, edits_file=False, moves_back=False)
+
+    def read_files(self, node: str) -> list[bytes | None]:
+        paths = (self.get_path(node, source) for source in SOURCES)
+        return [path.read_bytes() if path.exists() else None for path in paths]
+
+    def forget_records_of_moved_nodes(self) -> None:
+        """Update the model: the records of a node's former environment only explain files that are unchanged."""
+        if any(self.read_files(node) != self.synced_files.get(node) for node in self.moved_nodes):
+            self.has_lost_records, self.are_overrides_recognizable = True, False
+            self.forget_original_texts()
 
     def create_restyle_edit(self, indent: int, *, first: bool) -> Callable[[str], str]:
         return create_restyler(next(self.numbers), indent, first=first)
@@ -306,6 +317,7 @@ class SyncMachine(RuleBasedStateMachine):
     @rule(side=st.sampled_from(["node", "configdb"]))
     def run_to_completion(self, side: str = "node") -> None:
         """Sync each environment, accepting ``side`` and approving unsafe changes as needed. Then check all files."""
+        self.forget_records_of_moved_nodes()
         for env in sorted(set(self.env.values())):
             result = self.sync(env=env)
             if result.code == ExitCode.PARTIAL and self.has_lost_records and "--accept-node" in result.out:
@@ -313,6 +325,7 @@ class SyncMachine(RuleBasedStateMachine):
             else:
                 self.approve_if_withheld(result, env=env)
         self.has_lost_records, self.is_in_sync, self.are_overrides_recognizable = False, True, True
+        self.moved_nodes, self.synced_files = set(), {node: self.read_files(node) for node in NODES}
         self.check_files_and_values()
 
     def approve_if_withheld(self, result: Result, *options: object, env: int) -> None:
