@@ -39,7 +39,8 @@ class Record:
     """The record of one document of one node.
 
     Attributes:
-        values_digest: The digest of the last uploaded document.
+        values_digest: The digest of the last uploaded document. It is empty in a record that was recovered, or taken
+            over from another environment, until a run has synced the document.
         file_digests: The SHA-256 of the file, or None if it does not exist. There are two while a write is unconfirmed.
         original_texts: The node's own text for each key that we replaced.
         marks: The types in the file that JSON cannot represent.

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 from pathlib import Path
 from typing import Any
 
@@ -9,6 +10,7 @@ import pytest
 import yaml
 
 from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse
 from tests.core.sync.helpers import (
     delete_local_records,
     get_values,
@@ -120,3 +122,48 @@ def test_override_from_before_a_move_there_and_back_never_becomes_the_nodes_valu
     assert result.code == ExitCode.OK, result.out
     assert get_nova_values(cli, 5)["debug"] is False
     assert yaml.safe_load(file.read_text())["nova"]["debug"] is False
+
+
+def sync_until_configdb_fails(cli: CommandLine, nodes_dir: Path, write_count: int) -> None:
+    """Sync environment 6, where ConfigDB refuses all but the first ``write_count`` writes of a node's documents."""
+    writes = itertools.count()
+
+    def intercept(request: HttpRequest) -> HttpResponse | None:
+        is_refused = request.method == "PUT" and "/nodes/" in request.path and next(writes) >= write_count
+        return HttpResponse(400, {"content-type": "text/html"}, b"<html>gateway</html>") if is_refused else None
+
+    cli.interceptor = intercept
+    assert "returned 400" in cli("sync", "--env", 6, "--from", nodes_dir).out
+    cli.interceptor = None
+
+
+@pytest.mark.parametrize("has_etags", [True, False], ids=["etags", "no-etags"])
+@pytest.mark.parametrize("write_count", range(3))
+class TestAfterAFailedFirstSync:
+    """The records that such a run leaves behind must not suggest that ConfigDB has lost the node's data."""
+
+    @pytest.fixture(autouse=True)
+    def _choose_server(self, cli: CommandLine, *, has_etags: bool) -> None:
+        cli.mimics_tuning_box = not has_etags
+
+    def test_unchanged_file_is_restored(self, cli: CommandLine, nodes_dir: Path, write_count: int) -> None:
+        path = nodes_dir / "node-1/etc/hiera/globals.yaml"
+        before = path.read_bytes()
+        apply_override(cli, nodes_dir, "globals", "use_syslog")
+        move_node(nodes_dir, 5, 6)
+        sync_until_configdb_fails(cli, nodes_dir, write_count)
+        result = cli("sync", "--env", 6, "--from", nodes_dir)
+        assert result.code == ExitCode.OK, result.out
+        assert path.read_bytes() == before
+
+    @pytest.mark.parametrize(("side", "value"), [("node", True), ("configdb", False)])
+    def test_either_side_of_a_changed_file_can_be_accepted(
+        self, cli: CommandLine, nodes_dir: Path, write_count: int, side: str, *, value: bool
+    ) -> None:
+        apply_override(cli, nodes_dir, "astute", "nova.debug")
+        move_node(nodes_dir, 5, 6)
+        sync_until_configdb_fails(cli, nodes_dir, write_count)
+        assert "disagree on 'nova'" in cli("sync", "--env", 6, "--from", nodes_dir).out
+        result = cli("sync", "--env", 6, "--from", nodes_dir, f"--accept-{side}")
+        assert result.code == ExitCode.OK, result.out
+        assert get_nova_values(cli, 6)["debug"] is value
