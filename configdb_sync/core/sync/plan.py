@@ -44,6 +44,7 @@ class DocumentChange:
     """The planned change to one document of one node.
 
     Attributes:
+        is_first_upload: Values are uploaded, and ConfigDB has none yet. A file with only overrides has none to upload.
         value_changes: How the values in ConfigDB change.
         file_changes: How the data in the file changes.
         updates_overrides: The overrides that are rendered from rules change.

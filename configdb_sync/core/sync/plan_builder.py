@@ -66,12 +66,12 @@ def build_document_change(
     value_changes: tuple[LeafChange, ...] = ()
     file_changes: tuple[LeafChange, ...] = ()
     stored_digest = remote.get_values_digest(data_source)
-    is_first_upload = stored_digest == EMPTY_DIGEST
-    if stored_digest != node_values.digest:
-        if is_first_upload:
-            value_changes = diff_new_document(node_values.values, masker)
-        else:
-            value_changes = diff_documents(remote.get_values(data_source), node_values.values, masker, memo)
+    uploads_values = stored_digest != node_values.digest
+    is_first_upload = uploads_values and stored_digest == EMPTY_DIGEST
+    if is_first_upload:
+        value_changes = diff_new_document(node_values.values, masker)
+    elif uploads_values:
+        value_changes = diff_documents(remote.get_values(data_source), node_values.values, masker, memo)
     if decision.file_action is not FileAction.NONE:
         file_changes = diff_documents(source.file_values, decision.target, masker, memo)
     node_changes = value_changes if node_values.is_changed_on_node else ()

@@ -188,8 +188,7 @@ def _find_other_differences(plan: Plan, reported_files: Collection[tuple[str, st
         file = (node.node, change.data_source)
         if file in reported_files or node.node in drifted_ids:
             continue
-        # A file that has only overrides never gets values in ConfigDB, so it would always pass for a first upload.
-        if change.is_first_upload and change.uploads_values:
+        if change.is_first_upload:
             yield Finding(plan.environment, FindingKind.PENDING, "not uploaded to ConfigDB yet", *file, count=0)
         else:
             lines = _format_changes((*change.value_changes, *change.file_changes))

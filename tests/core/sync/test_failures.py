@@ -370,6 +370,15 @@ def test_file_is_created_for_an_override_and_removed_with_it(cli: CommandLine, n
 
 
 @pytest.mark.slow
+def test_file_with_only_overrides_is_no_first_upload(cli: CommandLine, nodes_dir: Path) -> None:
+    """Otherwise the watch says that it waits for an upload, and hides how it differs."""
+    assert sync(cli, nodes_dir).code == ExitCode.OK
+    set_override(cli, "override/common", "2", "puppet.pool", "p1")
+    nodes = cli("sync", "--env", 5, "--from", nodes_dir, "--format", "json").json["nodes"]
+    assert [document["is_first_upload"] for node in nodes for document in node["documents"]] == [False]
+
+
+@pytest.mark.slow
 def test_undeclared_file_is_reported(cli: CommandLine, tmp_path: Path) -> None:
     """S13: a file that belongs to no data source is ignored with a note, until it is declared (U7)."""
     nodes_dir = tmp_path / "trees"

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
@@ -107,13 +106,6 @@ def test_changed_document_has_one_finding_for_each_of_its_states() -> None:
     assert findings[3].changes[0].startswith("~ nova.debug: ")
     assert findings[4].changes[-1] == "and 980 more"
     assert collect_plan_findings(build_plan(NodePlan("3"))) == []
-
-
-def test_file_with_only_overrides_is_not_said_to_wait_for_an_upload() -> None:
-    change = build_change("override/node", written_keys=["debug"], is_first_upload=True)
-    change = replace(change, digests=replace(change.digests, values=change.digests.stored))
-    (finding,) = collect_plan_findings(build_plan(NodePlan("4", changes=(change,))))
-    assert (finding.text, len(finding.changes)) == ("differs from ConfigDB", 1)
 
 
 def test_missing_data_sources_are_one_finding() -> None:

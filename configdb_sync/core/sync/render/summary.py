@@ -57,7 +57,7 @@ def _list_actions(
     document: DocumentChange, upload_verb: str, write_verbs: Mapping[FileAction, str]
 ) -> Iterator[tuple[str, str, Sequence[LeafChange]]]:
     """Yield the subject (data source or file), the action's label and the changed keys of each planned action."""
-    if document.uploads_values and document.is_first_upload:
+    if document.is_first_upload:
         yield document.data_source, "first upload", ()
     elif document.uploads_values:
         action = f"{upload_verb} from the node" if document.node_changes else upload_verb
