@@ -198,6 +198,12 @@ def controller_count() -> int:
 
 
 @pytest.fixture
+def lasting_lock(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Keep the lock through long health checks. They advance the test's clock, while it is renewed in real time."""
+    monkeypatch.setattr("configdb_sync.infrastructure.store.lease.LEASE_SECONDS", 3600)
+
+
+@pytest.fixture
 def fuel(
     release: str,
     node_count: int,

@@ -10,7 +10,6 @@ import pytest
 
 from configdb_sync.api import BusyError, DegradedClusterError, ExitCode, SettingsError
 from configdb_sync.core.deploy.health import HealthMonitor
-from configdb_sync.core.deploy.services import ServiceSupervisor
 from configdb_sync.core.deploy.text import render_rollout_report
 from configdb_sync.errors import NodeError, UnsafeError
 from tests.core.deploy.conftest import MANAGED_OPTION, NEW_OPTION, NOVA, FuelCloud, format_option_key
@@ -22,9 +21,9 @@ from tests.core.deploy.controllers import (
     set_online,
     start_controllers,
 )
-from tests.support.node_services import ScriptError
+from tests.core.deploy.faults import break_script, interrupt_after
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("lasting_lock")]
 
 NEW_KEY, MANAGED_KEY = map(format_option_key, (NEW_OPTION, MANAGED_OPTION))
 BAD_KEY, BAD_VALUE, _ = BAD_VALUES[0]
@@ -41,30 +40,12 @@ def controller_count() -> int:
 
 
 @pytest.fixture(autouse=True)
-def _run_controllers(fuel: FuelCloud, monkeypatch: pytest.MonkeyPatch) -> None:
-    # The health checks advance the test's clock, while the lock is renewed in real time.
-    monkeypatch.setattr("configdb_sync.infrastructure.store.lease.LEASE_SECONDS", 3600)
+def _run_controllers(fuel: FuelCloud) -> None:
     start_controllers(fuel)
 
 
 def list_writes(fuel: FuelCloud) -> list[str]:
     return [",".join(node_ids) for script, node_ids in fuel.bus.calls if script == "options-write"]
-
-
-def interrupt_after(fuel: FuelCloud, step: str, **options: Any) -> None:
-    """Run a rollout that ends abruptly after a method of ``ServiceSupervisor``."""
-    method = getattr(ServiceSupervisor, step)
-
-    def run_and_interrupt(supervisor: ServiceSupervisor, work: Any, *arguments: Any) -> Any:
-        result = method(supervisor, work, *arguments)
-        if work:
-            raise KeyboardInterrupt
-        return result
-
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(ServiceSupervisor, step, run_and_interrupt)
-        with pytest.raises(KeyboardInterrupt):
-            fuel.env.deploy(**options)
 
 
 def test_options_go_live_one_controller_at_a_time_and_outlast_a_redeployment(fuel: FuelCloud) -> None:
@@ -458,20 +439,6 @@ class TestNewNodes:
             self.install(fuel, 6)
         fuel.engine.deploy_changes()
         assert NEW_OPTION not in fuel.read_nova(6)
-
-
-def break_script(fuel: FuelCloud, node_id: int, name: str) -> set[str]:
-    """Make a script fail on a node from the next change of its file until the returned set is cleared."""
-    node, broken = fuel.get_node(node_id), {name}
-    run, changed_at = node.run, node.changed_at
-
-    def run_or_fail(script: str, arguments: list[str]) -> list[str]:
-        if script in broken and node.changed_at > changed_at:
-            raise ScriptError("Input/output error")
-        return run(script, arguments)
-
-    vars(node)["run"] = run_or_fail
-    return broken
 
 
 @pytest.mark.parametrize("node_count", [6])

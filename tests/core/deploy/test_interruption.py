@@ -7,20 +7,13 @@ import pytest
 from configdb_sync.api import ExitCode, ServiceStoppedError, SettingsError
 from configdb_sync.basics.common import failpoints
 from configdb_sync.errors import RunOutcomeUnknownError
-from tests.core.deploy.conftest import NEW_OPTION, NEW_PASSWORD, NOVA, FuelCloud, Interrupter, format_option_key
+from tests.core.deploy.conftest import NEW_OPTION, NEW_PASSWORD, NOVA, FuelCloud, format_option_key
+from tests.core.deploy.faults import interrupt
 from tests.support import processes
 
 pytestmark = pytest.mark.slow
 
 _DEFAULT_CASES = {("9.2", "transaction-started:1"), ("9.2", "transaction-requested:1")}
-
-
-def interrupt(fuel: FuelCloud, **options: bool) -> None:
-    """Interrupt a rollout while its first transaction is held at a task on the nodes."""
-    fuel.engine.hold_at = "logging"
-    with pytest.raises(KeyboardInterrupt):
-        fuel.env.deploy(listener=Interrupter(), **options)  # type: ignore[arg-type]
-    fuel.engine.hold_at = None
 
 
 @pytest.mark.filterwarnings("ignore:.*multi-threaded.*fork:DeprecationWarning")

@@ -13,10 +13,9 @@ from configdb_sync.core.deploy.transactions import FuelTransactions
 from configdb_sync.errors import NailgunError, StateError
 from tests.core.deploy.conftest import NEW_OPTION, FuelCloud, format_option_key
 from tests.core.deploy.controllers import BAD_VALUES, GOOD_OPTION, list_outages, start_controllers
-from tests.core.deploy.test_direct import break_script, interrupt_after
-from tests.core.deploy.test_interruption import interrupt
+from tests.core.deploy.faults import break_script, interrupt, interrupt_after
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("lasting_lock")]
 
 NEW_KEY = format_option_key(NEW_OPTION)
 BAD_KEY, BAD_VALUE, _ = BAD_VALUES[0]
@@ -33,9 +32,7 @@ def controller_count() -> int:
 
 
 @pytest.fixture(autouse=True)
-def _run_controllers(fuel: FuelCloud, monkeypatch: pytest.MonkeyPatch) -> None:
-    # The health checks advance the test's clock, while the lock is renewed in real time.
-    monkeypatch.setattr("configdb_sync.infrastructure.store.lease.LEASE_SECONDS", 3600)
+def _run_controllers(fuel: FuelCloud) -> None:
     start_controllers(fuel)
 
 
