@@ -36,16 +36,18 @@ def _run_controllers(fuel: FuelCloud) -> None:
     start_controllers(fuel)
 
 
-@pytest.mark.parametrize("correction", ["a new value", "the deployed value", "a removal"])
+@pytest.mark.parametrize("correction", ["a new value", "the deployed value", "a removal", "an expiry"])
 @pytest.mark.parametrize("has_fuel_deployed", [False, True])
 def test_way_back_does_not_undo_a_correction(fuel: FuelCloud, correction: str, has_fuel_deployed: bool) -> None:
     fuel.env.overrides.set(BAD_KEY, "good", node=1)
     fuel.deploy()
-    fuel.env.overrides.set(BAD_KEY, BAD_VALUE, node=1)
+    fuel.env.overrides.set(BAD_KEY, BAD_VALUE, node=1, duration="1h")
     interrupt_after(fuel, "reload_options")
     if has_fuel_deployed:
         fuel.run_by_hand("1", "globals", force=True)
-    if correction == "a removal":
+    if correction == "an expiry":
+        fuel.cloud.clock.sleep(3600)
+    elif correction == "a removal":
         fuel.env.overrides.unset(BAD_KEY, node=1)
     else:
         fuel.env.overrides.set(BAD_KEY, "better" if correction == "a new value" else "good", node=1)
