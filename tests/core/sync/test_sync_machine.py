@@ -48,6 +48,7 @@ from tests.support.processes import fork, wait_for_child
 ENV, OTHER_ENV = 5, 6
 SOURCES = ("globals", "override/common")
 NODES = ("1", "2")
+OVERRIDE_VALUE = re.compile(r"'([a-j]{4})'")
 NOT_SYNCED = re.compile(r"environment \d+ does not exist in ConfigDB|\bno (data source|node)\b")
 
 
@@ -84,6 +85,8 @@ class SyncMachine(RuleBasedStateMachine):
         self.env = dict.fromkeys(NODES, ENV)
         self.moved_nodes: set[str] = set()  # No complete run has seen them in their new environment.
         self.synced_files: dict[str, list[bytes | None]] = {}  # Each node's files after the last complete run.
+        self.accepted_overrides: set[str] = set()  # The user has made these values a node's own.
+        self.has_disputed_values = False  # A node has moved since, so its two environments may disagree on them.
         self.is_in_sync = True  # The last run wrote all current overrides.
         self.are_overrides_recognizable = True  # Every written value can still be recognized as an override.
 
@@ -157,7 +160,9 @@ class SyncMachine(RuleBasedStateMachine):
 
     def forget_records_of_moved_nodes(self) -> None:
         """Update the model: the records of a node's former environment only explain files that are unchanged."""
-        if any(self.read_files(node) != self.synced_files.get(node) for node in self.moved_nodes):
+        self.has_disputed_values |= bool(self.moved_nodes and self.accepted_overrides)
+        has_changed_files = any(self.read_files(node) != self.synced_files.get(node) for node in self.moved_nodes)
+        if has_changed_files or self.has_disputed_values:
             self.has_lost_records, self.are_overrides_recognizable = True, False
             self.forget_original_texts()
 
@@ -220,8 +225,8 @@ class SyncMachine(RuleBasedStateMachine):
         """A person edits them, a plugin loads and dumps them, or Fuel writes their very values."""
         self.run_to_completion()
         path, own_text = self.get_path(node, source), self.node_texts[node, source].text or ""
-        if not path.exists() or edit_override(own_text) != own_text:
-            return
+        if not path.exists() or OVERRIDE_VALUE.search(repr(self.node_texts[node, source].values)):
+            return  # The edit could not tell the overrides from one that has become the node's own value.
         path.write_text(edit_override(path.read_text()) if author == "person" else drop_comments(path.read_text()))
         self.node_texts[node, source] = NodeText(path.read_text() if author == "fuel" else own_text, is_exact=False)
         assert self.sync(env=self.env[node]).code == ExitCode.OK
@@ -265,7 +270,7 @@ class SyncMachine(RuleBasedStateMachine):
     def add_override(self, node: str, source: str, key: str) -> None:
         # Overrides are unique strings of letters, so they cannot be confused with the node's numbers.
         value = "".join(chr(ord("a") + int(digit)) for digit in str(next(self.numbers)))
-        if "." in key and isinstance(self.find_overriding_block(node, source), str):
+        if "." in key and isinstance(self.find_block(node, source), str):
             return  # A string has no keys to override.
         assignment = ("--key", key, "--type", "str", "--value", value)
         if has_succeeded(
@@ -276,12 +281,10 @@ class SyncMachine(RuleBasedStateMachine):
             assert get_value(self.get_overrides(node, source), parse_key(key)) == value
         self.mark_overrides_changed()
 
-    def find_overriding_block(self, node: str, source: str) -> Any:
-        """Return the override of ``block`` that a nested key would go into. A file without the block copies it."""
-        overrides = self.get_overrides(node, source)
-        if "block" in overrides or "block" in self.get_values(node, source):
-            return overrides.get("block")
-        return self.get_overrides(node, "globals").get("block")
+    def find_block(self, node: str, source: str) -> Any:
+        """Return the ``block`` that a nested key would go into. A file without one copies that of globals."""
+        documents = (get(node, name) for name in (source, "globals") for get in (self.get_overrides, self.get_values))
+        return next((document["block"] for document in documents if "block" in document), None)
 
     @precondition(lambda self: self.is_environment_synced)
     @rule(node=st.sampled_from(NODES), source=st.sampled_from(SOURCES))
@@ -324,6 +327,9 @@ class SyncMachine(RuleBasedStateMachine):
                 self.resolve_ambiguity(env, side)
             else:
                 self.approve_if_withheld(result, env=env)
+        if self.has_disputed_values:
+            self.follow_disputed_values()
+        self.accepted_overrides.update(OVERRIDE_VALUE.findall(repr([text.values for text in self.node_texts.values()])))
         self.has_lost_records, self.is_in_sync, self.are_overrides_recognizable = False, True, True
         self.moved_nodes, self.synced_files = set(), {node: self.read_files(node) for node in NODES}
         self.check_files_and_values()
@@ -351,9 +357,25 @@ class SyncMachine(RuleBasedStateMachine):
             values, node_text = self.get_values(*document), self.node_texts[document]
             if self.are_overrides_recognizable:
                 self.check_values_after_accept(values, node_text.values, None if side == "node" else stored[document])
-            if not is_json_equal(values, node_text.values):
-                lines = [f"{name}: {value!r}\n".replace("None", "null") for name, value in values.items()]
-                self.node_texts[document] = NodeText("".join(lines) or None, is_exact=False)
+            self.adopt_stored_values(document, values)
+
+    def follow_disputed_values(self) -> None:
+        """Update the model: a value may be the node's own in one environment, and an override in the other.
+
+        A run may ask about it or take either view, so ConfigDB may have either version of its key, but of no other.
+        """
+        for document, node_text in self.node_texts.items():
+            stored, own = self.get_values(*document), node_text.values
+            for key in {**stored, **own}:
+                versions = (stored.get(key), own.get(key))
+                if versions[0] != versions[1]:
+                    assert self.accepted_overrides.intersection(OVERRIDE_VALUE.findall(repr(versions))), (document, key)
+            self.adopt_stored_values(document, stored)
+
+    def adopt_stored_values(self, document: tuple[str, str], values: dict[str, Any]) -> None:
+        if not is_json_equal(values, self.node_texts[document].values):
+            lines = [f"{name}: {value!r}\n".replace("None", "null") for name, value in values.items()]
+            self.node_texts[document] = NodeText("".join(lines) or None, is_exact=False)
 
     def check_values_after_accept(
         self, values: dict[str, Any], node_values: dict[str, Any], stored: dict[str, Any] | None
@@ -485,6 +507,23 @@ def test_accepted_side_that_removes_all_keys_still_needs_approval(request: pytes
     machine.node_rewrites_file("2", "globals", "flat")
     machine.run_to_completion()
     assert list(machine.get_values("2", "globals")) == ["flat"]
+
+
+@pytest.mark.slow
+def test_override_that_was_accepted_after_a_move_is_still_one_in_its_environment(
+    request: pytest.FixtureRequest,
+) -> None:
+    machine = SyncMachine()
+    request.addfinalizer(machine.teardown)
+    machine.create_nodes()
+    machine.run_to_completion()
+    own_value = machine.get_values("1", "globals")["flat"]
+    machine.add_override("1", "globals", "flat")
+    machine.run_to_completion()
+    machine.node_moves_to_another_environment("1", edits_file=True, moves_back=True)
+    machine.node_edits_a_file("1", "globals", (2, True))
+    machine.run_to_completion()
+    assert machine.get_values("1", "globals")["flat"] == own_value
 
 
 @pytest.mark.long
