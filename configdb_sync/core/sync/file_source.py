@@ -76,6 +76,9 @@ class FileSource:
 
         If the run is killed after the upload, values without records would make the next run assume that the records
         were lost (U18).
+
+        A moved node's file with overrides is left to the record of its former environment until the upload is done.
+        Stored here any earlier, that record would vouch for values which ConfigDB may never get.
         """
         record_writer.save(
             {
@@ -93,7 +96,7 @@ class FileSource:
             document.data_source: document.record
             or Record(values_digest=EMPTY_DIGEST, file_digests=(document.file.sha256,))
             for document in documents
-            if document.file is not None
+            if document.file is not None and (document.record is None or document.record.is_plain)
         }
         record_writer.save(records)
         record_writer.publish()

@@ -295,7 +295,7 @@ class NodePlanner:
         if self._context.options.accept is Accept.NEITHER:
             # This stops the whole node, because the rules are rendered on the values of all its documents.
             for loaded in filter(None, loaded_documents.values()):
-                check_recovered_values(loaded.source, node.records)
+                check_recovered_values(loaded.source, node.remote)
         if self._context.options.accept is not Accept.CONFIGDB and self._has_written_overrides(node, loaded_documents):
             check_node_is_stored(node.remote, node.plan.node, self._context.options.environment)
 
@@ -370,15 +370,10 @@ class NodePlanner:
         return render(data, rendering.rules, self._context.rules.now), corrected
 
     def _has_written_overrides(self, node: _NodeInputs, loaded_documents: Mapping[str, LoadedDocument | None]) -> bool:
-        """Return whether the node's files contain overrides that runs in this environment wrote.
-
-        A moved node's record is stored here before the first upload. Until that has succeeded, it has no digest of the
-        values, and its overrides are still those of the former environment.
-        """
+        """Return whether the node's files contain overrides that runs in this environment wrote."""
         return self._context.source.supports_writes and any(
             (record := node.records.local.get(source.data_source)) is not None
             and record.overridden
-            and record.values_digest
             and source.data_source not in node.records.foreign
             and source.document is not None
             and source.document.digest != node_values.digest

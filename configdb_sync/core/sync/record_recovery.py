@@ -190,16 +190,14 @@ def _clear_created_flag_if_rewritten(source: SourceDocument) -> SourceDocument:
     return replace(source, record=replace(record, created=False))
 
 
-def check_recovered_values(source: SourceDocument, records: RecordResolver) -> None:
+def check_recovered_values(source: SourceDocument, remote: RemoteNode) -> None:
     """Raise ``StaleResponseError`` if a record was recovered from empty values, although its digests list some (R8).
 
     Overrides hide those values in the effective data, so on a server without ETags nothing else can confirm them.
     """
-    record, data_source, remote = source.record, source.data_source, records.remote
+    record, data_source = source.record, source.data_source
     if remote.has_etags or record is None or record.values_digest or not record.overridden:
         return
-    if record == records.local.get(data_source):
-        return  # It was not recovered, but came with a moved node whose values are yet to be uploaded.
     digests = parse_digest_record(remote.get_records().get(data_source))
     if digests and any(key.node_value for key in digests.overridden.values()) and not remote.get_values(data_source):
         raise StaleResponseError(

@@ -11,6 +11,7 @@ import yaml
 
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse
+from tests.core.sync.editing import drop_comments
 from tests.core.sync.helpers import (
     delete_local_records,
     get_values,
@@ -140,7 +141,7 @@ def sync_until_configdb_fails(cli: CommandLine, nodes_dir: Path, write_count: in
 @pytest.mark.parametrize("has_etags", [True, False], ids=["etags", "no-etags"])
 @pytest.mark.parametrize("write_count", range(3))
 class TestAfterAFailedFirstSync:
-    """The records that such a run leaves behind must not suggest that ConfigDB has lost the node's data."""
+    """The next run must do what it would have done without the failed one."""
 
     @pytest.fixture(autouse=True)
     def _choose_server(self, cli: CommandLine, *, has_etags: bool) -> None:
@@ -149,7 +150,7 @@ class TestAfterAFailedFirstSync:
     def test_unchanged_file_is_restored(self, cli: CommandLine, nodes_dir: Path, write_count: int) -> None:
         path = nodes_dir / "node-1/etc/hiera/globals.yaml"
         before = path.read_bytes()
-        apply_override(cli, nodes_dir, "globals", "use_syslog")
+        apply_override(cli, nodes_dir, "globals", "glance.extra")
         move_node(nodes_dir, 5, 6)
         sync_until_configdb_fails(cli, nodes_dir, write_count)
         result = cli("sync", "--env", 6, "--from", nodes_dir)
@@ -167,3 +168,37 @@ class TestAfterAFailedFirstSync:
         result = cli("sync", "--env", 6, "--from", nodes_dir, f"--accept-{side}")
         assert result.code == ExitCode.OK, result.out
         assert get_nova_values(cli, 6)["debug"] is value
+
+    def test_new_master_removes_none_of_the_nodes_values(
+        self, cli: CommandLine, nodes_dir: Path, write_count: int
+    ) -> None:
+        apply_override(cli, nodes_dir, "globals", "glance.extra")
+        move_node(nodes_dir, 5, 6)
+        sync_until_configdb_fails(cli, nodes_dir, write_count)
+        delete_local_records(cli)
+        before = snapshot_contents(nodes_dir)
+        result = cli("sync", "--env", 6, "--from", nodes_dir)
+        assert (result.code, snapshot_contents(nodes_dir)) == (ExitCode.PARTIAL, before), result.out
+
+    def test_stage_takes_a_reinstalled_nodes_value_for_fuels_own(
+        self, cli: CommandLine, nodes_dir: Path, write_count: int
+    ) -> None:
+        apply_override(cli, nodes_dir, "astute", "nova.debug")
+        file = move_node(nodes_dir, 5, 6)
+        sync_until_configdb_fails(cli, nodes_dir, write_count)
+        file.write_text(drop_comments(file.read_text()))
+        result = cli("sync", "--env", 6, "--from", nodes_dir, "--stage", "main")
+        assert result.code == ExitCode.OK, result.out
+        assert get_nova_values(cli, 6)["debug"] is True
+
+
+def test_failed_sync_elsewhere_does_not_let_an_emptied_configdb_remove_an_override(
+    cli: CommandLine, nodes_dir: Path
+) -> None:
+    apply_override(cli, nodes_dir, "globals", "glance.extra")
+    move_node(nodes_dir, 5, 6)
+    sync_until_configdb_fails(cli, nodes_dir, 0)
+    move_node(nodes_dir, 6, 5)
+    for path in cli.state.glob("configdb.sqlite*"):
+        path.unlink()
+    assert "ConfigDB has no data of this node" in cli("sync", "--env", 5, "--from", nodes_dir).out
