@@ -76,6 +76,9 @@ class RecordResolver:
             is_reinstalled = is_stage and document.marker is None and file.sha256 not in foreign_record.file_digests
             if not is_reinstalled:
                 source = _merge_foreign_record(source, foreign_record, file.sha256)
+            elif not foreign_record.is_plain:
+                # Such a file gets its record only after the upload, so a killed run may have left values without one.
+                source = replace(source, has_lost_record=False)
         return _clear_created_flag_if_rewritten(source)
 
     def _compare_with_published_record(self, source: SourceDocument) -> SourceDocument:

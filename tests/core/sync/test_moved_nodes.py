@@ -19,6 +19,7 @@ from tests.core.sync.helpers import (
     set_override,
 )
 from tests.support.command_line import CommandLine, snapshot_contents
+from tests.support.processes import fork, wait_for_child
 from tests.support.trees import create_node_trees
 
 pytestmark = pytest.mark.slow
@@ -202,3 +203,16 @@ def test_failed_sync_elsewhere_does_not_let_an_emptied_configdb_remove_an_overri
     for path in cli.state.glob("configdb.sqlite*"):
         path.unlink()
     assert "ConfigDB has no data of this node" in cli("sync", "--env", 5, "--from", nodes_dir).out
+
+
+@pytest.mark.parametrize("failpoint", ["before-upload:1", "after-upload:1", "after-upload:2", "before-record:1"])
+def test_stage_syncs_a_node_that_was_reinstalled_after_a_killed_first_sync(
+    cli: CommandLine, nodes_dir: Path, failpoint: str
+) -> None:
+    apply_override(cli, nodes_dir, "astute", "nova.debug")
+    file = move_node(nodes_dir, 5, 6)
+    assert wait_for_child(fork(lambda: cli("sync", "--env", 6, "--from", nodes_dir), failpoint))
+    file.write_text(drop_comments(file.read_text()))
+    result = cli("sync", "--env", 6, "--from", nodes_dir, "--stage", "main")
+    assert result.code == ExitCode.OK, result.out
+    assert get_nova_values(cli, 6)["debug"] is True
