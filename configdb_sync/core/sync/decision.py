@@ -27,6 +27,7 @@ from configdb_sync.core.inventory.keys import get_value, is_overlapping, iter_le
 from configdb_sync.core.sync.origin import Evidence, Origin, find_origin
 from configdb_sync.core.sync.three_way_merge import (
     OverriddenLeaf,
+    correct_with_marker,
     iter_overridden_leaves,
     replace_leaves,
     resolve_by_leaves,
@@ -222,14 +223,19 @@ def _reconstruct_overrides(
         uncertain_keys = dict.fromkeys(record.ambiguous_keys)
         written.overridden.update(record.overridden)
     # An ambiguous key is marked only if it was before, so this evidence outlasts the run that found it.
-    marked_keys = {path[0] for path in (file.marker or Marker()).keys}
+    marker = file.marker or Marker()
+    marked_keys = {path[0] for path in marker.keys}
     written.unmarked_keys = uncertain_keys.keys() - marked_keys
 
+    # If only the file still has one of the node's own keys, there are no two sides to choose from.
+    known_keys = {*stored_values, *(key for key, state in written.overridden.items() if state.node_value is not ABSENT)}
+    lost_keys = {key for key in marked_keys - known_keys if (key,) not in marker.added}
+    compared_keys = uncertain_keys.keys() - lost_keys
     resolution = resolve_by_leaves(
-        _select_keys(file.values, uncertain_keys),
-        _select_keys(stored_values, uncertain_keys),
-        _select_keys(effective_data, uncertain_keys),
-        _select_keys(written.overridden, uncertain_keys),
+        _select_keys(file.values, compared_keys),
+        _select_keys(stored_values, compared_keys),
+        _select_keys(effective_data, compared_keys),
+        _select_keys(written.overridden, compared_keys),
         unmarked_keys=written.unmarked_keys,
     )
     if accept is Accept.NEITHER:
@@ -246,7 +252,8 @@ def _reconstruct_overrides(
             # The own value is settled, so whatever else the file has there counts as written by us.
             own_value = resolution.node_values.get(key, resolution.values.get(key, ABSENT))
             file_value = file.values.get(key, ABSENT)
-            written.overridden[key] = OverriddenKey(own_value, (file_value,), old_state.unknown_leaves)
+            state = OverriddenKey(own_value, (file_value,), old_state.unknown_leaves)
+            written.overridden[key] = correct_with_marker(key, state, marker) if key in marked_keys else state
     return written
 
 

@@ -36,7 +36,9 @@ from configdb_sync.core.sync.three_way_merge import (
     LeafPath,
     find_written_leaves,
     has_written_leaf,
+    iter_written_leaves,
     overlay_written_leaves,
+    revert_written_leaves,
 )
 from configdb_sync.infrastructure.store.records import OverriddenKey, Record, RecordStore
 
@@ -183,18 +185,25 @@ def recover_record(
 ) -> Record:
     """Rebuild a record from its digests, for a master that has no local record.
 
-    If an overridden key's value in the file matches a written digest, the node's own value is the stored one. Any other
-    overridden key is marked as ambiguous, to be resolved leaf by leaf. The original YAML text cannot be recovered.
+    An overridden key is recovered if the file has a value that we wrote, and the own value that it replaced is found.
+    Any other is marked as ambiguous, to be resolved leaf by leaf. The original YAML text cannot be recovered.
     """
     file_values: Document = {} if file is None else file
     overridden: dict[str, OverriddenKey] = {}
     ambiguous_keys = [key for key in digests.ambiguous_keys if key not in digests.overridden]
     for key, key_digests in digests.overridden.items():
         file_value, stored_value = file_values.get(key, ABSENT), stored_values.get(key, ABSENT)
-        if _hash_if_present(file_value) in key_digests.written_values:
-            overridden[key] = OverriddenKey(stored_value, (file_value,), key_digests.unknown_leaves)
+        is_unchanged = _hash_if_present(file_value) in key_digests.written_values
+        if is_unchanged and (state := _recover_key(key_digests, file_value, stored_value)):
+            overridden[key] = state
             continue
         ambiguous_keys.append(key)
+        if is_unchanged:
+            # The node has changed nothing, so someone has changed ConfigDB. Its leaves must not return unasked (R8).
+            leaves = iter_written_leaves(key, OverriddenKey(stored_value, (file_value,)))
+            stored_paths = [leaf.path for leaf in leaves if leaf.node_value is not ABSENT]
+            overridden[key] = OverriddenKey(stored_value, (file_value,), (*key_digests.unknown_leaves, *stored_paths))
+            continue
         written_value = overlay_written_leaves(stored_value, file_value, key_digests.has_written_leaf)
         if written_value is not None:
             overridden[key] = OverriddenKey(stored_value, (written_value,), key_digests.unknown_leaves)
@@ -206,6 +215,18 @@ def recover_record(
         created=file_sha256 in digests.created,
         ambiguous_keys=tuple(ambiguous_keys),
     )
+
+
+def _recover_key(key_digests: KeyDigests, file_value: JsonOrAbsent, stored_value: JsonOrAbsent) -> OverriddenKey | None:
+    """Return the state of a key whose value in the file we wrote, or None if no value has the own value's digest.
+
+    The own value is normally the stored one. If that was damaged only beside the override, the file has the rest.
+    """
+    reverted_value = revert_written_leaves(stored_value, file_value, key_digests.has_written_leaf)
+    for node_value in (stored_value, reverted_value):
+        if _hash_if_present(node_value) == key_digests.node_value:
+            return OverriddenKey(node_value, (file_value,), key_digests.unknown_leaves)
+    return None
 
 
 def reconcile_records(

@@ -205,7 +205,8 @@ def check_recovered_values(source: SourceDocument, remote: RemoteNode) -> None:
     if digests and any(key.node_value for key in digests.overridden.values()) and not remote.get_values(data_source):
         raise StaleResponseError(
             f"ConfigDB returned no values of {data_source}, but its records say that the node has some",
-            hint="try again; if the values were deleted on purpose, run `configdb-sync sync --accept-configdb`",
+            hint="try again; if the values were deleted, upload the files with `configdb-sync sync --accept-node`,"
+            " and then deploy the node in Fuel to get back the values below its overrides",
         )
 
 

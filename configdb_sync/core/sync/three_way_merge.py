@@ -20,7 +20,8 @@ from configdb_sync.basics.common.jsonvalues import (
     find_changed_paths,
     is_json_equal,
 )
-from configdb_sync.core.inventory.keys import get_value, iter_leaves
+from configdb_sync.basics.hiera.marker import Marker
+from configdb_sync.core.inventory.keys import get_value, is_overlapping, iter_leaves
 from configdb_sync.infrastructure.store.records import OverriddenKey
 
 LeafPath: TypeAlias = tuple[str, ...]
@@ -167,6 +168,48 @@ def overlay_written_leaves(
     for path, leaf in written_leaves:
         merged_value = _replace_leaf(merged_value, path, leaf, ABSENT)
     return merged_value if written_leaves else None
+
+
+def revert_written_leaves(
+    node_value: JsonOrAbsent, file_value: JsonOrAbsent, was_written: Callable[[LeafPath, Json], bool]
+) -> JsonOrAbsent:
+    """Return ``file_value`` with the leaves of ``node_value`` in place of those that a run wrote."""
+    reverted_value = file_value
+    for path, leaf in _iter_leaves(file_value):
+        if was_written(path, leaf):
+            reverted_value = _replace_leaf(reverted_value, path, get_value(node_value, path), node_value)
+    return reverted_value
+
+
+def correct_with_marker(key: str, guess: OverriddenKey, marker: Marker) -> OverriddenKey:
+    """Correct a key's own value, which ConfigDB has supplied in place of a record, with the file's marker (R8).
+
+    Anyone may have deleted or replaced ConfigDB's values. The marker was written together with the file, and names
+    every leaf that we changed. So a leaf that it does not name is the node's own, whatever ConfigDB has. If it names a
+    changed leaf that ConfigDB lacks, the own value is lost, and the user must decide when the override ends.
+
+    For example, ConfigDB has lost the whole block ``db``, in which we had changed the port:
+
+    >>> guess = OverriddenKey(ABSENT, written_values=({"host": "a", "port": 3307},))
+    >>> state = correct_with_marker("db", guess, Marker(changed=(("db", "port"),)))
+    >>> state.node_value, state.unknown_leaves
+    ({'host': 'a'}, (('db', 'port'),))
+
+    Args:
+        guess: The key's state, with the file's value as its only written value.
+        marker: The file's marker. It must name the key, or a path in it.
+    """
+    guessed_values: Document = {} if guess.node_value is ABSENT else {key: guess.node_value}
+    lost_paths = [path for path in marker.changed if get_value(guessed_values, path) is ABSENT]
+    own_leaves: dict[LeafPath, JsonOrAbsent] = {}
+    unknown_leaves = list(guess.unknown_leaves)
+    for leaf in iter_written_leaves(key, guess):
+        if not any(is_overlapping(path, leaf.path) for path in marker.keys):
+            own_leaves[leaf.path] = leaf.file_value
+        elif any(is_overlapping(path, leaf.path) for path in lost_paths):
+            unknown_leaves.append(leaf.path)
+    node_value = replace_leaves(guessed_values, own_leaves, guessed_values).get(key, ABSENT)
+    return OverriddenKey(node_value, guess.written_values, tuple(unknown_leaves))
 
 
 @dataclass(frozen=True)

@@ -28,10 +28,10 @@ from hypothesis.stateful import (
 
 from configdb_sync.basics.common import failpoints
 from configdb_sync.basics.common.exit_codes import ExitCode
-from configdb_sync.basics.common.jsonvalues import is_json_equal
+from configdb_sync.basics.common.jsonvalues import ABSENT, is_json_equal
 from configdb_sync.basics.hiera.documents import HieraReader
 from configdb_sync.configdb.client.level_merge import merge_levels
-from configdb_sync.core.inventory.keys import get_value, parse_key
+from configdb_sync.core.inventory.keys import get_value, iter_leaves, parse_key
 from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse
 from tests.core.sync.editing import (
     EMPTY_FILE,
@@ -468,6 +468,38 @@ class SyncMachine(RuleBasedStateMachine):
         self.node_changes_leaf(node, "globals")
         self.run_to_completion(side)
         self.remove_all_overrides()
+        self.run_to_completion()
+
+    @precondition(lambda self: set(self.env.values()) == {ENV})
+    @rule(
+        node=st.sampled_from(NODES),
+        source=st.sampled_from(SOURCES),
+        key=st.sampled_from(["flat", "block", "block.x", "block.y", None]),
+        lost_records=st.sampled_from(["none", "local", "all"]),
+    )
+    def stored_values_are_deleted(self, node: str, source: str, key: str | None, lost_records: str) -> None:
+        """Someone deletes a key, or all, from ConfigDB's values. No value in the file may be lost because of that.
+
+        Without a local record, the values below overrides are gone. The user keeps the overrides in their place.
+        """
+        self.run_to_completion()
+        own_values, path = self.node_texts[node, source].values, self.get_path(node, source)
+        if not own_values or (key is not None and get_value(own_values, parse_key(key)) is ABSENT):
+            return
+        file_values = NodeText(path.read_text()).values
+        selection = ("--all-keys",) if key is None else ("--key", key)
+        assert has_succeeded(self.command_line("config", "del", *self.get_address_options(node, source), *selection))
+        if lost_records != "none":
+            self.lose_records(keeps_digests=lost_records == "local")
+            self.sync()
+            self.remove_overrides(node, source)
+            self.sync()
+            assert self.sync("--accept-node").code == ExitCode.OK
+            new_values = NodeText(path.read_text()).values
+            for leaf_path, own_leaf in iter_leaves(own_values, ()):
+                file_leaf = get_value(file_values, leaf_path)
+                assert get_value(new_values, leaf_path) in (own_leaf, file_leaf), leaf_path
+            self.node_texts[node, source] = NodeText(path.read_text(), is_exact=False)
         self.run_to_completion()
 
     @rule(success_count=st.integers(0, 12))
