@@ -16,6 +16,7 @@ from configdb_sync.core.sync.node_changes import (
     remove_unrecorded_overrides,
 )
 from configdb_sync.core.sync.node_work import NodeWork, RunContext, SourceDocument
+from configdb_sync.core.sync.record_recovery import can_precede_upload
 from configdb_sync.core.sync.remote_node import RemoteNode
 from configdb_sync.core.sync.run_options import Stage
 from configdb_sync.fuel.nodes.node_files import NodeFile, NodeSnapshot
@@ -76,9 +77,6 @@ class FileSource:
 
         If the run is killed after the upload, values without records would make the next run assume that the records
         were lost (U18).
-
-        A moved node's file with overrides is left to the record of its former environment until the upload is done.
-        Stored here any earlier, that record would vouch for values which ConfigDB may never get.
         """
         record_writer.save(
             {
@@ -96,7 +94,7 @@ class FileSource:
             document.data_source: document.record
             or Record(values_digest=EMPTY_DIGEST, file_digests=(document.file.sha256,))
             for document in documents
-            if document.file is not None and (document.record is None or document.record.is_plain)
+            if document.file is not None and (document.record is None or can_precede_upload(document.record))
         }
         record_writer.save(records)
         record_writer.publish()

@@ -76,8 +76,8 @@ class RecordResolver:
             is_reinstalled = is_stage and document.marker is None and file.sha256 not in foreign_record.file_digests
             if not is_reinstalled:
                 source = _merge_foreign_record(source, foreign_record, file.sha256)
-            elif not foreign_record.is_plain:
-                # Such a file gets its record only after the upload, so a killed run may have left values without one.
+            elif not can_precede_upload(foreign_record):
+                # A killed run may have uploaded the values and stored no record, so none has been lost.
                 source = replace(source, has_lost_record=False)
         return _clear_created_flag_if_rewritten(source)
 
@@ -118,6 +118,15 @@ class RecordResolver:
         if source.record is not None:
             record = reconcile_records(source.record, digests, record, file_values)
         return replace(source, record=record)
+
+
+def can_precede_upload(record: Record) -> bool:
+    """Return whether the record of a file that is new in this environment may be stored before its first upload.
+
+    A moved node's file with overrides is left to the record of its former environment until the upload is done. Stored
+    here any earlier, that record would vouch for values which ConfigDB may never get.
+    """
+    return record.is_plain
 
 
 def _mark_ambiguous_after_restore(source: SourceDocument, remote: RemoteNode) -> SourceDocument:
