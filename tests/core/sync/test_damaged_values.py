@@ -26,9 +26,9 @@ DAMAGES = {
     "block": ("del", "--key", "glance"),
     "sibling": ("del", "--key", "glance.user_password"),
     "nested sibling": ("del", "--key", "glance.store.host"),
-    "replaced sibling": ("set", "--key", "glance.store.port", "--type", "int", "--value", 81),
+    "replaced sibling": ("set", "--key", "glance.store.port", "--type", "int", "--value", "81"),
     "leaf": ("del", "--key", "glance.workers"),
-    "replaced leaf": ("set", "--key", "glance.workers", "--type", "int", "--value", 3),
+    "replaced leaf": ("set", "--key", "glance.workers", "--type", "int", "--value", "3"),
 }
 
 
