@@ -197,6 +197,8 @@ def recover_record(
         if is_unchanged and (state := _recover_key(key_digests, file_value, stored_value)):
             overridden[key] = state
             continue
+        if _hash_if_present(file_value) == key_digests.node_value != _hash_if_present(stored_value):
+            continue  # Fuel has written the own value again, so it does not matter that ConfigDB has lost it.
         ambiguous_keys.append(key)
         if is_unchanged:
             # The node has changed nothing, so someone has changed ConfigDB. Its leaves must not return unasked (R8).

@@ -185,30 +185,37 @@ def correct_with_marker(key: str, guess: OverriddenKey, marker: Marker) -> Overr
     """Correct a key's own value, which ConfigDB has supplied in place of a record, with the file's marker (R8).
 
     Anyone may have deleted or replaced ConfigDB's values. The marker was written together with the file, and names
-    every leaf that we changed. So a leaf that it does not name is the node's own, whatever ConfigDB has. If it names a
-    changed leaf that ConfigDB lacks, the own value is lost, and the user must decide when the override ends.
+    every leaf that we changed. So a leaf that it does not name is the node's own, whatever ConfigDB has.
+
+    If ConfigDB lacks a leaf that we changed, its own value is lost, and the user must decide when the override ends.
+    Null stands for that value, because without the key, a rule would move to another file and take the leaf along.
 
     For example, ConfigDB has lost the whole block ``db``, in which we had changed the port:
 
     >>> guess = OverriddenKey(ABSENT, written_values=({"host": "a", "port": 3307},))
     >>> state = correct_with_marker("db", guess, Marker(changed=(("db", "port"),)))
     >>> state.node_value, state.unknown_leaves
-    ({'host': 'a'}, (('db', 'port'),))
+    ({'port': None, 'host': 'a'}, (('db', 'port'),))
 
     Args:
         guess: The key's state, with the file's value as its only written value.
         marker: The file's marker. It must name the key, or a path in it.
     """
-    guessed_values: Document = {} if guess.node_value is ABSENT else {key: guess.node_value}
-    lost_paths = [path for path in marker.changed if get_value(guessed_values, path) is ABSENT]
+    values: Document = {} if guess.node_value is ABSENT else {key: guess.node_value}
+    # A marker names the outermost key that we added, so the mapping around that key was the node's own.
+    parents = [path[:-1] for path in marker.added if path[0] == key and len(path) > 1]
+    values = replace_leaves(values, {path: {} for path in parents if get_value(values, path) is ABSENT}, values)
+    lost_paths = [path for path in marker.changed if path[0] == key and get_value(values, path) in (ABSENT, None)]
+    values = replace_leaves(values, dict.fromkeys(lost_paths), values)
+
     own_leaves: dict[LeafPath, JsonOrAbsent] = {}
     unknown_leaves = list(guess.unknown_leaves)
-    for leaf in iter_written_leaves(key, guess):
+    for leaf in iter_written_leaves(key, OverriddenKey(values.get(key, ABSENT), guess.written_values)):
         if not any(is_overlapping(path, leaf.path) for path in marker.keys):
             own_leaves[leaf.path] = leaf.file_value
         elif any(is_overlapping(path, leaf.path) for path in lost_paths):
             unknown_leaves.append(leaf.path)
-    node_value = replace_leaves(guessed_values, own_leaves, guessed_values).get(key, ABSENT)
+    node_value = replace_leaves(values, own_leaves, values).get(key, ABSENT)
     return OverriddenKey(node_value, guess.written_values, tuple(unknown_leaves))
 
 

@@ -19,11 +19,12 @@ from tests.support.trees import create_node_trees
 
 pytestmark = pytest.mark.slow
 
-OWN_BLOCK = {"user_password": "CANARY-hash", "workers": 2, "store": {"host": "a", "port": 80}}
-OTHER_VALUES = {"use_syslog": True, "verbose": False}
+OWN_BLOCK = {"user_password": "CANARY-hash", "workers": 2, "store": {"host": "a", "port": 80}, "rates": {}}
+OTHER_VALUES = {"threads": 1, "verbose": False}
 DAMAGES = {
     "document": ("del", "--all-keys"),
     "block": ("del", "--key", "glance"),
+    "flat key": ("del", "--key", "threads"),
     "sibling": ("del", "--key", "glance.user_password"),
     "nested sibling": ("del", "--key", "glance.store.host"),
     "replaced sibling": ("set", "--key", "glance.store.port", "--type", "int", "--value", "81"),
@@ -97,6 +98,7 @@ def node(cli: CommandLine, tmp_path: Path) -> Node:
         ("glance.extra", "document", True),
         ("glance.extra", "block", True),
         ("glance.extra", "block", False),
+        ("glance.rates.extra", "block", True),
         ("glance.workers", "sibling", True),
         ("glance.workers", "sibling", False),
         ("glance.workers", "replaced sibling", True),
@@ -136,6 +138,49 @@ def test_override_stays_if_the_value_below_it_is_lost(
     node.path.write_text(yaml.safe_dump({**OTHER_VALUES, "glance": OWN_BLOCK}))
     assert node.sync("--stage", "main").code == ExitCode.OK
     assert (node.sync().code, get_values(node.cli, "globals", "1")["glance"]) == (ExitCode.OK, OWN_BLOCK)
+
+
+@pytest.mark.parametrize("keeps_digests", [True, False])
+def test_rule_does_not_take_a_lost_key_out_of_its_file(node: Node, *, keeps_digests: bool) -> None:
+    node.override("threads", as_rule=True)
+    node.damage_values("flat key")
+    node.lose_records(keeps_digests=keeps_digests)
+    assert node.sync().code == ExitCode.OK
+    node.end_override("threads")
+    assert node.sync().code == ExitCode.PARTIAL
+    assert yaml.safe_load(node.path.read_text())["threads"] == 8
+
+
+def test_doubt_outlasts_a_second_loss_of_the_records(node: Node) -> None:
+    node.override("glance.workers", as_rule=True)
+    node.damage_values("leaf")
+    for _ in range(2):
+        node.lose_records(keeps_digests=False)
+        assert node.sync().code == ExitCode.OK
+    node.end_override("glance.workers")
+    assert (node.sync().code, node.block["workers"]) == (ExitCode.PARTIAL, 8)
+
+
+def test_lost_value_of_a_leaf_that_an_override_removed_is_reported(node: Node) -> None:
+    set_override(node.cli, "globals", "1", "glance", {"workers": 2})
+    assert node.sync().code == ExitCode.OK
+    node.damage_values("block")
+    node.lose_records()
+    node.end_override("glance")
+    result = node.sync()
+    assert result.code == ExitCode.PARTIAL
+    assert "the override of glance.rates, glance.store" in result.out
+
+
+@pytest.mark.parametrize("damage", ["block", "sibling", "leaf"])
+def test_deployment_repairs_the_values_in_a_new_masters_first_run(node: Node, damage: str) -> None:
+    own_text = node.path.read_text()
+    node.override("glance.workers", as_rule=True)
+    node.damage_values(damage)
+    node.lose_records()
+    node.path.write_text(own_text)
+    assert (node.sync("--stage", "main").code, node.block) == (ExitCode.OK, {**OWN_BLOCK, "workers": 8})
+    assert get_values(node.cli, "globals", "1")["glance"] == OWN_BLOCK
 
 
 def test_restore_from_an_emptied_document_removes_no_block(node: Node) -> None:
