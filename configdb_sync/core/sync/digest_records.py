@@ -30,12 +30,16 @@ from configdb_sync.basics.common.jsonvalues import (
     JsonOrAbsent,
     dumps_canonical,
     hash_value,
+    is_json_equal,
 )
+from configdb_sync.basics.hiera.documents import HieraDocument
+from configdb_sync.core.inventory.keys import get_value, iter_leaves
 from configdb_sync.core.sync.remote_node import RemoteNode
 from configdb_sync.core.sync.three_way_merge import (
     LeafPath,
     find_written_leaves,
     has_written_leaf,
+    iter_overridden_leaves,
     iter_written_leaves,
     overlay_written_leaves,
     revert_written_leaves,
@@ -232,7 +236,11 @@ def _recover_key(key_digests: KeyDigests, file_value: JsonOrAbsent, stored_value
 
 
 def reconcile_records(
-    local_record: Record, digests: DigestRecord, recovered_record: Record, file: Document | None
+    local_record: Record,
+    digests: DigestRecord,
+    recovered_record: Record,
+    file: HieraDocument | None,
+    stored_values: Document,
 ) -> Record:
     """Combine a local record with a different one that was recovered from ConfigDB's digests.
 
@@ -240,23 +248,28 @@ def reconcile_records(
     be outdated, if a backup was restored or another master has run. It still supplies the values that match the
     digests, and the original YAML texts.
 
+    The local record may also be the newer one, if its run ended before it had published the digests. Nothing says so,
+    but it then still explains the file, and a key that it explains is not ambiguous.
+
     However, the digests may describe another copy of the node's files. A key that only the local record considers
     overridden is therefore marked as ambiguous. Otherwise the override would permanently become the node's own value.
     """
-    file_values = {} if file is None else file
+    file_values = {} if file is None else file.values
     overridden = dict(recovered_record.overridden)
     ambiguous_keys = []
     for key in recovered_record.ambiguous_keys:
         local_key = local_record.overridden.get(key)
-        if local_key is not None and key in digests.overridden:
-            key_digests = digests.overridden[key]
-            written_digests = {_hash_if_present(value) for value in local_key.written_values}
-            is_same_node_value = _hash_if_present(local_key.node_value) == key_digests.node_value
-            if is_same_node_value and written_digests.issuperset(key_digests.written_values):
-                overridden[key] = local_key
-                if key not in digests.ambiguous_keys:
-                    continue
-        ambiguous_keys.append(key)
+        key_digests = digests.overridden.get(key)
+        is_local_valid = key_digests is not None and (
+            _matches_digests(local_key, key_digests)
+            or _explains_key(local_record, key, key_digests, file, stored_values)
+        )
+        if is_local_valid and local_key is not None:
+            overridden[key] = local_key
+        elif is_local_valid:
+            overridden.pop(key, None)
+        if not is_local_valid or key in digests.ambiguous_keys:
+            ambiguous_keys.append(key)
     for key, local_key in local_record.overridden.items():
         file_value = file_values.get(key, ABSENT)
         if key not in overridden and key not in ambiguous_keys and has_written_leaf(key, local_key, file_value):
@@ -268,6 +281,37 @@ def reconcile_records(
         original_texts=local_record.original_texts,
         values_before_edits=local_record.values_before_edits,
         awaits_regeneration=local_record.awaits_regeneration,
+    )
+
+
+def _matches_digests(local_key: OverriddenKey | None, key_digests: KeyDigests) -> bool:
+    """Return whether a key's local state has all the values whose digests were published."""
+    if local_key is None or _hash_if_present(local_key.node_value) != key_digests.node_value:
+        return False
+    return {_hash_if_present(value) for value in local_key.written_values}.issuperset(key_digests.written_values)
+
+
+def _explains_key(
+    local_record: Record, key: str, key_digests: KeyDigests, file: HieraDocument | None, stored_values: Document
+) -> bool:
+    """Return whether a local record has every override in a key of the file, and the stored value below each.
+
+    It does not if another master has written a leaf that is still there, or has uploaded a new value below one of ours.
+    """
+    if file is None or local_record.restored or key in local_record.ambiguous_keys:
+        return False
+    file_value = file.values.get(key, ABSENT)
+    local_key = local_record.overridden.get(key, OverriddenKey(ABSENT, ()))
+    our_leaves = find_written_leaves(local_key)
+    for path, leaf in () if file_value is ABSENT else iter_leaves(file_value, ()):
+        is_ours = any(is_json_equal(leaf, our_leaf) for our_leaf in our_leaves.get(path, ()))
+        if not is_ours and key_digests.has_written_leaf(path, leaf):
+            return False
+    # Where a program has written another value, the one that was below the override no longer matters.
+    return all(
+        is_json_equal(leaf.node_value, get_value(stored_values, leaf.path))
+        for leaf in iter_overridden_leaves(key, local_key, file_value)
+        if leaf.is_unchanged or file.marker is not None
     )
 
 

@@ -116,7 +116,7 @@ class RecordResolver:
         stored_values = self.remote.get_values(source.data_source) if digests.overridden else {}
         record = recover_record(digests, file_values, stored_values, source.file_digest)
         if source.record is not None:
-            record = reconcile_records(source.record, digests, record, file_values)
+            record = reconcile_records(source.record, digests, record, source.document, stored_values)
         return replace(source, record=record)
 
 
