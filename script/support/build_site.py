@@ -22,7 +22,7 @@ def main(arguments: Sequence[str]) -> int:
     environ = os.environ | {
         "PYTHONPATH": str(TOOLS),
         # mkdocstrings formats long signatures with the ruff of this environment.
-        "PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}",
+        "PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ.get('PATH', os.defpath)}",
         # The theme warns about MkDocs 2, which the lock file excludes.
         "NO_MKDOCS_2_WARNING": "1",
     }

@@ -15,7 +15,8 @@ import policy
 
 UPDATE_ATTEMPTS = 3
 RETRY_DELAY_SECONDS = 3.0
-TIMEOUT_SECONDS = 30
+APT_GET = Path(__file__).with_name("apt-get")
+"""Runs apt-get, and waits while another process holds its lock."""
 MIRROR = "http://deb.debian.org/debian"
 KEYRING = "/usr/share/keyrings/debian-archive-keyring.gpg"
 WHEELS = Path("usr/share/python-wheels")
@@ -36,13 +37,15 @@ def install(packages: Sequence[str]) -> bool:
 
     If the first attempt fails, the package lists are updated for a second one.
     """
-    command = ["apt-get", "install", "-q", "-y", "--no-install-recommends", *packages]
+    arguments = ["install", "-y", "--no-install-recommends", *packages]
     print(f"installing Debian packages: {' '.join(packages)}", file=sys.stderr, flush=True)
+    # This waits for a running upgrade, which the policy would keep from restarting its own services.
+    _run_apt(["check"])
     with policy.prevent_service_starts():
-        if _run_apt(command):
+        if _run_apt(arguments):
             return True
         _update_package_lists([])
-        return _run_apt(command)
+        return _run_apt(arguments)
 
 
 def unpack(packages: Sequence[str], cache: Path, destination: Path) -> bool:
@@ -85,15 +88,19 @@ def find_mirror(sources: str) -> str:
     return urls[0] if urls else MIRROR
 
 
+def read_mirror() -> str:
+    """Return the Debian mirror that this machine uses, or the default one."""
+    source_files = [Path("/etc/apt/sources.list"), *sorted(Path("/etc/apt/sources.list.d").glob("*"))]
+    return find_mirror("\n".join(path.read_text(errors="replace") for path in source_files if path.is_file()))
+
+
 def unpack_from_release(release: str, packages: Sequence[str], cache: Path, destination: Path) -> bool:
     """Unpack packages of another release, without dependencies, below ``destination``. Return whether it succeeded."""
     print(f"unpacking packages of {release} below {destination}: {' '.join(packages)}", file=sys.stderr, flush=True)
-    source_files = [Path("/etc/apt/sources.list"), *sorted(Path("/etc/apt/sources.list.d").glob("*"))]
     release_cache = cache / release
     release_cache.mkdir(parents=True, exist_ok=True)
     sources = release_cache / "sources.list"
-    url = find_mirror("\n".join(path.read_text(errors="replace") for path in source_files if path.is_file()))
-    sources.write_text(f"deb [signed-by={KEYRING}] {url} {release} main\n")
+    sources.write_text(f"deb [signed-by={KEYRING}] {read_mirror()} {release} main\n")
     apt_options = [
         *_prepare_cache(release_cache),
         *("-o", f"Dir::Etc::SourceList={sources}"),
@@ -123,8 +130,8 @@ def find_pip_wheel(cache: Path) -> Path | None:
 
 
 def _prepare_cache(cache: Path) -> list[str]:
-    # Private lists need no root. The system's status file still determines what is installed.
     """Create private apt directories below ``cache``, and return the options that make apt use them."""
+    # Private lists need no root. The system's status file still determines what is installed.
     for directory in ("lists/partial", "archives/partial"):
         (cache / "apt" / directory).mkdir(parents=True, exist_ok=True)
     return [
@@ -138,7 +145,7 @@ def _prepare_cache(cache: Path) -> list[str]:
 def _resolve_dependencies(packages: Sequence[str], apt_options: Sequence[str]) -> list[str]:
     """Return the packages that apt would install."""
     command = ["apt-get", "-s", "-q", "--no-install-recommends", *apt_options, "install", *packages]
-    process = subprocess.run(command, env=_build_environ(), capture_output=True, text=True, check=False)
+    process = subprocess.run(command, env=os.environ | {"LC_ALL": "C"}, capture_output=True, text=True, check=False)
     if process.returncode != 0:
         return []
     return re.findall(r"^Inst (\S+) ", process.stdout, flags=re.MULTILINE) or list(packages)
@@ -147,7 +154,7 @@ def _resolve_dependencies(packages: Sequence[str], apt_options: Sequence[str]) -
 def _download(packages: Sequence[str], directory: Path, apt_options: Sequence[str]) -> bool:
     """Download packages into ``directory``, and return whether that succeeded."""
     directory.mkdir(parents=True, exist_ok=True)
-    return _run_apt(["apt-get", "-q", *apt_options, "download", *packages], directory)
+    return _run_apt([*apt_options, "download", *packages], directory)
 
 
 def _update_package_lists(apt_options: Sequence[str]) -> None:
@@ -155,34 +162,10 @@ def _update_package_lists(apt_options: Sequence[str]) -> None:
         if attempt:
             time.sleep(RETRY_DELAY_SECONDS)
         # Without Error-Mode, apt reports success even if it could not fetch an index.
-        if _run_apt(["apt-get", "-q", "-o", "APT::Update::Error-Mode=any", *apt_options, "update"]):
+        if _run_apt(["-o", "APT::Update::Error-Mode=any", *apt_options, "update"]):
             return
 
 
-def _run_apt(command: Sequence[str], directory: Path | None = None) -> bool:
-    """Run an apt command and return whether it succeeded. On failure, print the end of its error output."""
-    if not has_apt():
-        return False
-    process = subprocess.run(
-        [
-            *command,
-            "-o",
-            f"Acquire::http::Timeout={TIMEOUT_SECONDS}",
-            "-o",
-            f"Acquire::https::Timeout={TIMEOUT_SECONDS}",
-        ],
-        cwd=directory,
-        env=_build_environ(),
-        check=False,
-        stdin=subprocess.DEVNULL,
-        stdout=subprocess.DEVNULL,
-        stderr=subprocess.PIPE,
-        text=True,
-    )
-    if process.returncode != 0:
-        print("\n".join(process.stderr.strip().splitlines()[-3:]), file=sys.stderr, flush=True)
-    return process.returncode == 0
-
-
-def _build_environ() -> dict[str, str]:
-    return os.environ | {"DEBIAN_FRONTEND": "noninteractive", "LC_ALL": "C"}
+def _run_apt(arguments: Sequence[str], directory: Path | None = None) -> bool:
+    """Run apt-get and return whether it succeeded. On failure, print the end of its error output."""
+    return has_apt() and subprocess.run([APT_GET, *arguments], cwd=directory, check=False).returncode == 0
