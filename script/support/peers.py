@@ -44,11 +44,15 @@ class Program:
         return shutil.which(self.name) is not None or self.find_directory(Path("/")) is not None
 
 
+MAWK = Program("mawk", "mawk")
+PGREP = Program("pgrep", "procps")
 RUBY = Program("ruby", "ruby")
 TOOLS = {
     "git": (Program("git", "git"),),
     "hiera": (RUBY, Program("hiera", "hiera")),
+    "mawk": (MAWK,),
     "openssl": (Program("openssl", "openssl"),),
+    "pgrep": (PGREP,),
     "ruby": (RUBY,),
     "ruby-parse": (RUBY, Program("ruby-parse", "ruby-whitequark-parser")),
 }
@@ -62,9 +66,9 @@ NAMESPACE_PROGRAMS = (
 """The programs that confine a peer to its own user and directories."""
 
 CONTAINER_PROGRAMS = (
-    Program("mawk", "mawk", relocatable=False),
+    MAWK,
     Program("nsenter", "util-linux", relocatable=False),
-    Program("pgrep", "procps", relocatable=False),
+    PGREP,
     Program("socat", "socat", relocatable=False),
     Program("ss", "iproute2", relocatable=False),
     *NAMESPACE_PROGRAMS,

@@ -65,13 +65,14 @@ def to_oracle_notation(value: RubyValue) -> str:
 
 
 @contextlib.contextmanager
-def run_oracle() -> Iterator[Oracle]:
+def run_oracle(ruby: str) -> Iterator[Oracle]:
+    """Start the Ruby at the path ``ruby``, without this machine's variables."""
     with subprocess.Popen(
-        ["ruby", "-W0", str(Path(__file__).with_name("oracle.rb"))],
+        [ruby, "-W0", str(Path(__file__).with_name("oracle.rb"))],
         stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,
         stderr=subprocess.DEVNULL,
         text=True,
-        env={"LANG": "C.UTF-8", "PATH": "/usr/local/bin:/usr/bin:/bin"},
+        env={"LANG": "C.UTF-8"},
     ) as process:
         yield Oracle(process)

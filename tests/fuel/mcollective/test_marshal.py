@@ -22,9 +22,10 @@ oracle_settings = settings(max_examples=60, suppress_health_check=[HealthCheck.f
 
 @pytest.fixture(scope="module")
 def ruby() -> Iterator[Oracle]:
-    if ensure_tool("ruby") is None:
+    path = ensure_tool("ruby")
+    if path is None:
         pytest.skip("ruby is not installed here")
-    with oracle.run_oracle() as ruby_oracle:
+    with oracle.run_oracle(path) as ruby_oracle:
         yield ruby_oracle
 
 

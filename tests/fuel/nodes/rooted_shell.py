@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import os
+import shlex
 import shutil
 from collections.abc import Mapping
 from contextlib import nullcontext
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
+
+from peers import ensure_tool
 
 from configdb_sync.errors import NodeError
 from configdb_sync.fuel.mcollective.outcomes import Outcome, Reply
@@ -29,6 +32,11 @@ FIXED_PATHS = (
     "/var/lib/",
     "/var/run/",
 )
+NODE_TOOLS = {"awk": "mawk", "pgrep": "pgrep"}
+"""The programs that every node has but this machine's system directories may lack, and the tool for each.
+
+Ubuntu's awk is mawk. Installing Pacemaker for other tests makes gawk this machine's default.
+"""
 
 INI_TYPE = """
 Puppet::Type.newtype(:example_config) do
@@ -97,9 +105,9 @@ def get_message(result: object) -> str:
 
 def create_shell(tmp_path: Path) -> RootedShell:
     shell = RootedShell(path=f"{tmp_path}/bin:{PATH}", root=tmp_path)
-    # Ubuntu's awk is mawk. Installing Pacemaker for other tests makes gawk this machine's default.
-    if mawk := shutil.which("mawk"):
-        shell.install("awk", f'exec {mawk} "$@"')
+    for name, tool in NODE_TOOLS.items():
+        if path := ensure_tool(tool):
+            shell.install(name, f'exec {shlex.quote(path)} "$@"')
     return shell
 
 

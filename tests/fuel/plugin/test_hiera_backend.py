@@ -21,7 +21,7 @@ REMOVE = "configdb-sync admin hiera-backend remove --env 5 --from /trees"
 def test_packaged_command_removes_the_backend(master: Jail, tmp_path: Path) -> None:
     ruby = Path(os.path.realpath(ensure_tool("ruby") or ""))
     if ruby.parent != Path("/usr/bin"):
-        pytest.skip("ruby is not installed here")
+        pytest.skip("ruby is not installed here, but unpacked")
     (master.root / "usr/bin/ruby").unlink(missing_ok=True)
     root = master.root / "trees/node-1"
     with serve_configdb(tmp_path / "configdb.sqlite") as server:
