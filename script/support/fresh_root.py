@@ -1,0 +1,198 @@
+"""Run the README's commands on the last commit, in a new minimal Debian root (F9).
+
+A machine that has run the tests before hides what they take from it without declaring it. The new root has only
+Debian's required packages, apt, and what the README asks the user to install. The commands start with no environment
+variable but CI=true, so a skip that tests/skips.txt does not allow is a failure. They get no data from real clouds.
+
+The root uses this machine's network, its Debian mirror, its apt and pip proxies and index, and its local certificate
+authorities. It is not a security boundary.
+"""
+
+from __future__ import annotations
+
+import argparse
+import os
+import re
+import shlex
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+import debian
+import peers
+
+PROJECT = Path(__file__).resolve().parents[2]
+CODENAMES = {12: "bookworm", 13: "trixie"}
+USER_PACKAGES = ("python3", "ca-certificates")
+"""What the README asks a user without root to have installed. Root needs nothing."""
+USER = "tester"
+CLONE = Path("/srv/configdb-sync")
+PROGRAMS = (
+    *peers.TOOLS["git"],
+    peers.Program("bwrap", "bubblewrap"),
+    peers.Program("mmdebstrap", "mmdebstrap"),
+    *peers.NAMESPACE_PROGRAMS,
+)
+MACHINE_FILES = ("etc/hosts", "etc/pip.conf", "etc/resolv.conf", "usr/local/share/ca-certificates")
+"""The files that say how this machine reaches its package sources. apt's settings are selected one by one."""
+APT_SOURCE_SETTING = re.compile(r"^Acquire::(?:https?::\S+|Check-Valid-Until|Check-Date) .*\n", flags=re.MULTILINE)
+
+
+class FreshRootError(Exception):
+    """The root cannot be created, or a command has failed in it."""
+
+
+@dataclass(frozen=True)
+class FreshRoot:
+    """A minimal Debian ``release`` in ``directory``, whose commands run as ``user``."""
+
+    directory: Path
+    release: int
+    user: str
+
+    def create(self) -> None:
+        """Install the system, and clone the project's last commit into it. Raises ``FreshRootError``."""
+        self._install_system()
+        clone = self.directory / CLONE.relative_to("/")
+        # The clone gets a new owner, so it must not share files with the project.
+        run_step(["git", "-c", "advice.detachedHead=false", "clone", "--quiet", "--no-hardlinks", PROJECT, clone])
+        if self.user != "root":
+            run_step(["chroot", self.directory, "/usr/sbin/useradd", "--create-home", self.user])
+            run_step(["chroot", self.directory, "/bin/chown", "-R", f"{self.user}:", CLONE])
+
+    def run(self, command: Sequence[str]) -> None:
+        """Run a command in the clone. Raises ``FreshRootError`` if it fails."""
+        log(f"$ {shlex.join(command)}")
+        if exit_code := subprocess.call(self.wrap_command(command), stdin=subprocess.DEVNULL):
+            raise FreshRootError(f"{shlex.join(command)} exited with {exit_code} on {self}")
+
+    def wrap_command(self, command: Sequence[str]) -> list[str]:
+        """Return a command line that runs ``command`` in the clone. Its mounts and processes end with it."""
+        return [
+            *("bwrap", "--die-with-parent", "--unshare-pid", "--unshare-ipc", "--cap-add", "ALL"),
+            *("--dev-bind", str(self.directory), "/", "--chdir", str(CLONE), "--proc", "/proc"),
+            # Some tests mount loop devices, and systemd needs the control groups.
+            *("--dev-bind", "/dev", "/dev", "--perms", "1777", "--tmpfs", "/dev/shm", "--bind", "/sys", "/sys"),
+            *("/usr/bin/setpriv", f"--reuid={self.user}", f"--regid={self.user}", "--init-groups"),
+            *([] if self.user == "root" else ["--inh-caps=-all", "--ambient-caps=-all"]),
+            *("/usr/bin/env", "-i", "CI=true", *command),
+        ]
+
+    def _install_system(self) -> None:
+        """Install the required packages and apt, and for a user without root also ``USER_PACKAGES``."""
+        self._copy_source_settings()
+        packages = [] if self.user == "root" else [f"--include={','.join(USER_PACKAGES)}"]
+        options = ["--quiet", "--mode=root", "--variant=minbase", "--skip=check/empty", f"--keyring={debian.KEYRING}"]
+        target = [CODENAMES[self.release], self.directory, f"deb {debian.read_mirror()} {CODENAMES[self.release]} main"]
+        # mmdebstrap mounts this machine's /dev in the root. If it is killed, that mount must be gone before the root
+        # is deleted.
+        namespaces = ["unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
+        run_step([*namespaces, "mmdebstrap", *options, *packages, *target])
+
+    def _copy_source_settings(self) -> None:
+        """Copy what the root needs to reach this machine's package sources."""
+        for name in MACHINE_FILES:
+            source, destination = Path("/", name), self.directory / name
+            destination.parent.mkdir(parents=True, exist_ok=True)
+            if source.is_dir():
+                shutil.copytree(source, destination)
+            elif source.exists():
+                shutil.copyfile(source, destination)
+        apt_config = subprocess.run(["apt-config", "dump"], capture_output=True, text=True, check=True).stdout
+        apt_file = self.directory / "etc/apt/apt.conf.d/50package-sources"
+        apt_file.parent.mkdir(parents=True)
+        apt_file.write_text(select_source_settings(apt_config))
+
+    def __str__(self) -> str:
+        return f"Debian {self.release} {'as root' if self.user == 'root' else 'without root'}"
+
+
+def select_source_settings(apt_config: str) -> str:
+    """Return the lines of ``apt-config dump`` that say how to reach a mirror, such as its proxy."""
+    return "".join(APT_SOURCE_SETTING.findall(apt_config))
+
+
+def log(text: str) -> None:
+    print(f"fresh: {text}", file=sys.stderr, flush=True)
+
+
+def run_step(command: Sequence[str | Path]) -> None:
+    """Run a set-up command. Raises ``FreshRootError`` with the end of its output if it fails."""
+    process = subprocess.run(
+        command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False
+    )
+    if process.returncode:
+        raise FreshRootError(f"cannot create the root:\n{process.stdout[-2000:].rstrip()}")
+
+
+def prepare_machine() -> None:
+    """Install the programs that create and enter a root. Raises ``FreshRootError`` if this machine cannot do that."""
+    if os.geteuid() != 0 or not debian.has_apt():
+        raise FreshRootError("this needs root on a Debian machine; elsewhere, run script/test")
+    peers.install_programs(PROGRAMS, peers.CACHE)
+    if missing_packages := sorted({program.package for program in PROGRAMS if not program.is_installed()}):
+        raise FreshRootError(f"install these packages first: apt-get install {' '.join(missing_packages)}")
+    status = subprocess.run(["git", "status", "--porcelain"], cwd=PROJECT, capture_output=True, text=True, check=False)
+    if status.returncode:
+        raise FreshRootError(f"cannot clone {PROJECT}: {status.stderr.strip()}")
+    if status.stdout:
+        log("warning: uncommitted changes are not tested")
+
+
+def parse_arguments(arguments: Sequence[str]) -> tuple[argparse.Namespace, list[str]]:
+    """Return this script's options, and the arguments for ``script/test``."""
+    parser = argparse.ArgumentParser(
+        prog="script/fresh",
+        description=__doc__,
+        epilog="Other arguments, such as --integration, go to script/test.",
+        formatter_class=argparse.RawDescriptionHelpFormatter,
+        allow_abbrev=False,
+    )
+    parser.add_argument("--release", type=int, choices=CODENAMES, default=max(CODENAMES), help="default: %(default)s")
+    parser.add_argument("--root", action="store_true", help="run the commands as root, with nothing installed first")
+    parser.add_argument("--keep", action="store_true", help="keep the root, and print the command that enters it")
+    return parser.parse_known_args(arguments)
+
+
+def run_in_fresh_root(options: argparse.Namespace, test_arguments: Sequence[str]) -> None:
+    """Create a root, run the demo and the tests in it, and delete it. Raises ``FreshRootError``."""
+    # /tmp is in memory on Debian 13. The parent directory is private, because a proxy's URL may have a password.
+    parent = Path(tempfile.mkdtemp(prefix="configdb-sync-fresh-", dir="/var/tmp"))
+    root = FreshRoot(parent / "system", options.release, "root" if options.root else USER)
+    try:
+        log(f"creating {root}")
+        root.create()
+        root.run(["script/demo"])
+        root.run(["script/test", *test_arguments])
+        log(f"passed on {root}")
+    finally:
+        if options.keep:
+            log(f"kept {parent}; enter it with: {shlex.join(root.wrap_command(['/bin/bash']))}")
+        else:
+            shutil.rmtree(parent)
+
+
+def main(arguments: Sequence[str]) -> int:
+    options, test_arguments = parse_arguments(arguments)
+    # A root takes gigabytes, so it is also deleted when CI cancels the job.
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    os.umask(0o022)
+    try:
+        prepare_machine()
+        run_in_fresh_root(options, test_arguments)
+    except (FreshRootError, OSError) as error:
+        log(str(error))
+        return 1
+    except KeyboardInterrupt:
+        log("interrupted")
+        return 130
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))
