@@ -71,3 +71,19 @@ def list_unresponsive_node_ids(doctor_json: str) -> list[str]:
 def join_wrapped_lines(text: str) -> str:
     """Join wrapped lines and collapse all whitespace, so that a phrase can be found wherever the lines break."""
     return " ".join(text.split())
+
+
+ALL_COMMANDS = dict(walk_commands())
+LEAF_COMMANDS = {path: command for path, command in ALL_COMMANDS.items() if not isinstance(command, click.Group)}
+
+
+def get_help(*path: str) -> str:
+    # click leaves a margin of two on a terminal of 80 columns.
+    result = CliRunner().invoke(cli, [*path, "--help"], prog_name="configdb-sync", terminal_width=78)
+    assert result.exit_code == 0
+    return result.output
+
+
+def get_formats(command: click.Command) -> tuple[str, ...]:
+    option_types = [parameter.type for parameter in command.params if "--format" in parameter.opts]
+    return tuple(option_types[0].choices) if option_types and isinstance(option_types[0], click.Choice) else ()

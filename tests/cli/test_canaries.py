@@ -18,8 +18,7 @@ from werkzeug import Response
 from configdb_sync.api import Secret
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.masking import contains_mask
-from tests.cli.test_help import LEAF_COMMANDS
-from tests.cli.test_outputs import get_formats
+from tests.cli.support import LEAF_COMMANDS, get_formats
 from tests.fuel.nailgun.conftest import create_small_nailgun
 from tests.support.canaries import CANARY, build_secret_settings
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud

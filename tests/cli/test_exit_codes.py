@@ -12,7 +12,7 @@ from configdb_sync.configdb.client.dump import LoadConflictError
 from configdb_sync.errors import ConcurrentChangeError, ConnectionLostError
 from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse
 from configdb_sync.tenants.errors import ResourceBusyError
-from tests.cli.test_help import LEAF_COMMANDS
+from tests.cli.support import LEAF_COMMANDS
 from tests.support.command_line import SKIP_TYPO_CHECKS, CommandLine, create_command_line
 from tests.support.trees import create_node_trees
 

@@ -13,22 +13,11 @@ from configdb_sync.cli.help import DocumentedCommand, LazyGroup, replace_paramet
 from configdb_sync.cli.main import cli
 from configdb_sync.cli.options import SETTING_OPTIONS
 from configdb_sync.core.sync.run_options import Stage
-from tests.cli.support import walk_commands
+from tests.cli.support import ALL_COMMANDS, LEAF_COMMANDS, get_help
 
 HEADINGS = ["Examples", "Target", "Options"]
 MAX_HELP_LINES = 50
 MAX_SHORT_HELP_LENGTH = 60
-
-
-ALL_COMMANDS = dict(walk_commands())
-LEAF_COMMANDS = {path: command for path, command in ALL_COMMANDS.items() if not isinstance(command, click.Group)}
-
-
-def get_help(*path: str) -> str:
-    # click leaves a margin of two on a terminal of 80 columns.
-    result = CliRunner().invoke(cli, [*path, "--help"], prog_name="configdb-sync", terminal_width=78)
-    assert result.exit_code == 0
-    return result.output
 
 
 def get_short_help(command: click.Command) -> str:

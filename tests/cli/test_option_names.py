@@ -7,7 +7,7 @@ from collections import defaultdict
 import click
 import pytest
 
-from tests.cli.test_help import LEAF_COMMANDS, get_help
+from tests.cli.support import LEAF_COMMANDS, get_help
 
 OPTIONS = [
     (" ".join(path), parameter)

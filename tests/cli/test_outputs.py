@@ -9,14 +9,13 @@ import subprocess
 import sys
 from collections.abc import Iterator
 
-import click
 import pytest
 from jsonschema import Draft202012Validator  # type: ignore[import-untyped]
 
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.jsonvalues import OUTPUT_VERSION
 from configdb_sync.basics.common.yaml_input import load_yaml
-from tests.cli.test_help import LEAF_COMMANDS
+from tests.cli.support import LEAF_COMMANDS, get_formats
 from tests.support import outputs
 from tests.support.command_line import CommandLine, Result, create_command_line
 from tests.support.manifests import write_modules
@@ -58,11 +57,6 @@ LIST_COMMANDS = [
     "tenant audit",
 ]
 TESTED_ELSEWHERE = {"tenant usage"}
-
-
-def get_formats(command: click.Command) -> tuple[str, ...]:
-    option_types = [parameter.type for parameter in command.params if "--format" in parameter.opts]
-    return tuple(option_types[0].choices) if option_types and isinstance(option_types[0], click.Choice) else ()
 
 
 FORMATS = {" ".join(path): formats for path, command in LEAF_COMMANDS.items() if (formats := get_formats(command))}

@@ -21,7 +21,7 @@ from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.hints import add_environment, add_environment_to_fields
 from configdb_sync.cli.main import cli as root_command
 from configdb_sync.cli.output import get_terminal_width
-from tests.cli.test_help import ALL_COMMANDS
+from tests.cli.support import ALL_COMMANDS
 from tests.support.command_line import CommandLine, create_command_line
 from tests.support.trees import create_node_trees
 

@@ -36,7 +36,7 @@ from configdb_sync.tenant_service.context import ServiceContext
 from configdb_sync.tenant_service.status_page.pages import StatusPage
 from configdb_sync.tenant_service.status_page.sessions import KeystoneSessions, log_in
 from tests.isolation.callers import READ_ROLE
-from tests.operations.status.test_sessions import create_cookie
+from tests.operations.status.signing_in import create_cookie
 from tests.support.command_line import CommandLine
 from tests.support.trees import create_node_trees
 from tests.tenants.support import Reply

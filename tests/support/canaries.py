@@ -1,7 +1,12 @@
-"""Settings with a secret in every form that must be masked."""
+"""Settings with a secret in every form that must be masked, and a way to look for them in a database."""
 
 from __future__ import annotations
 
+import sqlite3
+import zlib
+from collections.abc import Iterator
+from contextlib import closing, suppress
+from pathlib import Path
 from typing import Any
 
 CANARY = "CANARY"
@@ -87,3 +92,17 @@ def build_secret_settings(generation: int) -> dict[str, Any]:
         },
         "interpolated_once": "(%{hiera('db.pw')})",
     }
+
+
+def iter_cells(database: Path) -> Iterator[tuple[str, bytes]]:
+    """Yield the name and the decompressed content of every cell in a database."""
+    with closing(sqlite3.connect(database)) as connection:
+        tables = [name for (name,) in connection.execute("SELECT name FROM sqlite_master WHERE type = 'table'")]
+        for table in tables:
+            cursor = connection.execute(f"SELECT * FROM {table}")
+            for row in cursor:
+                for (column_name, *_), cell in zip(cursor.description, row, strict=True):
+                    raw = cell if isinstance(cell, bytes) else str(cell).encode()
+                    with suppress(zlib.error):
+                        raw = zlib.decompress(raw)
+                    yield f"{table}.{column_name}", raw

@@ -1,13 +1,18 @@
-"""Imports belong at the top of a module. The exceptions defer what most commands do not need, and say so."""
+"""Imports belong at the top of a module, and no test module is imported.
+
+The exceptions to the first rule defer what most commands do not need, and say so.
+"""
 
 from __future__ import annotations
 
 import ast
+import re
 from pathlib import Path
 
 import pytest
 
 from configdb_sync.basics.common.package import PACKAGE_DIRECTORY
+from tests.support.fixtures import ROOT
 
 FACADES = {PACKAGE_DIRECTORY / "api/environment.py", PACKAGE_DIRECTORY / "api/workspace.py"}
 """These defer all their operations, and say so in their docstrings."""
@@ -41,3 +46,11 @@ def test_deferred_imports_have_a_comment(deferred_imports: dict[Path, list[ast.s
                 uncommented_imports.append(f"{path.relative_to(PACKAGE_DIRECTORY)}:{statement.lineno}")
             previous_end_line = statement.end_lineno or statement.lineno
     assert uncommented_imports == []
+
+
+def test_no_test_module_is_imported() -> None:
+    """Otherwise a change to one test could break those of another module. Shared code has a module of its own."""
+    statement = re.compile(r"^ *(?:from|import) tests[\w.]*(?:\.| import (?:.*, )?)test_\w+", flags=re.MULTILINE)
+    paths = [path for directory in ("tests", "benchmarks", "script") for path in (ROOT / directory).rglob("*.py")]
+    imports = {str(path.relative_to(ROOT)): statement.findall(path.read_text(encoding="utf-8")) for path in paths}
+    assert {path: statements for path, statements in imports.items() if statements} == {}

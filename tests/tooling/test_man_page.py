@@ -13,7 +13,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from configdb_sync.cli.options import SETTING_OPTIONS
-from tests.cli.test_help import LEAF_COMMANDS
+from tests.cli.support import LEAF_COMMANDS
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "script/support"))

@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from configdb_sync.basics.common import blocks
 from configdb_sync.basics.common.blocks import BlockMemo, BlockReader, SharedDocuments
 from configdb_sync.basics.common.jsonvalues import MAX_DEPTH, DuplicateJsonKeyError, dumps, hash_document, loads
-from tests.basics.common.test_jsonvalues import VALUES, try_loads
+from tests.basics.common.json_samples import VALUES, try_loads
 
 
 def parse_series(texts: list[str]) -> list[str]:

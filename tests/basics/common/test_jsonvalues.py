@@ -20,20 +20,7 @@ from configdb_sync.basics.common.jsonvalues import (
     iter_members,
     loads,
 )
-
-LEAF_COMMANDS = st.one_of(
-    st.none(),
-    st.booleans(),
-    st.integers(),
-    st.floats(allow_nan=False, allow_infinity=False),
-    st.text(st.characters(exclude_categories=()), max_size=5),
-    st.sampled_from([0, 1, 0.0, 1.0, -0.0, True, False, "", "1"]),
-)
-VALUES = st.recursive(
-    LEAF_COMMANDS,
-    lambda inner: st.one_of(st.lists(inner, max_size=3), st.dictionaries(st.text(max_size=3), inner, max_size=3)),
-    max_leaves=8,
-)
+from tests.basics.common.json_samples import VALUES, try_loads
 
 
 @pytest.mark.slow
@@ -92,14 +79,6 @@ def try_iter_members(text: str) -> Any:
     """Return the object that ``iter_members`` reads, or the class ``ValueError`` if it rejects the text."""
     try:
         return {key: value for key, value, _ in iter_members(text)}
-    except ValueError:
-        return ValueError
-
-
-def try_loads(text: str) -> Any:
-    """Return the value that ``loads`` reads, or the class ``ValueError`` if it rejects the text."""
-    try:
-        return loads(text)
     except ValueError:
         return ValueError
 

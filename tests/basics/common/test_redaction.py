@@ -38,8 +38,8 @@ from configdb_sync.infrastructure.http.urls import Peer
 from configdb_sync.infrastructure.store import keyring
 from configdb_sync.infrastructure.store.encryption import ColumnCipher
 from configdb_sync.infrastructure.store.engine import parse_database_url, redact_database_url
-from tests.basics.common.test_input_files import READERS, read_text
-from tests.core.sync.test_secrets import iter_cells
+from tests.basics.common.file_readers import READERS, read_text
+from tests.support.canaries import iter_cells
 from tests.support.command_line import CommandLine
 from tests.support.trees import create_node_trees
 

@@ -7,9 +7,11 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
+import sqlalchemy
 from werkzeug.test import TestResponse
 
 from configdb_sync import __version__
+from configdb_sync.infrastructure.store.engine import split_key_file
 
 
 def assert_error(response: TestResponse, status: int) -> dict[str, Any]:
@@ -36,3 +38,13 @@ def run_in_threads(function: Callable[[int], Any], thread_count: int) -> list[An
 
     with ThreadPoolExecutor(thread_count) as pool:
         return list(pool.map(call_after_barrier, range(thread_count)))
+
+
+def count_rows(database_url: str, table: str) -> Any:
+    plain_url, _ = split_key_file(sqlalchemy.make_url(database_url.replace("postgresql:", "postgresql+psycopg:")))
+    engine = sqlalchemy.create_engine(plain_url)
+    try:
+        with engine.connect() as connection:
+            return connection.exec_driver_sql(f"SELECT count(*) FROM {table}").scalar()
+    finally:
+        engine.dispose()

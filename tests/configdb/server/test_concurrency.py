@@ -11,8 +11,7 @@ import pytest
 
 from configdb_sync.configdb.server.contents import MIN_BLOCK_CHARS
 from configdb_sync.configdb.server.messages import ServerLimits
-from tests.configdb.server.helpers import run_in_threads
-from tests.configdb.server.test_history import count_rows
+from tests.configdb.server.helpers import count_rows, run_in_threads
 from tests.support.configdb_server import NODE, ROOT, Api
 
 WRITER_COUNT = 20

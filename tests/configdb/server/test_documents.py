@@ -10,7 +10,10 @@ import pytest
 
 from configdb_sync.basics.common.jsonvalues import EMPTY_DIGEST, hash_document
 from configdb_sync.configdb.server.messages import ServerLimits
+from tests.configdb.server.conftest import WITH_ENCRYPTION_TOO
 from tests.support.configdb_server import CLUSTER, NODE, ROOT, Api
+
+pytestmark = WITH_ENCRYPTION_TOO
 
 
 def test_effective_values_merge_top_level_keys_from_the_root_down(server: Api) -> None:

@@ -1,6 +1,7 @@
-"""With encryption (U30), the server behaves exactly as without it, including its ETags."""
+"""With encryption (U30), the server behaves exactly as without it, including its ETags.
 
-# ruff: noqa: F403  # reruns the imported tests with the encrypted backend
+The tests of documents, history and listings also run with encryption.
+"""
 
 from __future__ import annotations
 
@@ -9,15 +10,12 @@ import pytest
 from configdb_sync.configdb.server import schema
 from configdb_sync.configdb.server.app import create_app
 from tests.configdb.server.conftest import MakeServer
-from tests.configdb.server.test_documents import *
-from tests.configdb.server.test_history import *
-from tests.configdb.server.test_listings import *
 from tests.support.configdb_server import NODE, Api, TickingClock
 
 
-@pytest.fixture(params=["encrypted"])
-def backend(request: pytest.FixtureRequest) -> str:
-    return str(request.param)
+@pytest.fixture
+def backend() -> str:
+    return "encrypted"
 
 
 @pytest.fixture

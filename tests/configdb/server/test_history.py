@@ -7,14 +7,16 @@ from typing import Any
 from urllib.parse import quote
 
 import pytest
-import sqlalchemy
 
 from configdb_sync.basics.common.jsonvalues import dumps, hash_document
 from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, PURGE_COMMENT
 from configdb_sync.configdb.server.contents import MIN_BLOCK_CHARS
 from configdb_sync.configdb.server.messages import ServerLimits
-from configdb_sync.infrastructure.store.engine import split_key_file
+from tests.configdb.server.conftest import WITH_ENCRYPTION_TOO
+from tests.configdb.server.helpers import count_rows
 from tests.support.configdb_server import CLUSTER, NODE, Api
+
+pytestmark = WITH_ENCRYPTION_TOO
 
 HISTORY_HEADERS = {
     "X-Configdb-Author": quote("Zo\u00eb \u2603"),
@@ -95,16 +97,6 @@ def test_revert_adds_a_new_version(server: Api) -> None:
 def test_malformed_history_headers_are_rejected(server: Api, headers: dict[str, str]) -> None:
     assert server.put(NODE + "/values", {"a": 1}, headers=headers).status_code == 400
     assert server.request_ok("GET", NODE + "/values") == {}
-
-
-def count_rows(database_url: str, table: str) -> Any:
-    plain_url, _ = split_key_file(sqlalchemy.make_url(database_url.replace("postgresql:", "postgresql+psycopg:")))
-    engine = sqlalchemy.create_engine(plain_url)
-    try:
-        with engine.connect() as connection:
-            return connection.exec_driver_sql(f"SELECT count(*) FROM {table}").scalar()
-    finally:
-        engine.dispose()
 
 
 def build_document(number: int) -> dict[str, Any]:

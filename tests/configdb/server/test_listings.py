@@ -9,7 +9,10 @@ from hypothesis import strategies as st
 
 from configdb_sync.basics.common.jsonvalues import EMPTY_DIGEST, hash_document
 from configdb_sync.configdb.client import level_merge
+from tests.configdb.server.conftest import WITH_ENCRYPTION_TOO
 from tests.support.configdb_server import CLUSTER, NODE, ROOT, Api
+
+pytestmark = WITH_ENCRYPTION_TOO
 
 ETAGS = "/environments/5/cluster/c1/nodes/n1/etags"
 

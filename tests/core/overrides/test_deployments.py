@@ -13,6 +13,7 @@ from werkzeug import Response
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.errors import NodeFileError
 from configdb_sync.fuel.nodes.directory import DirectoryNodes
+from tests.core.overrides.commands import run_watch
 from tests.core.overrides.deployments import (
     COMPUTED,
     COPIED,
@@ -28,7 +29,6 @@ from tests.core.overrides.deployments import (
     run_copying_plugin,
 )
 from tests.core.overrides.interruptions import run_until_killed
-from tests.core.overrides.test_watch_findings import run_watch
 from tests.support.cloud import Cloud
 from tests.support.overview import assert_overview_is_sum_of_nodes
 

@@ -14,8 +14,8 @@ from configdb_sync.api import Secret
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.core.sync.run_options import Stage
 from configdb_sync.core.sync.stages import StageResult, format_stage_log
+from tests.core.overrides.commands import run_watch
 from tests.core.overrides.interruptions import run_until_killed
-from tests.core.overrides.test_watch_findings import run_watch
 from tests.support.cloud import Cloud
 from tests.support.nailgun import Nailgun, create_nailgun, serve_with_login
 

@@ -13,7 +13,7 @@ import pytest
 
 from configdb_sync.api import Secret
 from configdb_sync.infrastructure.store import engine
-from tests.core.overrides.test_tenant_service import delete_and_purge_tenant
+from tests.core.overrides.commands import delete_and_purge_tenant
 from tests.support.cloud import Cloud
 
 pytestmark = pytest.mark.slow

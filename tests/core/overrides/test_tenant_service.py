@@ -13,6 +13,7 @@ from configdb_sync.core.overrides.validation import Secret
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.urls import build_url
+from tests.core.overrides.commands import delete_and_purge_tenant
 from tests.support.cloud import ENVIRONMENT_ID, Cloud
 from tests.tenants.support import CHANGE_INFO, Api, run_tenant_service
 
@@ -52,13 +53,6 @@ def set_rules_and_move_globals_to_other_tenant(cloud: Cloud) -> None:
     assert cloud.cli("tenant", "create", "other").code == 0
     assert cloud.cli("tenant", "move", "admin", "other", "--env", ENVIRONMENT_ID, "-r", "globals").code == 0
     cloud.sync()
-
-
-def delete_and_purge_tenant(cloud: Cloud, tenant: str) -> None:
-    with closing(cloud.env.session.open_registry()) as registry:
-        registry.mark_deleted(CHANGE_INFO, tenant, 0)
-    result = cloud.cli("tenant", "purge", "--clock-is-right")
-    assert result.code == 0, result.out + result.err
 
 
 def read_rule_versions(cloud: Cloud) -> str:

@@ -2,24 +2,15 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import pytest
 
-from configdb_sync.basics.common.clock import SystemClock
+from tests.core.overrides.commands import run_watch
 from tests.support.cloud import Cloud
 
 pytestmark = pytest.mark.slow
 
 sqlite_only = pytest.mark.parametrize("server", ["sqlite"])
 WITHOUT_EFFECT = "override-without-effect"
-
-
-def run_watch(cloud: Cloud, *arguments: str) -> Any:
-    """Run ``run_watch`` at the cloud's time, by default on its directory, and return the environment's JSON report."""
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(SystemClock, "now", lambda _: cloud.clock.now())
-        return cloud.cli("watch", "-f", "json", *(arguments or ("--from", cloud.root))).json["environments"][0]
 
 
 def list_findings(cloud: Cloud, *arguments: str) -> list[tuple[str, str, str]]:

@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Any
 
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from configdb_sync.basics.common.jsonvalues import Json, hash_document, hash_value
+from configdb_sync.basics.common.jsonvalues import hash_document
 from configdb_sync.basics.hiera.marker import Marker
 from configdb_sync.configdb.client.level_merge import merge_levels
 from configdb_sync.core.sync.decision import (
@@ -23,20 +22,7 @@ from configdb_sync.core.sync.decision import (
 )
 from configdb_sync.core.sync.origin import Evidence
 from configdb_sync.infrastructure.store.records import Record, decode_record, encode_record
-
-
-@dataclass(frozen=True)
-class FakeFile:
-    values: Mapping[str, Json]
-    marker: Marker | None = None
-
-    @property
-    def key_digests(self) -> Mapping[str, str]:
-        return {key: hash_value(value) for key, value in self.values.items()}
-
-    @property
-    def digest(self) -> str:
-        return hash_document(self.values)
+from tests.core.sync.fake_files import FakeFile
 
 
 def build_decision(

@@ -2,12 +2,7 @@
 
 from __future__ import annotations
 
-import contextlib
 import os
-import sqlite3
-import zlib
-from collections.abc import Iterator
-from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -15,25 +10,12 @@ import pytest
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.failpoints import VARIABLE
 from tests.support import processes
+from tests.support.canaries import iter_cells
 from tests.support.command_line import CommandLine
 
 pytestmark = pytest.mark.slow
 
 CANARY = "CANARY"
-
-
-def iter_cells(database: Path) -> Iterator[tuple[str, bytes]]:
-    """Yield the name and the decompressed content of every cell in a database."""
-    with closing(sqlite3.connect(database)) as connection:
-        tables = [name for (name,) in connection.execute("SELECT name FROM sqlite_master WHERE type = 'table'")]
-        for table in tables:
-            cursor = connection.execute(f"SELECT * FROM {table}")
-            for row in cursor:
-                for (column_name, *_), cell in zip(cursor.description, row, strict=True):
-                    raw = cell if isinstance(cell, bytes) else str(cell).encode()
-                    with contextlib.suppress(zlib.error):
-                        raw = zlib.decompress(raw)
-                    yield f"{table}.{column_name}", raw
 
 
 @pytest.mark.parametrize("is_tuning_box", [False, True], ids=["embedded", "tuning-box"])

@@ -13,7 +13,7 @@ from configdb_sync.core.sync.decision import Accept, derive_node_values
 from configdb_sync.core.sync.origin import Evidence
 from configdb_sync.core.sync.three_way_merge import resolve_by_leaves
 from configdb_sync.infrastructure.store.records import OverriddenKey, Record
-from tests.core.sync.test_decision import FakeFile
+from tests.core.sync.fake_files import FakeFile
 
 leaves = st.one_of(st.none(), st.booleans(), st.integers(0, 3), st.sampled_from(["a", "b"]))
 values = st.recursive(

@@ -17,7 +17,7 @@ from configdb_sync.infrastructure.http.tokens import FixedToken
 from configdb_sync.infrastructure.keystone import login
 from tests.configdb.client.support import fake_timing
 from tests.fuel.nailgun.conftest import create_small_nailgun
-from tests.infrastructure.keystone.test_catalog import ENVIRON, KEYSTONE, FakeKeystone
+from tests.infrastructure.keystone.fake import ENVIRON, KEYSTONE, FakeKeystone
 from tests.peers import keystone as peer_keystone
 from tests.support.nailgun import Nailgun
 

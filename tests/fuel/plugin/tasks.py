@@ -11,6 +11,7 @@ from tests.fuel.plugin.conftest import ROOT
 from tests.fuel.plugin.jail import Jail
 from tests.support.deployment_data import serialize_environment, serialize_plugin, write_yaml
 
+DIRECTORY = "var/www/nailgun/plugins/configdb-sync-0.1"
 TASKS = {task["id"]: task for task in yaml.safe_load((ROOT / "deployment_tasks.yaml").read_text())}
 STAGES = {
     "pre": "upload_data_to_configdb_pre",
@@ -41,3 +42,10 @@ def build_task_command(stage: str, env: int) -> str:
 def run_stage(master: Jail, stage: str, env: int, *options: str) -> subprocess.CompletedProcess[str]:
     """Run a stage as Astute does."""
     return master.run(" ".join([build_task_command(stage, env), *options]))
+
+
+def write_settings(master: Jail, text: str) -> None:
+    (master.root / "etc/configdb-sync").mkdir(mode=0o700, exist_ok=True)
+    file = master.root / "etc/configdb-sync/settings.yaml"
+    file.touch(mode=0o600)
+    file.write_text(text)

@@ -16,9 +16,7 @@ import pytest
 from tests.fuel.nailgun.conftest import create_small_nailgun
 from tests.fuel.plugin import jail as jails
 from tests.fuel.plugin.conftest import ROOT, Bus
-from tests.fuel.plugin.jail import Jail
-from tests.fuel.plugin.tasks import enable_plugin, run_stage
-from tests.fuel.plugin.test_deployments import (
+from tests.fuel.plugin.deployments import (
     ENVIRONMENT,
     FILE,
     assert_override_is_written,
@@ -26,7 +24,8 @@ from tests.fuel.plugin.test_deployments import (
     deploy,
     load_trees,
 )
-from tests.fuel.plugin.test_package import DIRECTORY
+from tests.fuel.plugin.jail import Jail
+from tests.fuel.plugin.tasks import DIRECTORY, enable_plugin, run_stage
 from tests.lab.certificates import Authority, create_authority
 from tests.lab.laboratory import Laboratory
 from tests.peers import postgresql

@@ -12,16 +12,23 @@ import shutil
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
-from urllib.parse import urlsplit
 
 import pytest
 import yaml
 
 from tests.fuel.nailgun.conftest import create_small_nailgun
 from tests.fuel.plugin.conftest import Bus, NailgunServer, connect_to_broker
+from tests.fuel.plugin.deployments import (
+    ENVIRONMENT,
+    FILE,
+    assert_override_is_written,
+    build_metadata,
+    deploy,
+    load_trees,
+    set_raw_override,
+)
 from tests.fuel.plugin.jail import Jail
-from tests.fuel.plugin.tasks import enable_plugin, run_stage
-from tests.fuel.plugin.test_services import write_settings
+from tests.fuel.plugin.tasks import enable_plugin, run_stage, write_settings
 from tests.lab import laboratory
 from tests.peers import keystone as peer
 from tests.support.deployment_data import (
@@ -34,54 +41,10 @@ from tests.support.deployment_data import (
 from tests.support.fixtures import copy_nodes, require_data
 from tests.support.keystone import PASSWORD, USER
 from tests.support.nailgun import Nailgun, load_nailgun
-from tests.support.simulator.tree import Tree, load_tree
+from tests.support.simulator.tree import Tree
 from tests.support.trees import create_node_trees
 
-ENVIRONMENT = 5
-FILE = f"etc/fuel/cluster/{ENVIRONMENT}/astute.yaml"
 LISTENS = re.compile(r"ConfigDB listens on (http://\S+)\n")
-
-
-def load_trees(directory: Path) -> dict[str, Tree]:
-    return {path.name.removeprefix("node-"): Tree(load_tree(path)) for path in sorted(directory.iterdir())}
-
-
-def build_metadata(nailgun: Nailgun) -> dict[str, str]:
-    """Return the plugin metadata that points the plugin to this Nailgun's port."""
-    return {"nailgun_port": str(urlsplit(nailgun.url).port)}
-
-
-def deploy(master: Jail, env: int = ENVIRONMENT) -> str:
-    """Run the three stages and return their output."""
-    output = ""
-    for stage in ("pre", "main", "post"):
-        process = run_stage(master, stage, env)
-        assert process.returncode == 0, process.stdout + process.stderr
-        assert process.stdout.splitlines()[-1].startswith("ok:"), process.stdout
-        assert "3 nodes" in process.stdout
-        output += process.stdout + process.stderr
-    return output
-
-
-def set_raw_override(master: Jail, env: int, node_id: str, data_source: str) -> None:
-    """Set a raw override on a node with the installed command."""
-    options = f"--env {env} --level nodes={node_id} --data-source {data_source} --key debug"
-    process = master.run(
-        f"configdb-sync config override {options} --value overridden --type str --change-type --new-key"
-    )
-    assert process.returncode == 0, process.stdout + process.stderr
-
-
-def assert_override_is_written(
-    master: Jail, trees: dict[str, Tree], env: int = ENVIRONMENT, data_source: str = "astute"
-) -> None:
-    """Set an override on the second node, run the main stage, and assert that only that node changes."""
-    node_id = sorted(trees)[1]
-    set_raw_override(master, env, node_id, data_source)
-    process = run_stage(master, "main", env)
-    assert process.returncode == 0, process.stdout + process.stderr
-    assert "1 file written" in process.stdout
-    assert {name for name, tree in trees.items() if tree.is_modified} == {node_id}
 
 
 def set_up_client_login(master: Jail, nailgun: Nailgun, other_settings: str = "") -> None:

@@ -20,12 +20,10 @@ import yaml
 from tests.fuel.plugin import jail as jails
 from tests.fuel.plugin.conftest import ROOT
 from tests.fuel.plugin.jail import Jail
-from tests.fuel.plugin.tasks import enable_plugin, run_stage
+from tests.fuel.plugin.tasks import DIRECTORY, enable_plugin, run_stage
 from tests.support.command_line import snapshot_contents
 from tests.support.fixtures import require_data
 from tests.support.trees import create_node_trees
-
-DIRECTORY = "var/www/nailgun/plugins/configdb-sync-0.1"
 
 
 def test_rpm_contains_the_plugin_and_no_development_files(rpm: Path) -> None:

@@ -17,7 +17,7 @@ import requests
 
 from tests.fuel.plugin.jail import Jail
 from tests.fuel.plugin.snapshot import list_snapshot_files
-from tests.fuel.plugin.tasks import enable_plugin, run_stage
+from tests.fuel.plugin.tasks import enable_plugin, run_stage, write_settings
 from tests.support.trees import create_node_trees
 
 STATE = "var/lib/configdb-sync"
@@ -29,13 +29,6 @@ TIMEOUT_SECONDS = 120.0
 def read_unit_directives(master: Jail, service: str) -> dict[str, str]:
     text = (master.root / UNITS / f"configdb-sync-{service}.service").read_text()
     return dict(re.findall(r"^(\w+)=(.*)$", text, flags=re.MULTILINE))
-
-
-def write_settings(master: Jail, text: str) -> None:
-    (master.root / "etc/configdb-sync").mkdir(mode=0o700, exist_ok=True)
-    file = master.root / "etc/configdb-sync/settings.yaml"
-    file.touch(mode=0o600)
-    file.write_text(text)
 
 
 @contextlib.contextmanager

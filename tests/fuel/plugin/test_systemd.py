@@ -11,7 +11,7 @@ from tests.fuel.plugin import machine as machines
 from tests.fuel.plugin.conftest import ROOT
 from tests.fuel.plugin.jail import Jail
 from tests.fuel.plugin.machine import Machine
-from tests.fuel.plugin.test_services import write_settings
+from tests.fuel.plugin.tasks import write_settings
 from tests.support.waiting import wait_until
 
 CONFIGDB, TENANTS = "configdb-sync-configdb", "configdb-sync-tenants"

@@ -8,8 +8,7 @@ from pathlib import Path
 import pytest
 
 from configdb_sync.basics.settings.state_directory import StateDirectory
-from tests.operations.status.test_pages import get_cookie_header, sign_in, without_token
-from tests.operations.status.test_sessions import create_keystone_sessions
+from tests.operations.status.signing_in import create_keystone_sessions, get_cookie_header, sign_in, without_token
 from tests.peers import keystone as peer
 from tests.support.waiting import wait_until
 from tests.tenants.support import run_tenant_service

@@ -7,7 +7,6 @@ from collections.abc import Iterator
 from contextlib import closing
 from html.parser import HTMLParser
 from pathlib import Path
-from urllib.parse import urlencode
 
 import pytest
 import sqlalchemy as sa
@@ -17,9 +16,9 @@ from configdb_sync.infrastructure.store.tenant_schema import REVOKED_SESSIONS
 from configdb_sync.operations.status.render.html import build_security_policy
 from configdb_sync.tenants.registry import open_registry
 from tests.operations.status.conftest import HOSTILE_VALUES, SCRIPT, TENANT, StatusSite
+from tests.operations.status.signing_in import FORM_CONTENT_TYPE, get_cookie_header, sign_in, without_token
 from tests.tenants.support import Api, Reply, read_public_port, run_tenant_service
 
-FORM_CONTENT_TYPE = "Content-Type: application/x-www-form-urlencoded"
 GLOBALS = "/status/environments/1/resources/globals?level=nodes=2"
 PAGES = [
     "/status",
@@ -41,29 +40,6 @@ PAGES = [
     "/status/environments/1/lookup",
     "/status/environments/1/lookup?node=2&key=hostile.script",
 ]
-
-
-def without_token(api: Api) -> Api:
-    """Return a client for the same endpoint that sends no token."""
-
-    class AnonymousApi(Api):
-        def __call__(
-            self, method: str, target: str, *headers: str, body: bytes | None = None, json: object = ...
-        ) -> Reply:
-            del json
-            lines = [f"{method} {target} HTTP/1.1", "Host: test", "Connection: close", *headers]
-            lines += [] if body is None else [f"Content-Length: {len(body)}"]
-            return self.send_raw("\r\n".join([*lines, "", ""]).encode("latin-1") + (body or b""))
-
-    return AnonymousApi(api.port, "")
-
-
-def sign_in(api: Api, *headers: str, **fields: str) -> Reply:
-    return without_token(api)("POST", "/status/sign-in", FORM_CONTENT_TYPE, *headers, body=urlencode(fields).encode())
-
-
-def get_cookie_header(reply: Reply) -> str:
-    return f"Cookie: {reply.headers['set-cookie'].partition(';')[0]}"
 
 
 class _PageParser(HTMLParser):

@@ -12,18 +12,17 @@ from hypothesis import strategies as st
 from itsdangerous import base64_decode, base64_encode
 
 from configdb_sync.errors import AccessError, UnavailableError
-from configdb_sync.infrastructure.keystone.clouds import Cloud
-from configdb_sync.infrastructure.web.access import Caller, OpenAccess, TokenAccess
+from configdb_sync.infrastructure.web.access import Caller, TokenAccess
 from configdb_sync.infrastructure.web.errors import HTTPError
 from configdb_sync.infrastructure.web.requests import Environ
-from configdb_sync.tenant_service.status_page.sessions import SESSION_SECONDS, KeystoneSessions, TokenSessions
+from configdb_sync.tenant_service.status_page.sessions import SESSION_SECONDS, TokenSessions
 from configdb_sync.tenant_service.status_page.sign_in import SignIn, SignInFailures
+from tests.operations.status.signing_in import NOW, create_cookie, create_keystone_sessions
 from tests.support.clocks import ManualClock
 from tests.tenants.support import open_state_registry
 
 TOKEN = "t" * 43
 OPERATOR_SESSIONS = TokenSessions(TokenAccess(TOKEN))
-NOW = 1_800_000_000.0
 
 
 def test_cookie_does_not_contain_the_token_and_is_rejected_if_expired_or_altered() -> None:
@@ -85,31 +84,6 @@ def test_arbitrary_cookie_is_rejected(cookie: str) -> None:
     with pytest.raises(HTTPError) as caught:
         OPERATOR_SESSIONS.authenticate(cookie, NOW, client_address="")
     assert caught.value.status == 401
-
-
-CLOUD = Cloud("password", {"auth_url": "http://keystone/v3", "password": "service", "user_domain_name": "Own"})
-
-
-def create_keystone_sessions(
-    token_or_error: str | Exception, login_environs: list[dict[str, str]] | None = None
-) -> KeystoneSessions:
-    """Return sessions whose login returns or raises ``token_or_error``.
-
-    Each login appends its variables to ``login_environs``.
-    """
-
-    def log_in(environ: object) -> str:
-        if login_environs is not None:
-            login_environs.append(dict(environ))  # type: ignore[call-overload]
-        if isinstance(token_or_error, Exception):
-            raise token_or_error
-        return token_or_error
-
-    return KeystoneSessions(CLOUD, OpenAccess(), b"key", log_in)
-
-
-def create_cookie(token: str) -> str:
-    return create_keystone_sessions(token).start_session({}, NOW)
 
 
 def test_keystone_cookie_is_useless_without_the_services_key() -> None:

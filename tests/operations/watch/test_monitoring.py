@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import re
 import shutil
 import subprocess
@@ -17,12 +16,9 @@ from configdb_sync.infrastructure.store.bootstrap import open_store
 from configdb_sync.operations.findings.model import FindingKind
 from configdb_sync.operations.findings.store import FindingStore, WatchRound
 from configdb_sync.operations.status.gauges import GAUGES, render_gauges
+from tests.operations.watch.monitoring_files import DASHBOARD, QUERIES, RULES
 from tests.support.clocks import ManualClock
 
-ROOT = Path(__file__).resolve().parents[3]
-RULES = ROOT / "services/monitoring/configdb-sync.rules.yml"
-DASHBOARD = json.loads((ROOT / "services/monitoring/configdb-sync-dashboard.json").read_text("utf-8"))
-QUERIES = [target["expr"] for panel in DASHBOARD["panels"] for target in panel["targets"]]
 ALERT_QUERIES = [rule["expr"] for group in yaml.safe_load(RULES.read_text())["groups"] for rule in group["rules"]]
 REQUEST_METRICS = {"configdb_sync_tenants_usage_requests_total"}
 

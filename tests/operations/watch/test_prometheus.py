@@ -17,7 +17,7 @@ import yaml
 
 from configdb_sync.basics.common.exit_codes import ExitCode
 from tests.operations.watch.conftest import create_matching_nailgun, edit_node_file
-from tests.operations.watch.test_monitoring import QUERIES, RULES
+from tests.operations.watch.monitoring_files import QUERIES, RULES
 from tests.support.command_line import CommandLine
 from tests.support.nailgun import serve_with_login
 from tests.support.ports import find_free_port
