@@ -34,8 +34,10 @@ HAZARDS = (
         _NETWORK_ROLES,
         (
             *("debug", "verbose", "use_syslog", "use_stderr", "syslog_log_facility_neutron", "default_log_levels"),
-            *("quantum_settings", "neutron_*", "openstack_network", "network_scheme", "nova.user*", "nova_endpoint"),
-            *("rabbit", "amqp_*", "transport_url", "kombu_compression", "ceilometer.enabled", "*memcached_server*"),
+            *("quantum_settings", "neutron_*", "neutron::*", "use_neutron", "openstack_network", "network_scheme"),
+            *("security_groups", "nova.user*", "nova.tenant", "nova_endpoint"),
+            *("rabbit", "amqp_*", "transport_url", "kombu_compression", "*memcached_server*"),
+            *("ceilometer.enabled", "ceilometer.notification_driver"),
             *("database_vip", "management_vip", "service_endpoint", "region", "use_ssl", "workers_max"),
             *("idle_timeout", "max_overflow", "max_pool_size", "max_retries"),
         ),

@@ -95,6 +95,8 @@ def test_broken_member_goes_before_the_primary() -> None:
         (CONTROLLERS, "dhcp_agent.ini:DEFAULT/debug", "deletes the routers' namespaces"),
         (CONTROLLERS, "debug", "deletes the routers' namespaces"),
         (CONTROLLERS, "quantum_settings.L3.use_namespaces", "deletes the routers' namespaces"),
+        (CONTROLLERS, "neutron::rpc_response_timeout", "deletes the routers' namespaces"),
+        (CONTROLLERS, "ceilometer.notification_driver", "deletes the routers' namespaces"),
         (CONTROLLERS, "aodh_config[a/b]", "cannot be checked"),
         (CONTROLLERS, "debug", "restart all brokers at once"),
         (CONTROLLERS, "keystone.conf:token/provider", "--together controller"),
