@@ -83,6 +83,8 @@ PEERS: dict[str, tuple[Program, ...]] = {
     "browser": (Program("chromium", "chromium"), Program("chromedriver", "chromium-driver")),
     "containers": CONTAINER_PROGRAMS,
     "curl": (Program("curl", "curl"),),
+    "ext4": (Program("mkfs.ext4", "e2fsprogs", "usr/sbin", relocatable=False),),
+    "groff": (Program("groff", "groff-base", relocatable=False),),
     "haproxy": (Program("haproxy", "haproxy", "usr/sbin"),),
     "logrotate": (Program("logrotate", "logrotate", "usr/sbin", relocatable=False),),
     # MCollective itself is in MCOLLECTIVE_FILES.

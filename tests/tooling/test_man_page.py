@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -58,13 +57,17 @@ def test_escaping_is_reversible(text: str) -> None:
     assert escaped.replace("\\e", "\\") == text
 
 
-def test_groff_and_bash_accept_the_files_without_warnings(tmp_path: Path) -> None:
+@pytest.mark.parametrize(
+    "command",
+    [
+        pytest.param(
+            ("groff", "-man", "-Tutf8", "-ww", "-z", man_page.MAN_PAGE_PATH), marks=pytest.mark.needs("groff")
+        ),
+        ("bash", "-n", man_page.COMPLETION_PATH),
+    ],
+    ids=["groff", "bash"],
+)
+def test_file_is_accepted_without_warnings(tmp_path: Path, command: tuple[str, ...]) -> None:
     man_page.write(tmp_path)
-    arguments_by_tool = {
-        "groff": ("-man", "-Tutf8", "-ww", "-z", man_page.MAN_PAGE_PATH),
-        "bash": ("-n", man_page.COMPLETION_PATH),
-    }
-    for tool, arguments in arguments_by_tool.items():
-        if shutil.which(tool):
-            process = subprocess.run([tool, *arguments], cwd=tmp_path, capture_output=True, text=True, check=True)
-            assert process.stderr == ""
+    process = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=True)
+    assert process.stderr == ""

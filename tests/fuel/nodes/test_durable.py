@@ -25,7 +25,7 @@ NEW_CONTENT = ASTUTE + b"more: 1\n"
 
 
 @pytest.fixture
-def disk(tmp_path: Path) -> Iterator[Path]:
+def disk(needs_ext4: None, tmp_path: Path) -> Iterator[Path]:
     """A mounted file system that does not flush by itself for ten minutes."""
     if os.geteuid() != 0:
         pytest.skip("no root: nothing can be mounted")
@@ -33,10 +33,7 @@ def disk(tmp_path: Path) -> Iterator[Path]:
     mount_point.mkdir()
     with image.open("wb") as file:
         file.truncate(16 << 20)
-    mkfs = shutil.which("mkfs.ext4", path=f"{os.environ['PATH']}:/sbin:/usr/sbin")
-    if mkfs is None:
-        pytest.skip("the file system has no mkfs.ext4 here")
-    subprocess.run([mkfs, "-q", str(image)], check=True)
+    subprocess.run(["mkfs.ext4", "-q", str(image)], check=True)
     mount_or_skip(image, mount_point)
     yield mount_point
     subprocess.run(["umount", str(mount_point)], check=True)

@@ -23,7 +23,7 @@ from configdb_sync.fuel.nodes.node_files import NodeFile, NodeSnapshot, ReadLimi
 from configdb_sync.fuel.nodes.remote import commands
 from configdb_sync.fuel.nodes.remote.agents import split_upload
 from tests.fuel.nodes.shell import ShellRpc, wrap_program
-from tests.fuel.nodes.trees import ASTUTE, create_node, get_permissions, snapshot_tree
+from tests.fuel.nodes.trees import ACL, ASTUTE, create_node, get_permissions, snapshot_tree
 
 NEW_CONTENT = b"uid: '46'\ndeployment_id: 16\npassword: CANARY-7f3\n"
 MARKER_FILE = ".configdb-sync.directory"
@@ -606,10 +606,9 @@ def test_extended_attributes_and_acls_are_preserved(node_dir: Path) -> None:
     target = node_dir / TARGET
     try:
         os.setxattr(target, "user.note", b"kept")
+        os.setxattr(target, "system.posix_acl_access", ACL)
     except OSError:
-        pytest.skip("the file system has no user attributes")
-    if shutil.which("setfacl"):
-        subprocess.run(["setfacl", "-m", "u:7:r", str(target)], check=True)
+        pytest.skip("the file system has no user attributes or access lists")
     before = {name: os.getxattr(target, name) for name in os.listxattr(target)}
     nodes = open_nodes(node_dir)
     nodes.write("46", "astute.yaml", NEW_CONTENT, read_file(nodes, "astute.yaml"))

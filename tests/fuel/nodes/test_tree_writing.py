@@ -15,6 +15,7 @@ import pytest
 
 from configdb_sync.errors import FileChangedError, NodeFileError
 from configdb_sync.fuel.nodes import tree_writing
+from tests.fuel.nodes.trees import ACL
 
 OLD_CONTENT = b"old: 1\n"
 NEW_CONTENT = b"new: 2\n"
@@ -281,14 +282,8 @@ def test_file_system_without_xattrs_is_supported(
 
 
 def test_default_acl_of_the_directory_is_not_inherited(directory: Directory) -> None:
-    # Version 2, then (tag, permissions, id): owner rwx, user 1234 rwx, group -, mask rwx, others -.
-    entries = [(1, 7, -1), (2, 7, 1234), (4, 0, -1), (16, 7, -1), (32, 0, -1)]
-    acl = (2).to_bytes(4, "little") + b"".join(
-        tag.to_bytes(2, "little") + permissions.to_bytes(2, "little") + (user_id & 0xFFFFFFFF).to_bytes(4, "little")
-        for tag, permissions, user_id in entries
-    )
     try:
-        os.setxattr(directory.path, "system.posix_acl_default", acl)
+        os.setxattr(directory.path, "system.posix_acl_default", ACL)
     except OSError as error:
         pytest.skip(f"the file system has no access lists: {error.strerror}")
     tree_writing.replace(directory.descriptor, directory.inspect_file(), NEW_CONTENT)

@@ -3,6 +3,7 @@
 import hashlib
 import os
 import stat
+import struct
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -12,6 +13,11 @@ from configdb_sync.fuel.nodes.node_files import NodeFile, NodeSnapshot
 from configdb_sync.fuel.nodes.tree import NodeTree
 
 ASTUTE = b"uid: '46'\ndeployment_id: 16\n"
+
+# Each entry is (tag, permissions, ID): owner rwx, user 1234 rwx, group -, mask rwx, others -.
+_ACL_ENTRIES = [(1, 7, -1), (2, 7, 1234), (4, 0, -1), (16, 7, -1), (32, 0, -1)]
+ACL = struct.pack("<I", 2) + b"".join(struct.pack("<HHi", *entry) for entry in _ACL_ENTRIES)
+"""An access list as Linux keeps it in an extended attribute, in version 2."""
 
 
 def create_node(root: Path, node_id: str = "46", env: int = 16, *, absolute: bool = False) -> Path:
