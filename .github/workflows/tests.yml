@@ -50,3 +50,22 @@ jobs:
       - name: Run the tests, including the long ones
         if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
         run: ${{ matrix.command }} --long
+
+  fresh:
+    name: script/fresh
+    runs-on: ubuntu-latest
+    container:
+      image: debian:trixie-slim
+      # The script creates namespaces and mounts file systems.
+      options: --privileged --init
+    steps:
+      - name: Install git, so that the checkout is a repository
+        run: |
+          apt-get update -q
+          apt-get install -q -y --no-install-recommends ca-certificates git
+          git config --system --add safe.directory '*'
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - name: Run the demo and the tests in a minimal root
+        run: script/fresh

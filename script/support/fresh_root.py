@@ -32,6 +32,8 @@ USER_PACKAGES = ("python3", "ca-certificates")
 """What the README asks a user without root to have installed. Root needs nothing."""
 USER = "tester"
 CLONE = Path("/srv/configdb-sync")
+PARENT_DIRECTORY = Path("/var/tmp")
+"""A root takes gigabytes, and /tmp is in memory on Debian 13."""
 PROGRAMS = (
     *peers.TOOLS["git"],
     peers.Program("bwrap", "bubblewrap"),
@@ -88,7 +90,8 @@ class FreshRoot:
         self._copy_source_settings()
         packages = [] if self.user == "root" else [f"--include={','.join(USER_PACKAGES)}"]
         options = ["--quiet", "--mode=root", "--variant=minbase", "--skip=check/empty", f"--keyring={debian.KEYRING}"]
-        target = [CODENAMES[self.release], self.directory, f"deb {debian.read_mirror()} {CODENAMES[self.release]} main"]
+        codename = CODENAMES[self.release]
+        target = [codename, str(self.directory), f"deb {debian.read_mirror()} {codename} main"]
         # mmdebstrap mounts this machine's /dev in the root. If it is killed, that mount must be gone before the root
         # is deleted.
         namespaces = ["unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
@@ -161,8 +164,8 @@ def parse_arguments(arguments: Sequence[str]) -> tuple[argparse.Namespace, list[
 
 def run_in_fresh_root(options: argparse.Namespace, test_arguments: Sequence[str]) -> None:
     """Create a root, run the demo and the tests in it, and delete it. Raises ``FreshRootError``."""
-    # /tmp is in memory on Debian 13. The parent directory is private, because a proxy's URL may have a password.
-    parent = Path(tempfile.mkdtemp(prefix="configdb-sync-fresh-", dir="/var/tmp"))
+    # This directory is private, because a proxy's URL may have a password.
+    parent = Path(tempfile.mkdtemp(prefix="configdb-sync-fresh-", dir=PARENT_DIRECTORY))
     root = FreshRoot(parent / "system", options.release, "root" if options.root else USER)
     try:
         log(f"creating {root}")
@@ -179,9 +182,6 @@ def run_in_fresh_root(options: argparse.Namespace, test_arguments: Sequence[str]
 
 def main(arguments: Sequence[str]) -> int:
     options, test_arguments = parse_arguments(arguments)
-    # A root takes gigabytes, so it is also deleted when CI cancels the job.
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
-    os.umask(0o022)
     try:
         prepare_machine()
         run_in_fresh_root(options, test_arguments)
@@ -195,4 +195,7 @@ def main(arguments: Sequence[str]) -> int:
 
 
 if __name__ == "__main__":
+    # The root is also deleted when CI cancels the job.
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    os.umask(0o022)
     sys.exit(main(sys.argv[1:]))

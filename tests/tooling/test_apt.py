@@ -1,0 +1,73 @@
+"""F9: the scripts wait while another process holds a lock of the real apt, here with private directories."""
+
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import subprocess
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+
+import debian
+import pytest
+
+from tests.support.manifests import write_files
+
+TIMEOUT_SECONDS = 120
+
+pytestmark = pytest.mark.skipif(not debian.has_apt(), reason="apt is not installed here")
+
+
+@pytest.fixture
+def apt_get(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """The wrapper of apt-get, on a system below ``tmp_path`` that has no sources and no packages."""
+    settings = f'Dir "{tmp_path}/";\nDir::State::status "{tmp_path}/var/lib/dpkg/status";\n'
+    write_files(tmp_path, {"apt.conf": settings, "var/lib/dpkg/status": "", "etc/apt/sources.list": ""})
+    for directory in ("etc/apt/apt.conf.d", "var/lib/apt/lists/partial", "var/cache/apt/archives/partial"):
+        (tmp_path / directory).mkdir(parents=True)
+    monkeypatch.setenv("APT_CONFIG", str(tmp_path / "apt.conf"))
+    return debian.APT_GET
+
+
+@pytest.mark.parametrize(
+    ("lock_name", "command"),
+    [
+        ("var/lib/dpkg/lock-frontend", "check"),
+        ("var/lib/apt/lists/lock", "update"),
+        ("var/cache/apt/archives/lock", "clean"),
+    ],
+)
+def test_apt_waits_for_a_lock_and_says_so(apt_get: Path, tmp_path: Path, lock_name: str, command: str) -> None:
+    lock = (tmp_path / lock_name).open("w")
+    fcntl.lockf(lock, fcntl.LOCK_EX)
+    with subprocess.Popen([apt_get, command], stderr=subprocess.PIPE, text=True) as process:
+        assert process.stderr is not None
+        with lock:
+            assert process.stderr.readline().startswith(f"waiting for apt's lock {tmp_path / lock_name}")
+            assert process.poll() is None
+        assert (process.wait(TIMEOUT_SECONDS), process.stderr.read()) == (0, "")
+
+
+def test_other_error_is_reported_at_once(apt_get: Path) -> None:
+    command: list[str | Path] = [apt_get, "download", "no-such-package"]
+    process = subprocess.run(command, capture_output=True, text=True, check=False, timeout=TIMEOUT_SECONDS)
+    assert process.returncode == 1
+    assert "no-such-package" in process.stderr
+
+
+def test_running_upgrade_is_waited_for_before_service_starts_are_denied(monkeypatch: pytest.MonkeyPatch) -> None:
+    steps = []
+
+    @contextlib.contextmanager
+    def deny_service_starts() -> Iterator[None]:
+        steps.append("deny")
+        yield
+
+    def run_apt(arguments: Sequence[str]) -> bool:
+        steps.append(arguments[0])
+        return True
+
+    monkeypatch.setattr("policy.prevent_service_starts", deny_service_starts)
+    monkeypatch.setattr(debian, "_run_apt", run_apt)
+    assert debian.install(["ruby"])
+    assert steps == ["check", "deny", "install"]
