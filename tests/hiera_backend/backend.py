@@ -20,6 +20,8 @@ SCRIPTS_DIR = Path(__file__).resolve().parent
 MODULES = ROOT / "deployment_scripts/puppet"
 LIBRARY = MODULES / "configdb/lib"
 TIMEOUT_SECONDS = 240
+DRIVER_HOME = "/nonexistent"
+"""For a user without root, the default cache is below HOME. The driver's tests only ask for that path."""
 
 
 def require_programs(*programs: str) -> None:
@@ -63,7 +65,7 @@ def start_driver(environ: Mapping[str, str] = os.environ) -> Iterator[Driver]:
     """Start ``driver.rb``. It runs in UTC, so that times without a zone are comparable."""
     require_programs("ruby")
     command = ["ruby", "-W1", str(SCRIPTS_DIR / "driver.rb")]
-    environ = {**environ, "TZ": "UTC"}
+    environ = {**environ, "HOME": DRIVER_HOME, "TZ": "UTC"}
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, env=environ) as process:
         yield Driver(process)
         assert process.stdin is not None

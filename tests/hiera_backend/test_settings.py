@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 import yaml
 
-from tests.hiera_backend.backend import Driver, write_private_file
+from tests.hiera_backend.backend import DRIVER_HOME, Driver, write_private_file
 
 VALID_SETTINGS: dict[str, Any] = {
     "environment": 5,
@@ -170,5 +170,5 @@ def test_error_names_the_invalid_token_file(ruby: Driver, tmp_path: Path, token:
 
 def test_default_cache_directory_depends_on_the_user(ruby: Driver, tmp_path: Path) -> None:
     settings = ruby.ok("settings", settings=str(write_settings_file(tmp_path, {**VALID_SETTINGS, "cache": None})))
-    home = f"{os.environ.get('HOME', '')}/.cache/configdb-sync-hiera"
+    home = f"{DRIVER_HOME}/.cache/configdb-sync-hiera"
     assert settings["cache"] == ("/var/cache/configdb-sync-hiera" if os.geteuid() == 0 else home)
