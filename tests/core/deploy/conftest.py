@@ -15,6 +15,7 @@ from werkzeug.wrappers import Request
 from configdb_sync.api import Environment, Report, RolloutListener, RolloutReport, TransactionResult, sources
 from configdb_sync.basics.hiera.keys import OPTION_PARAMETERS
 from configdb_sync.core.sync.run_options import Stage
+from tests.core.deploy.memory_cloud import MemoryCloud, open_memory_cloud
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
 from tests.support.command_line import CommandLine
 from tests.support.manifests import build_puppet_task, write_files
@@ -236,3 +237,17 @@ def fuel(
         cloud.sync()
         yield fuel
     cloud.close()
+
+
+@pytest.fixture
+def computes(tmp_path: Path) -> Iterator[MemoryCloud]:
+    """Three computes for a fast test. A change of all goes to node 1 alone, and then to the other two."""
+    with open_memory_cloud(tmp_path, "compute") as cloud:
+        yield cloud
+
+
+@pytest.fixture
+def controllers(tmp_path: Path) -> Iterator[MemoryCloud]:
+    """Three controllers for a fast test."""
+    with open_memory_cloud(tmp_path, "controller") as cloud:
+        yield cloud

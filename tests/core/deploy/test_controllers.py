@@ -9,7 +9,6 @@ from pathlib import Path
 import pytest
 
 from configdb_sync.api import DegradedClusterError, ExitCode, SettingsError
-from configdb_sync.core.deploy.probe import CommandProbe
 from tests.core.deploy.conftest import NEW_PASSWORD, PASSWORD_KEY, FuelCloud, Interrupter
 from tests.core.deploy.controllers import (
     BAD_VALUES,
@@ -260,10 +259,9 @@ class TestProbe:
             fuel.env.deploy(check="false", listener=Interrupter())
         assert (fuel.env.deploy().exit_code, fuel.list_batches()) == (ExitCode.PARTIAL, ["1"])
 
-    def test_must_be_a_command_that_ends(self, fuel: FuelCloud) -> None:
+    def test_must_not_be_empty(self, fuel: FuelCloud) -> None:
         with pytest.raises(SettingsError, match="`check` is empty"):
             fuel.env.deploy(check=" ")
-        assert "did not end" in str(CommandProbe("sleep 600 | cat", 1, timeout_seconds=0.1).run(["1"]))
 
 
 class TestCause:

@@ -1,0 +1,121 @@
+"""U34, U37: when an item counts as healthy, and when a cluster can spare a member."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+
+import pytest
+
+from configdb_sync.core.deploy.health import MAX_WAIT_SECONDS, SETTLE_SECONDS, HealthMonitor
+from configdb_sync.core.deploy.journal import JournalEntry
+from configdb_sync.core.deploy.plan import Batch, ChangedKey, NodeCondition
+from configdb_sync.core.deploy.report import DegradedClusterError
+from configdb_sync.errors import NodeError
+from tests.core.deploy.memory_cloud import SERVICE, MemoryCloud
+from tests.support.clocks import ManualClock
+from tests.support.node_services import ServiceBus
+
+ITEMS = frozenset({SERVICE})
+MEMBERS = dict.fromkeys("123", frozenset({"controller"}))
+WELL, DOWN, OFFLINE = NodeCondition(), NodeCondition(down=ITEMS), NodeCondition(is_online=False)
+CHANGE = ChangedKey(("a",), ("a",), "digest")
+REMOVAL = replace(CHANGE, is_removed=True)
+
+
+@dataclass
+class EventClock(ManualClock):
+    """Runs an action after each wait."""
+
+    action: Callable[[], object] = lambda: None
+
+    def sleep(self, seconds: float) -> None:
+        super().sleep(seconds)
+        self.action()
+
+
+@pytest.fixture
+def bus() -> ServiceBus:
+    bus = ServiceBus()
+    for node_id in MEMBERS:
+        bus.nodes[node_id].start(SERVICE)
+    return bus
+
+
+def check_peers(bus: ServiceBus, batches: list[Batch], conditions: list[NodeCondition]) -> None:
+    HealthMonitor(bus.services, ManualClock()).check_peers(
+        batches, MEMBERS, dict(zip(MEMBERS, conditions, strict=True))
+    )
+
+
+class TestFindStopped:
+    def test_service_must_keep_its_process_for_a_while(self, bus: ServiceBus) -> None:
+        clock = ManualClock()
+        assert HealthMonitor(bus.services, clock).find_stopped({"1": ITEMS}, "1") == {}
+        assert clock.elapsed == SETTLE_SECONDS
+
+    def test_service_that_keeps_getting_a_new_process_is_stopped(self, bus: ServiceBus) -> None:
+        bus.nodes["2"].crashing.add(SERVICE)
+        clock = ManualClock()
+        assert HealthMonitor(bus.services, clock).find_stopped({"1": ITEMS, "2": ITEMS}, "12") == {"2": ITEMS}
+        assert MAX_WAIT_SECONDS <= clock.elapsed < MAX_WAIT_SECONDS + SETTLE_SECONDS
+
+    def test_node_that_has_missed_a_sample_passes_only_after_two_more(self, bus: ServiceBus) -> None:
+        bus.nodes["1"].is_reachable = False
+        clock = EventClock(action=lambda: setattr(bus.nodes["1"], "is_reachable", True))
+        assert HealthMonitor(bus.services, clock).find_stopped({"1": ITEMS}, "1") == {}
+        assert clock.elapsed == 2 * SETTLE_SECONDS
+
+    def test_nothing_passes_without_the_bus(self) -> None:
+        assert isinstance(HealthMonitor(None, ManualClock()).find_stopped({"1": ITEMS}, "1")["1"], NodeError)
+
+
+class TestCheckPeers:
+    @pytest.mark.parametrize(
+        ("conditions", "keys"),
+        [
+            pytest.param([WELL, WELL, OFFLINE], (CHANGE,), id="peer offline"),
+            pytest.param([WELL, WELL, DOWN], (CHANGE,), id="peer left down"),
+            pytest.param([WELL, WELL, OFFLINE], (REMOVAL,), id="removal on a healthy node"),
+            pytest.param([DOWN, WELL, OFFLINE], (REMOVAL, CHANGE), id="repair with a new value"),
+            pytest.param([DOWN, WELL, OFFLINE], (), id="repair without a key"),
+        ],
+    )
+    def test_refuses(self, bus: ServiceBus, conditions: list[NodeCondition], keys: tuple[ChangedKey, ...]) -> None:
+        with pytest.raises(DegradedClusterError):
+            check_peers(bus, [Batch({"1": keys})], conditions)
+
+    @pytest.mark.parametrize(
+        ("conditions", "batches"),
+        [
+            pytest.param([DOWN, DOWN, DOWN], [Batch({"1": (CHANGE,)})], id="down everywhere"),
+            pytest.param([DOWN, WELL, OFFLINE], [Batch({"1": (REMOVAL,)}), Batch({"2": (REMOVAL,)})], id="way back"),
+        ],
+    )
+    def test_allows_a_repair(self, bus: ServiceBus, conditions: list[NodeCondition], batches: list[Batch]) -> None:
+        check_peers(bus, batches, conditions)
+
+    def test_refuses_if_a_peer_does_not_respond(self, bus: ServiceBus) -> None:
+        bus.nodes["3"].is_reachable = False
+        with pytest.raises(DegradedClusterError, match="unreachable"):
+            check_peers(bus, [Batch({"1": (CHANGE,)})], [WELL] * 3)
+
+
+class TestRecheckOutages:
+    def test_outage_ends_only_once_the_service_has_stayed_up(self, computes: MemoryCloud) -> None:
+        def fail() -> None:
+            computes.nodes["2"].restart(SERVICE)
+            computes.nodes["3"].is_reachable = False
+
+        journal = computes.transactions.journal
+        journal.save(JournalEntry(stopped_services=dict.fromkeys("123", ITEMS)))
+        monitor = HealthMonitor(computes.bus.services, EventClock(action=fail))
+        monitor.recheck_outages(journal, dict.fromkeys("123", True))
+        assert journal.load().stopped_services == {"2": ITEMS, "3": ITEMS}
+
+    def test_what_a_rollout_has_recorded_meanwhile_is_kept(self, computes: MemoryCloud) -> None:
+        journal, newer = computes.transactions.journal, JournalEntry(stopped_services={"2": ITEMS})
+        journal.save(JournalEntry(stopped_services={"1": ITEMS}))
+        monitor = HealthMonitor(computes.bus.services, EventClock(action=lambda: journal.save(newer)))
+        monitor.recheck_outages(journal, {"1": True})
+        assert journal.load() == newer
