@@ -1,0 +1,57 @@
+"""U38: the last stage restarts the services of new nodes, but risks only one of them, and never a controller."""
+
+from __future__ import annotations
+
+import pytest
+
+from configdb_sync.core.deploy.health import HealthMonitor
+from configdb_sync.core.deploy.new_nodes import NewNodeFinisher
+from configdb_sync.core.deploy.report import RolloutFailedError, ServiceStoppedError
+from configdb_sync.core.deploy.services import ServiceSupervisor
+from tests.core.deploy.memory_cloud import BAD, OPTION, SERVICE, MemoryCloud
+
+
+def install(cloud: MemoryCloud, value: object) -> None:
+    cloud.override(OPTION, value, "123")
+    cloud.sync("123", is_new=True)
+
+
+def finish(cloud: MemoryCloud) -> None:
+    services, health = ServiceSupervisor(cloud.bus.services), HealthMonitor(cloud.bus.services, cloud.clock)
+    finisher = NewNodeFinisher(cloud.tracker, cloud.transactions.journal, services, health)
+    finisher.finish(cloud.find_changes(cloud.tracker.pop_new_nodes()))
+
+
+def test_only_a_synced_and_written_option_is_activated(computes: MemoryCloud) -> None:
+    install(computes, 9)
+    computes.nodes["1"].broken_scripts.add("options-write")
+    computes.override("workers", 9, "2")
+    finish(computes)
+    assert (computes.list_values(), computes.list_undeployed()) == ([None, None, 9], "12")
+
+
+def test_node_is_new_only_once(computes: MemoryCloud) -> None:
+    install(computes, 9)
+    assert (computes.tracker.pop_new_nodes(), computes.tracker.pop_new_nodes()) == (["1", "2", "3"], [])
+
+
+def test_controller_waits_for_a_rollout(controllers: MemoryCloud) -> None:
+    install(controllers, 9)
+    finish(controllers)
+    assert (controllers.list_values(), controllers.list_undeployed()) == ([None] * 3, "123")
+
+
+def test_bad_value_costs_one_node_and_is_recorded(computes: MemoryCloud) -> None:
+    install(computes, BAD)
+    with pytest.raises(ServiceStoppedError):
+        finish(computes)
+    assert (computes.list_values(), computes.list_undeployed()) == (["down", None, None], "123")
+    assert computes.journal.stopped_services == {"1": {SERVICE}}
+
+
+def test_failed_restart_deploys_nothing(computes: MemoryCloud) -> None:
+    install(computes, 9)
+    computes.nodes["1"].broken_scripts.add("programs")
+    with pytest.raises(RolloutFailedError):
+        finish(computes)
+    assert computes.list_undeployed() == "123"
