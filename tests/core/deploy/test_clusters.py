@@ -6,8 +6,16 @@ from dataclasses import replace
 
 import pytest
 
-from configdb_sync.core.deploy.clusters import find_weak_items, parse_clusters
-from configdb_sync.core.deploy.plan import BatchSize, ChangedKey, NodeChanges, NodeCondition, PlanOptions, RolloutPlan
+from configdb_sync.core.deploy.clusters import find_weak_items, list_peers, parse_clusters
+from configdb_sync.core.deploy.plan import (
+    BatchSize,
+    ChangedKey,
+    NodeChanges,
+    NodeCondition,
+    PlanOptions,
+    RolloutPlan,
+    SecretDigests,
+)
 from configdb_sync.core.deploy.planning import build_plan
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.errors import SettingsError
@@ -135,3 +143,27 @@ def parse_health(text: str) -> HealthSample:
 def test_peer_is_weak_if_it_lacks_what_the_node_has(role: str, own: str, peer: str, expected: set[str]) -> None:
     roles = frozenset({role})
     assert find_weak_items(parse_health(own), roles, parse_health(peer), roles) == expected
+
+
+def test_peers_are_the_other_nodes_with_a_role_in_common() -> None:
+    members = {"1": frozenset({"controller"}), "2": frozenset({"controller", "mongo"}), "3": frozenset({"mongo"})}
+    assert list_peers(["1"], members) == ["2"]
+
+
+def test_peer_need_not_run_the_replicas_of_a_role_that_it_lacks() -> None:
+    own_roles, peer_roles = frozenset({"controller", "database"}), frozenset({"database"})
+    assert not find_weak_items(parse_health("nova-api"), own_roles, parse_health("ssh"), peer_roles)
+
+
+@pytest.mark.parametrize(
+    ("own", "effective", "is_split"), [("a", "a", True), ("b", "b", False), ("a", "new", False)], ids=str
+)
+def test_plan_announces_that_a_node_keeps_the_old_value_of_a_shared_secret(
+    own: str, effective: str, is_split: bool
+) -> None:
+    deployed, other = build_nodes(("compute", "compute"), "password")
+    nodes = [
+        replace(deployed, secrets={("password",): SecretDigests(frozenset({"a"}), frozenset({"new"}))}),
+        replace(other, keys=(), secrets={("password",): SecretDigests(frozenset({own}), frozenset({effective}))}),
+    ]
+    assert any("splits the shared secret" in warning for warning in plan(nodes).warnings) is is_split

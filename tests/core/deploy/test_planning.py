@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import replace
 from itertools import starmap
+from typing import Any
 
 import pytest
 from hypothesis import given
@@ -12,10 +14,19 @@ from hypothesis import strategies as st
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.core.deploy.clusters import CONTROL_PLANE
 from configdb_sync.core.deploy.noop import extract_changes
-from configdb_sync.core.deploy.plan import BatchSize, ChangedKey, NodeChanges, PlanOptions
+from configdb_sync.core.deploy.plan import (
+    Batch,
+    BatchSize,
+    ChangedKey,
+    NodeChanges,
+    NodeCondition,
+    PlanOptions,
+    RolloutPlan,
+)
 from configdb_sync.core.deploy.planning import build_plan
 from configdb_sync.core.deploy.text import render_rollout_plan
 from configdb_sync.core.inventory.nodes import Node
+from configdb_sync.core.overrides.option_values import WantedOption
 from configdb_sync.core.overrides.service_options import ServiceOption
 from configdb_sync.core.readers.model import HieraCall, LookupType, ReaderMap, ScannedTask
 from configdb_sync.errors import SettingsError
@@ -82,6 +93,66 @@ def test_key_with_a_value_per_node_has_one_canary() -> None:
     assert plan_order(nodes) == ["1", "2", "34"]
 
 
+def test_node_that_has_failed_goes_first() -> None:
+    failed = replace(build_node(3, DEBUG), condition=NodeCondition(has_failed=True))
+    assert plan_order([build_node(1, DEBUG), build_node(2, DEBUG), failed]) == ["3", "12"]
+
+
+def test_node_with_an_outage_is_due_without_a_changed_key() -> None:
+    assert plan_order([replace(build_node(1), condition=NodeCondition(down=frozenset({"nova-api"})))]) == ["1"]
+
+
+def test_only_selected_nodes_without_an_obstacle_are_deployed_and_the_others_are_named() -> None:
+    offline = NodeCondition("offline")
+    nodes = [
+        build_node(1, DEBUG),
+        replace(build_node(2, DEBUG), condition=offline),
+        replace(build_node(3), condition=offline, is_pending=True),
+        build_node(4, DEBUG),
+    ]
+    plan = build_plan(1, nodes, {"1", "2", "3"}, PlanOptions(BatchSize.parse(1)), None)
+    assert (list(plan.keys), list(plan.left_out), plan.postponed_ids) == (["1"], ["2", "3"], ("4",))
+
+
+@pytest.mark.parametrize(
+    ("node_fields", "options", "is_direct"),
+    [
+        ({}, {}, True),
+        ({"condition": NodeCondition(has_failed=True)}, {}, False),
+        ({"direct_obstacle": "a reason"}, {}, False),
+        ({"unread_types": frozenset({"nova_config"})}, {}, False),
+        ({}, {"is_noop": True}, False),
+        ({}, {"is_redeployment": True}, False),
+    ],
+    ids=["no obstacle", "failed", "obstacle", "no reader", "noop", "redeploy"],
+)
+def test_batch_is_direct_only_if_none_of_its_nodes_needs_tasks(
+    node_fields: dict[str, Any], options: dict[str, Any], is_direct: bool
+) -> None:
+    wanted = dict.fromkeys(NOVA_OPTION.options, WantedOption(NOVA_OPTION.path, ("1",)))
+    first, second = (
+        replace(build_node(number, NOVA_OPTION, role="controller"), wanted_options=wanted) for number in (1, 2)
+    )
+    plan_options = PlanOptions(BatchSize.parse(1), together=frozenset({CONTROL_PLANE}), **options)
+    (batch,) = build_plan(1, [first, replace(second, **node_fields)], None, plan_options, None).batches
+    assert batch.is_direct is is_direct
+
+
+@pytest.mark.parametrize(
+    "plan",
+    [
+        RolloutPlan(1, (Batch({"1": (build_key("debug", "another value"),)}, is_direct=True),)),
+        RolloutPlan(1, (Batch({"1": (replace(DEBUG, dropped_options=NOVA_OPTION.options),)}, is_direct=True),)),
+        RolloutPlan(1, (Batch({"1": (DEBUG,)}),)),
+        RolloutPlan(1, warnings=("a new warning",)),
+    ],
+    ids=["other value", "removal of an option", "tasks", "warning"],
+)
+def test_plan_with_a_new_effect_exceeds_the_confirmed_one(plan: RolloutPlan) -> None:
+    confirmed = RolloutPlan(1, (Batch({"1": (DEBUG,)}, is_direct=True),))
+    assert (plan.exceeds(confirmed), plan.exceeds(plan)) == (True, False)
+
+
 @given(
     st.lists(
         st.tuples(
@@ -139,6 +210,7 @@ def test_plan_for_a_large_cloud_is_short_and_fits_80_columns() -> None:
         ("Nova_config[a/b]/value", 'current_value ["hunter"], should be true, should be hunter (noop)'),
         ("Nova_config[a/password]/value", "current_value 4711, should be true (noop)"),
         ("Rabbitmq_user[nova]/password", "current_value absent, should be 4711 (noop)"),
+        ("Exec[test [ a ]]/returns", "current_value absent, should be 4711 (noop)"),
         ("Exec[login hunter]/returns", "current_value notrun, should be 0 (noop)"),
         ("Exec[test [ hunter ]]/returns", "current_value notrun, should be 0 (noop)"),
         ("Ceph::Key[a1hunter2b3]/ensure", "current_value absent, should be present (noop)"),

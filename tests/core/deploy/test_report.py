@@ -67,3 +67,16 @@ def test_transaction_that_fails_before_any_task_gives_nailguns_reason(message: s
     tasks = build_task_results(Batch({"2": ()}), [TaskRun("2", "globals", "pending")], MASKER, is_noop=False)
     (failure,) = TransactionResult(1, "error", tasks, message).find_failures()
     assert failure.message.endswith(reason)
+
+
+@pytest.mark.parametrize("status", ["running", "a new status"])
+def test_task_that_is_not_known_to_have_ended_is_a_failure(status: str) -> None:
+    runs = [TaskRun(*key, status) for key, status in GOOD_RUNS.items()]
+    (failure,) = list_failures([*runs, TaskRun("2", "nova", status)], Batch({"2": ()}))
+    assert "without running the task nova on node 2" in failure
+
+
+def test_node_that_nailgun_has_dropped_is_a_failure() -> None:
+    runs = [TaskRun(*key, status) for key, status in GOOD_RUNS.items()]
+    (failure,) = list_failures(runs, Batch({"2": (), "3": ()}))
+    assert "on node 3" in failure

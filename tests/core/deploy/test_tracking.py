@@ -4,15 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from typing import Any
 
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from msgspec.structs import replace
 
 from configdb_sync.core.deploy import tracking
 from configdb_sync.core.deploy.plan import ChangedKey
 from configdb_sync.core.deploy.tracking import NodeHistory, NodeKeys
-from configdb_sync.core.overrides.states import NO_OVERRIDE
+from configdb_sync.core.overrides.service_options import ServiceOption
+from configdb_sync.core.overrides.states import NO_OVERRIDE, NOT_WRITTEN, DeploymentState, KeyDeployment, OriginalLines
 from configdb_sync.core.sync.observations import KeyObservation, NodeObservation
 from configdb_sync.core.sync.run_options import Stage
 
@@ -143,3 +146,88 @@ def test_deployed_is_always_true_and_deploy_always_gets_there(start: list[Step],
     assert world.service == world.value or not world.is_deployed
     world.deploy()
     assert (world.is_deployed, world.service) == (True, world.value)
+
+
+OPTIONS = frozenset({ServiceOption("nova_config", "DEFAULT/debug")})
+WAITING = KeyDeployment(KEY, "1", state=DeploymentState.WAITING, since=5)
+
+
+def sync_key(old: KeyDeployment | None, observed: KeyObservation, *, is_new: bool = False) -> KeyDeployment:
+    """Return a key after a sync that precedes the transaction 9."""
+    (entry,) = tracking.add_sync((old,) if old else (), NodeObservation("1", (observed,), is_new), None, 9)
+    return entry
+
+
+@pytest.mark.parametrize(("digest", "is_new"), [("2", False), ("1", True)], ids=["other override", "new node"])
+def test_deployed_key_waits_again_although_the_sync_has_written_nothing(digest: str, is_new: bool) -> None:
+    deployed = replace(WAITING, state=DeploymentState.DEPLOYED)
+    assert sync_key(deployed, KeyObservation(KEY, digest), is_new=is_new).state is DeploymentState.WAITING
+
+
+@pytest.mark.parametrize(
+    ("old_fields", "observed_fields", "since"),
+    [
+        ({}, {}, 5),
+        ({"is_removed": False}, {}, 9),
+        ({"digest": "1"}, {}, 9),
+        ({}, {"is_removed": False}, 9),
+    ],
+    ids=["removed by the task", "was in force", "was written", "is in force again"],
+)
+def test_earlier_transaction_counts_only_for_a_removal_that_its_task_has_made(
+    old_fields: dict[str, Any], observed_fields: dict[str, Any], since: int
+) -> None:
+    unwritten_removal = replace(WAITING, digest=NOT_WRITTEN, is_removed=True)
+    removal = KeyObservation(KEY, NO_OVERRIDE, is_removed=True)
+    assert sync_key(replace(unwritten_removal, **old_fields), removal._replace(**observed_fields)).since == since
+
+
+def test_option_remains_to_be_removed_however_often_its_key_changes() -> None:
+    entry = sync_key(replace(WAITING, options=OPTIONS), KeyObservation(KEY, "2"))
+    assert sync_key(entry, KeyObservation(KEY, "3")).dropped_options == OPTIONS
+
+
+def test_removal_that_a_stage_had_to_write_does_not_count_from_before() -> None:
+    old = replace(WAITING, digest=NOT_WRITTEN, is_removed=True)
+    removal = KeyObservation(KEY, NO_OVERRIDE, is_removed=True, changed_sources=frozenset({"astute"}))
+    (entry,) = tracking.add_sync((old,), NodeObservation("1", (removal,)), Stage.PRE, 9)
+    assert entry.since == 9
+
+
+@pytest.mark.parametrize(
+    ("old", "observed_fields", "location"),
+    [
+        (None, {}, OriginalLines.PRESERVED),
+        (None, {"changed_sources": frozenset()}, None),
+        (None, {"is_removed": True}, None),
+        (None, {"options": frozenset()}, None),
+        (WAITING, {}, None),
+        (replace(WAITING, original_lines=OriginalLines.RESTORED), {}, None),
+    ],
+    ids=["first write", "already in the file", "removal", "no option", "known key", "lost from the file"],
+)
+def test_original_lines_are_known_only_from_the_first_write_of_an_option(
+    old: KeyDeployment | None, observed_fields: dict[str, Any], location: OriginalLines | None
+) -> None:
+    written = KeyObservation(KEY, "1", changed_sources=frozenset({"astute"}), options=OPTIONS)
+    assert sync_key(old, written._replace(**observed_fields)).original_lines is location
+
+
+@pytest.mark.parametrize(
+    "entry",
+    [
+        replace(WAITING, digest=NOT_WRITTEN),
+        replace(WAITING, key=("configuration", "nova_config")),
+        replace(WAITING, since=6, digest=NO_OVERRIDE, original_lines=OriginalLines.RESTORED),
+    ],
+    ids=["not written", "option", "rolled back before a transaction"],
+)
+def test_key_that_fuel_cannot_have_deployed_keeps_waiting(entry: KeyDeployment) -> None:
+    (result,) = tracking.apply_history((entry,), NodeHistory(7, 7, completed_id=5))
+    assert result.state is DeploymentState.WAITING
+
+
+@pytest.mark.parametrize("since", [None, 6])
+def test_batch_does_not_count_for_a_key_that_was_synced_after_its_start(since: int | None) -> None:
+    keys = (replace(WAITING, since=since),)
+    assert tracking.apply_batch(keys, 5, [ChangedKey(KEY, KEY, "1")], (), is_quick=False) == keys

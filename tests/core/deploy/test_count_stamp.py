@@ -1,0 +1,48 @@
+"""U29, U34: the stored counts are trusted only while every write to ConfigDB is accounted for."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import closing
+from datetime import timedelta
+from pathlib import Path
+
+import pytest
+
+from configdb_sync.core.deploy.count_stamp import CountStamp
+from configdb_sync.infrastructure.store.tracked_nodes import TrackedNodeStore
+from tests.support.cloud import DEFAULT_SETTINGS, Cloud
+from tests.support.command_line import CommandLine
+
+
+@pytest.fixture
+def cloud(tmp_path: Path, cli: CommandLine) -> Iterator[Cloud]:
+    with closing(Cloud(tmp_path / "trees", cli, dict(DEFAULT_SETTINGS))) as cloud:
+        cloud.add_node(1)
+        cloud.sync()
+        yield cloud
+
+
+@pytest.fixture
+def stamp(cloud: Cloud) -> Iterator[CountStamp]:
+    session = cloud.env.session
+    with session.open_client() as client, closing(session.open_database()) as database:
+        yield CountStamp(TrackedNodeStore(database, cloud.environment_id), client)
+
+
+def test_counts_hold_until_a_rule_expires(cloud: Cloud, stamp: CountStamp) -> None:
+    now = cloud.clock.now()
+    cloud.env.overrides.set("workers", 9, node=1, duration="1h")
+    assert (stamp.is_current(now), stamp.is_current(now + timedelta(hours=2))) == (True, False)
+
+
+def test_own_write_does_not_vouch_for_that_of_another_tool(cloud: Cloud, stamp: CountStamp) -> None:
+    cloud.put_overrides(1, "astute", {"debug": True})
+    cloud.env.overrides.set("workers", 9, node=1)
+    assert not stamp.is_current(cloud.clock.now())
+
+
+def test_stamp_that_is_behind_is_discarded(cloud: Cloud, stamp: CountStamp) -> None:
+    cloud.put_overrides(1, "astute", {"debug": True})
+    stamp.discard_if_behind()
+    assert stamp.store.load_count_stamp() is None

@@ -1,0 +1,30 @@
+"""U37: the advice after a failed rollout never brings a bad value back."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import UTC, datetime
+
+import pytest
+
+from configdb_sync.core.deploy.way_back import find_causes
+from configdb_sync.core.inventory.nodes import Node
+from configdb_sync.core.overrides.rules import ALL_NODES, Change, Rule
+
+NOW = datetime(2026, 1, 1, tzinfo=UTC)
+RULE = Rule(scope=ALL_NODES, key=("debug",), value=True, author="alice", created_at=NOW)
+FIRST = Change(revision=1, action="set", author="alice", time=NOW, added=(RULE,))
+
+
+@pytest.mark.parametrize(
+    ("action", "rule", "revisions"),
+    [
+        pytest.param("set", RULE, [2], id="same key"),
+        pytest.param("set", replace(RULE, key=("other",)), [1], id="other key"),
+        pytest.param("undo", RULE, [], id="undo"),
+        pytest.param("set", replace(RULE, expires_at=NOW), [], id="expired"),
+    ],
+)
+def test_only_the_last_setting_of_a_key_is_undone(action: str, rule: Rule, revisions: list[int]) -> None:
+    history = [FIRST, replace(FIRST, revision=2, action=action, added=(rule,))]
+    assert [change.revision for change in find_causes(history, [(Node("1"), RULE.key)], NOW)] == revisions
