@@ -164,10 +164,12 @@ class MemoryCloud:
         change = Change(revision=revision, action="set", author="alice", time=now, removed=removed, added=added)
         self._view.history.append(change)
 
-    def set_fuel_values(self, node_id: str, **values: Any) -> None:
-        """Change top-level keys of a node's own data."""
+    def set_fuel_values(self, node_id: str, source: str = "astute", /, **values: Any) -> None:
+        """Change top-level keys of a node's own data, in ``astute`` or ``globals``."""
         data = self._view.data[node_id]
-        self._view.data[node_id] = replace(data, values={"astute": {**data.values["astute"], **values}})
+        self._view.data[node_id] = replace(
+            data, values={**data.values, source: {**data.values.get(source, {}), **values}}
+        )
 
     def sync(self, node_ids: Collection[str], *, is_new: bool = False) -> Report:
         """Write the effective data to the nodes' files, and tell the tracker."""
@@ -257,7 +259,7 @@ class MemoryCloud:
         self.tracker.refresh(self.client)
 
     def _add_node(self, node: Node) -> None:
-        self._view.data[node.id] = NodeData(node, ("astute",), {"astute": {"workers": 2}})
+        self._view.data[node.id] = NodeData(node, ("globals", "astute"), {"astute": {"workers": 2}})
         self.bus.nodes[node.id] = self.nodes[node.id] = FaultyNode(
             read_hiera=partial(self.read_hiera, node.id, CONFIGURATION_KEY), bad_values={BAD: SERVICE}
         )

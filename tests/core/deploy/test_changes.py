@@ -25,7 +25,7 @@ class TestChangeFinder:
         computes.override(f"users.{SECRET}", 1, "1")
         assert SECRET not in repr(computes.plan())
 
-    @pytest.mark.parametrize(("key", "value"), [("password", "new"), ("motd", SECRET)])
+    @pytest.mark.parametrize(("key", "value"), [("password", "new"), ("password", ""), ("motd", SECRET)])
     def test_secret_that_reaches_only_some_of_its_nodes_is_announced(
         self, computes: MemoryCloud, key: str, value: str
     ) -> None:
@@ -33,6 +33,17 @@ class TestChangeFinder:
         computes.selected_ids = {"1"}
         (warning,) = computes.plan().warnings
         assert "keeps another value on node 2" in warning
+
+    @pytest.mark.parametrize("source", ["astute", "globals"])
+    def test_secret_that_fuel_gave_two_nodes_is_announced_if_only_one_gets_another(
+        self, computes: MemoryCloud, source: str
+    ) -> None:
+        # An earlier override has left a copy in globals.
+        computes.set_fuel_values("1", "globals", password="earlier")
+        for node_id in "12":
+            computes.set_fuel_values(node_id, source, password="shared")
+        computes.override("password", "new", "1")
+        assert any("keeps another value on node 2" in warning for warning in computes.plan().warnings)
 
     def test_option_that_another_key_has_taken_over_is_not_removed(self, computes: MemoryCloud) -> None:
         computes.override(BLOCK, {TITLE: {"value": 1}, "a/b": {"value": 1}}, "1")

@@ -140,6 +140,15 @@ class TestBeforeBatch:
         report = computes.deploy()
         assert (report.unstarted_ids, computes.list_values("workers")) == (["2", "3"], [9, 2, 2])
 
+    def test_failed_first_sync_is_not_forgotten_if_its_node_moves_to_a_later_batch(self, computes: MemoryCloud) -> None:
+        def add_earlier_node(_plan: RolloutPlan) -> bool:
+            computes.override("workers", 9, "1")
+            return True
+
+        computes.override("workers", 9, "2")
+        computes.unsyncable_ids.add("2")
+        assert computes.deploy(confirm=add_earlier_node).unstarted_ids == ["2"]
+
     def test_node_that_the_sync_has_skipped_gets_no_tasks(self, computes: MemoryCloud) -> None:
         def skip_node(_node_ids: Collection[str]) -> Report:
             return replace(computes.sync(()), nodes=(NodeReport(NodePlan("1", is_skipped=True)),))
