@@ -3,13 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 
+from configdb_sync.api.embedded import connect_embedded
+from configdb_sync.infrastructure.http.session import RetryPolicy
+from configdb_sync.infrastructure.store.bootstrap import open_store
 from tests.configdb.client.legacy import legacy_url
+from tests.core.sync.master import Master
 from tests.fuel.nailgun.conftest import create_small_nailgun
 from tests.infrastructure.store.conftest import clock, store_url
+from tests.support.clocks import ManualClock
+from tests.support.command_line import CommandLine
 from tests.support.nailgun import Nailgun, serve_with_login
 from tests.support.trees import create_node_trees
 
@@ -28,3 +35,15 @@ def nailgun() -> Iterator[Nailgun]:
 def nodes_dir(tmp_path: Path) -> Path:
     """A directory with the nodes 1, 2 and 3 of environment 5."""
     return create_node_trees(tmp_path / "trees", "1", "2", "3")
+
+
+@pytest.fixture
+def master(tmp_path: Path, clock: ManualClock, cli: CommandLine) -> Iterator[Master]:
+    """A master with node 1, which has not been synced."""
+    with (
+        connect_embedded(f"sqlite:///{tmp_path}/configdb.sqlite", policy=RetryPolicy(attempts=1)) as client,
+        closing(open_store(f"sqlite:///{tmp_path}/store.sqlite")) as database,
+    ):
+        master = Master(tmp_path / "trees", client, database, clock, cli)
+        master.add_node()
+        yield master

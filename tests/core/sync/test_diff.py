@@ -109,3 +109,9 @@ def test_change_has_the_provenance_of_its_rule() -> None:
     file_changes = diff_documents(values, {"a": 1, "own": 3, "b": {"c": 1}, "free": 1}, MASKER)
     changes = add_provenance(file_changes, "globals", rendering)
     assert [change.provenance for change in changes] == [general.provenance, None, specific.provenance, None]
+
+
+def test_copy_of_a_secret_is_masked_in_a_value_and_in_a_key() -> None:
+    document = {"password": "CANARY-secret", "command": "login CANARY-secret", "users": {"CANARY-secret": 1}}
+    assert "CANARY" not in repr(diff_documents({}, document, MASKER))
+    assert "CANARY" not in repr(diff_new_document(document, MASKER))

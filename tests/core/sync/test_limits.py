@@ -6,8 +6,8 @@ import pytest
 import yaml
 
 from configdb_sync.basics.common.package import PACKAGE_DIRECTORY
-from configdb_sync.core.sync.limits import Deadline, get_stage_limit
-from configdb_sync.errors import BusyError, OutOfTimeError
+from configdb_sync.core.sync.limits import CircuitBreaker, Deadline, get_stage_limit
+from configdb_sync.errors import BusyError, OutOfTimeError, StateError
 from tests.support.clocks import ManualClock
 
 
@@ -87,3 +87,9 @@ def test_stage_limit_is_just_below_the_timeout_of_its_task(release: str) -> None
     tasks = yaml.safe_load((PACKAGE_DIRECTORY.parent / "deployment_tasks.yaml").read_text())
     [timeout] = {task["parameters"]["timeout"] for task in tasks if task.get("role") == ["master"]}
     assert 0.9 * timeout < get_stage_limit(release) < timeout
+
+
+def test_database_error_stops_the_run_at_once() -> None:
+    """No file may be written without its record."""
+    with pytest.raises(StateError):
+        CircuitBreaker().record_failure(StateError("the disk is full", "free some space"))

@@ -1,7 +1,8 @@
-"""U21: splitting Nailgun's data into the data sources of Fuel 10's layout."""
+"""U21: Nailgun's data is split as Fuel's files are, and its upload leaves the overrides in those files removable."""
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -10,7 +11,16 @@ from hypothesis import strategies as st
 
 from configdb_sync.basics.common.jsonvalues import is_json_equal
 from configdb_sync.basics.hiera.layouts import Layout
-from configdb_sync.core.sync.nailgun_source import detect_release_layout, find_common_keys, split_node_data
+from configdb_sync.core.sync.nailgun_source import (
+    NailgunSource,
+    detect_release_layout,
+    find_common_keys,
+    split_node_data,
+)
+from configdb_sync.core.sync.report import Report
+from configdb_sync.errors import AmbiguousError
+from configdb_sync.fuel.nodes.nailgun import NailgunNodes
+from tests.core.sync.master import Master, list_errors
 
 KEYS = st.sampled_from("abcd")
 VALUES: Any = st.recursive(
@@ -80,3 +90,33 @@ def test_common_keys_respect_types_and_exclude_node_facts() -> None:
 )
 def test_release_determines_the_layout(data: dict[str, Any], layout: Layout) -> None:
     assert detect_release_layout(data) is layout
+
+
+def upload_from_nailgun(master: Master, data: dict[str, Any]) -> Report:
+    master.use_nailgun()
+    unused_client: Any = None
+    nodes = NailgunNodes(unused_client, master.run_fields["roster"])
+    nodes.data = {"1": data}
+    return replace(master.build_run(), nodes=nodes, source=NailgunSource(nodes)).sync()
+
+
+def test_upload_keeps_the_own_value_below_an_override(master: Master) -> None:
+    master.sync_override("astute", {"debug": True})
+    records = master.get_values("bookkeeping")
+    report = upload_from_nailgun(master, master.read("astute") | {"debug": "new", "role": "new"})
+    assert (report.problems, report.writes) == ((), 0)
+    assert (master.get_values("astute")["debug"], master.get_values("astute")["role"]) == (False, "new")
+    assert master.get_values("bookkeeping") == records
+
+
+def test_upload_does_not_replace_values_that_have_no_record(master: Master) -> None:
+    master.sync()
+    master.lose_records()
+    report = upload_from_nailgun(master, master.read("astute") | {"debug": True})
+    assert (list_errors(report), report.uploads) == ([AmbiguousError], 0)
+
+
+def test_files_replace_a_first_upload_without_doubt(master: Master) -> None:
+    upload_from_nailgun(master, master.read("astute") | {"debug": True})
+    assert master.sync().problems == ()
+    assert master.get_values("astute")["debug"] is False

@@ -71,3 +71,24 @@ def test_retired_secret_in_a_list_or_mapping_is_not_put_back(own_value: Any) -> 
     leaf = OURS._replace(node_value=own_value)
     assert find_origin(leaf, Evidence()).name == "OVERRIDE"
     assert find_origin(leaf, retire_own_value(Evidence(), "ours")).name == "UNKNOWN"
+
+
+@pytest.mark.parametrize(
+    ("leaf", "evidence", "origin"),
+    [
+        (CASES["A1"][0], Evidence(is_base_file=True), "PERSON"),
+        (CASES["A1"][0], Evidence(is_globals=True), "PERSON"),
+        (CHANGED, add_fuel_values(replace(BASE, follows_upload=True), key="own"), "FUEL"),
+        (CHANGED, add_fuel_values(COMPUTED, key="own"), "FUEL"),
+        (OURS, add_fuel_values(CASES["B2"][1], key="ours"), "FUEL"),
+        (OURS, replace(CASES["B2"][1], load_fuel_values=lambda: None), "UNKNOWN"),
+        (OURS, replace(CASES["C5"][1], is_rewritten=True, is_regenerated=True), "FUEL"),
+        (OURS._replace(path=("url",)), CASES["C7"][1], "UNKNOWN"),
+        (OURS._replace(node_value=ABSENT), CASES["C10"][1], "UNKNOWN"),
+    ],
+    ids=["A1-base", "A1-globals", "A3-pre", "A3-computed", "B2-has-key", "B2-failed", "C5", "C7", "C10"],
+)
+def test_row_does_not_apply_without_one_of_its_conditions(
+    leaf: OverriddenLeaf, evidence: Evidence, origin: str
+) -> None:
+    assert find_origin(leaf, evidence).name == origin

@@ -17,7 +17,7 @@ from configdb_sync.basics.common.names import (
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.core.sync.remote_environment import RemoteEnvironment
 from configdb_sync.core.sync.run_options import RunOptions
-from configdb_sync.errors import ConfigDBError, EnvironmentMismatchError, UnsupportedError
+from configdb_sync.errors import ConfigDBError, EnvironmentMismatchError, NewerFormatError, UnsupportedError
 
 ENV = 5
 DATA_SOURCES = ("astute", "globals")
@@ -133,3 +133,18 @@ def test_added_levels_are_recorded(client: ConfigDBClient) -> None:
     remote.create_missing(DATA_SOURCES)
     assert remote.bookkeeping_id is not None
     assert client.get_values(ENV, (), remote.bookkeeping_id)["levels"] == [list(level) for level in levels]
+
+
+def test_environment_with_other_levels_is_rejected(client: ConfigDBClient) -> None:
+    client.create_environment(ENV, [client.create_component("theirs", ["globals"]).id], ["racks"])
+    with pytest.raises(EnvironmentMismatchError, match="racks"):
+        load_environment(client)
+
+
+def test_bookkeeping_of_a_newer_release_is_rejected(client: ConfigDBClient) -> None:
+    remote = load_environment(client)
+    remote.create_missing(DATA_SOURCES)
+    assert remote.bookkeeping_id is not None
+    client.put_values(ENV, (), remote.bookkeeping_id, {"version": 1000})
+    with pytest.raises(NewerFormatError):
+        load_environment(client)

@@ -5,13 +5,16 @@ from __future__ import annotations
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
+from typing import Any
 
 import pytest
 
 from configdb_sync import errors
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.hints import shorten_message
-from configdb_sync.core.sync.plan import EnvironmentChange, NodePlan
+from configdb_sync.core.inventory.nodes import Node
+from configdb_sync.core.sync.decision import FileAction
+from configdb_sync.core.sync.plan import Digests, DocumentChange, EnvironmentChange, NodePlan
 from configdb_sync.core.sync.render.markdown import render_report_markdown
 from configdb_sync.core.sync.report import NodeReport, Report
 from configdb_sync.core.sync.run_options import Stage
@@ -23,6 +26,7 @@ from configdb_sync.core.sync.stages import (
     apply_policy_to_report,
     format_stage_error,
     format_stage_log,
+    may_cause_wrong_values,
 )
 from configdb_sync.infrastructure.store.approvals import UnsafeChange
 from configdb_sync.operations.findings.detection import build_error_finding, find_failed
@@ -178,3 +182,26 @@ def test_command_is_never_cut() -> None:
         line = shorten_message(f"..{command}.." * 4, max_length)
         assert len(line) <= max_length
         assert set(line.replace(command, "")) <= {".", "…"}
+
+
+GLOBALS_ERROR = errors.DocumentError("broken", data_source="globals", file="globals.yaml")
+GLOBALS_WRITE = DocumentChange("globals", "globals.yaml", False, (), FileAction.REPLACE, (), Digests(*"abcde"))
+
+
+@pytest.mark.parametrize(
+    ("problem", "plan_fields", "stages"),
+    [
+        (GLOBALS_ERROR, {}, set()),
+        (GLOBALS_ERROR, {"changes": (GLOBALS_WRITE,)}, {Stage.MAIN, Stage.POST}),
+        (GLOBALS_ERROR, {"failed_override_files": ("globals.yaml",)}, {Stage.MAIN, Stage.POST}),
+        (GLOBALS_ERROR, {"uses_hiera_backend": True}, {Stage.MAIN, Stage.POST}),
+        (errors.UnexpectedResponseError("differs", data_source="astute", phase="verify"), {}, set(Stage)),
+        (errors.UnsafeError("would remove", data_source="astute"), {}, set(Stage)),
+    ],
+    ids=["harmless", "unwritten", "overridden", "hiera-backend", "unverified", "damaged"],
+)
+def test_failed_file_counts_only_in_the_stages_after_which_puppet_may_read_wrong_values(
+    problem: errors.ConfigDBSyncError, plan_fields: dict[str, Any], stages: set[Stage]
+) -> None:
+    node = NodeReport(NodePlan("1", inventory_node=Node("1"), **plan_fields))
+    assert {stage for stage in Stage if may_cause_wrong_values(problem, node, stage)} == stages

@@ -1,0 +1,200 @@
+"""A master that runs syncs without the command line, which costs several times as much as a small sync itself."""
+
+from __future__ import annotations
+
+import itertools
+import os
+from collections.abc import Callable
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+import yaml
+
+from configdb_sync.basics.common import failpoints
+from configdb_sync.basics.common.masking import Masker
+from configdb_sync.basics.common.names import LevelPath
+from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.core.overrides.rules import Change, Rule
+from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.sync.limits import Deadline
+from configdb_sync.core.sync.report import NullListener, Report, RunProgress
+from configdb_sync.core.sync.run import Run, RunSession
+from configdb_sync.core.sync.run_options import RunOptions
+from configdb_sync.errors import ConfigDBSyncError
+from configdb_sync.fuel.nailgun.model import NailgunNode
+from configdb_sync.fuel.nailgun.roster import Roster
+from configdb_sync.fuel.nodes.directory import DirectoryNodes
+from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse
+from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.records import RecordStore
+from configdb_sync.infrastructure.store.runs import RunInfo
+from tests.support.clocks import ManualClock
+from tests.support.command_line import CommandLine
+from tests.support.trees import create_node_tree
+
+ENV = 5
+
+
+class KilledError(Exception):
+    """Ends a run at a failpoint, in place of a signal."""
+
+
+@dataclass
+class Master:
+    """The real databases of a master, and a directory of nodes. Methods refer to node 1 unless told otherwise.
+
+    Attributes:
+        cli: Records the client's requests, and can intercept them.
+        run_fields: Replaces fields of each ``Run``, such as its roster.
+    """
+
+    directory: Path
+    client: ConfigDBClient
+    database: Database
+    clock: ManualClock
+    cli: CommandLine
+    run_fields: dict[str, Any] = field(default_factory=dict)
+    _run_numbers: itertools.count[int] = field(default_factory=itertools.count)
+
+    def add_node(self, node: str = "1", **files: str) -> None:
+        """Create a node as ``create_node_tree`` does."""
+        create_node_tree(self.directory, node, ENV, **files)
+
+    def get_path(self, data_source: str, node: str = "1") -> Path:
+        """Return the path of a node's file."""
+        return self.directory / f"node-{node}/etc/hiera/{data_source}.yaml"
+
+    def read(self, data_source: str, node: str = "1") -> Any:
+        """Return the data in a node's file."""
+        return yaml.safe_load(self.get_path(data_source, node).read_text())
+
+    def edit(self, data_source: str, old: str, new: str, node: str = "1") -> None:
+        """Replace text in a node's file, as an editor does."""
+        path = self.get_path(data_source, node)
+        assert old in path.read_text()
+        path.write_text(path.read_text().replace(old, new))
+
+    def rewrite(self, data_source: str, **values: Any) -> None:
+        """Write a whole file again with some new values, as Fuel does. That drops its marker."""
+        self.get_path(data_source).write_text(yaml.safe_dump(self.read(data_source) | values))
+
+    def use_nailgun(self, status: str = "ready", **fields: Any) -> None:
+        """Let later runs see a Nailgun that has node 1. ``fields`` are those of ``NailgunNode``."""
+        node = NailgunNode(1, "node-1.example.com", status, True, False, ("compute", "ceph-osd"))
+        self.run_fields["roster"] = Roster("http://nailgun", ENV, [replace(node, **fields)])
+
+    @property
+    def nodes(self) -> DirectoryNodes:
+        """The nodes in the directory."""
+        return DirectoryNodes(self.directory, env=ENV)
+
+    @property
+    def storage(self) -> OverrideStorage:
+        """The environment's overrides. There must have been a sync."""
+        return OverrideStorage.open(self.client, ENV)
+
+    @property
+    def records(self) -> RecordStore:
+        """The local records of the nodes."""
+        return RecordStore(self.database, self.nodes.location, ENV, "test")
+
+    def locate(self, data_source: str, node: str = "1") -> tuple[int, LevelPath, int]:
+        """Return the arguments with which the client addresses a node's document."""
+        return ENV, (("nodes", node),), self.storage.definitions[data_source]
+
+    def get_values(self, data_source: str, node: str = "1") -> Any:
+        """Return a node's values in ConfigDB."""
+        return self.client.get_values(*self.locate(data_source, node))
+
+    def set_overrides(self, data_source: str, overrides: dict[str, Any], node: str = "1") -> None:
+        """Replace the raw overrides of a node's document."""
+        self.client.put_overrides(*self.locate(data_source, node), overrides)
+
+    def set_rules(self, *rules: Rule) -> None:
+        """Replace the rules, and leave their rendering to the next sync."""
+        storage = self.storage
+        current = storage.read_rules()
+        change = Change(
+            revision=current.revision + 1,
+            action="set",
+            author="alice",
+            time=self.clock.now(),
+            added=rules,
+            removed=current.rules,
+        )
+        assert storage.write_rules(current.apply(change), *storage.read_rules_document())
+
+    def lose_records(self) -> None:
+        """Delete the node's records, both here and in ConfigDB."""
+        self.records.delete("1", self.records.load("1"))
+        self.client.put_values(*self.locate("bookkeeping"), {})
+
+    def format_url_path(self, data_source: str, kind: str) -> str:
+        """Return the end of the URL of the node's ``values`` or ``overrides``."""
+        return f"/nodes/1/resources/{self.storage.definitions[data_source]}/{kind}"
+
+    def fail_requests(self, method: str, path_part: str, status: int = 400) -> None:
+        """Answer the matching requests to ConfigDB with an error from now on."""
+
+        def intercept(request: HttpRequest) -> HttpResponse | None:
+            return HttpResponse(status) if request.method == method and path_part in request.path else None
+
+        self.cli.interceptor = intercept
+
+    def build_run(self, **options: Any) -> Run:
+        """Return a run with these ``RunOptions``, which takes one node at a time."""
+        run = Run(
+            f"req-{next(self._run_numbers)}",
+            self.client,
+            self.nodes,
+            self.database,
+            Masker(key=b"test"),
+            RunOptions(**{"environment": ENV, "parallel": 1, **options}),
+            NullListener(),
+            self.clock,
+        )
+        return replace(run, **self.run_fields)
+
+    def sync(self, *, time_limit: float | None = None, **options: Any) -> Report:
+        """Sync with the lock, the journal and the approvals."""
+        run = self.build_run(**options)
+        environment, stage = run.options.environment, run.options.stage and run.options.stage.value
+        info = RunInfo(run.run_id, environment, run.nodes.location, "alice", "master", os.getpid(), stage=stage)
+        progress = RunProgress(run.run_id, environment, self.clock, stage)
+        return RunSession(run, info, self.directory.parent, Deadline(self.clock, time_limit), progress).sync()
+
+    def sync_override(self, data_source: str, overrides: dict[str, Any]) -> Report:
+        """Sync for the first time, then set raw overrides and sync them."""
+        self.sync()
+        self.set_overrides(data_source, overrides)
+        return self.sync()
+
+    def sync_with(self, step: str, action: Callable[[], object], **options: Any) -> Report:
+        """Sync, and call ``action`` when the run first reaches the failpoint ``step``."""
+        actions = {step: action}
+
+        def hit(name: str) -> None:
+            if name in actions:
+                actions.pop(name)()
+
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setattr(failpoints, "hit", hit)
+            report = self.sync(**options)
+        assert not actions, f"the run did not reach {step}"
+        return report
+
+    def kill_sync(self, step: str, **options: Any) -> None:
+        """Start a sync that ends at the failpoint ``step``."""
+
+        def kill() -> None:
+            raise KilledError
+
+        with pytest.raises(KilledError):
+            self.sync_with(step, kill, **options)
+
+
+def list_errors(report: Report) -> list[type[ConfigDBSyncError]]:
+    """Return the type of each problem in a report."""
+    return [type(problem) for problem in report.problems]

@@ -1,0 +1,161 @@
+"""U36: a restore undoes edits, but never what Fuel wrote, and never brings back a secret that Fuel may have retired."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from configdb_sync.basics.hiera.documents import HieraReader
+from configdb_sync.core.sync.decision import Accept
+from configdb_sync.core.sync.node_changes import is_written_by_deployment
+from configdb_sync.core.sync.node_work import SourceDocument
+from configdb_sync.core.sync.origin import Evidence
+from configdb_sync.core.sync.run_options import ChangeHandling, Stage
+from configdb_sync.errors import AmbiguousError, UnknownOriginError
+from tests.core.overrides.builders import build_rule
+from tests.core.sync.master import Master, list_errors
+
+KEEP, UNDO = ChangeHandling.KEEP, ChangeHandling.UNDO
+
+
+@pytest.mark.parametrize(
+    ("data_source", "is_deploying", "stages"),
+    [
+        ("astute", True, {Stage.PRE, Stage.MAIN, Stage.POST}),
+        ("astute", False, set()),
+        ("globals", True, {Stage.MAIN, Stage.POST}),
+        ("globals", False, {Stage.POST}),
+        ("override/common", True, {Stage.MAIN, Stage.POST}),
+    ],
+)
+def test_rewritten_file_is_fuels_only_in_the_stages_that_follow_its_task(
+    data_source: str, is_deploying: bool, stages: set[Stage]
+) -> None:
+    source = SourceDocument(data_source, f"{data_source}.yaml", None, HieraReader().read(b"a: 1"), None, False)
+    source = replace(source, is_deploying=is_deploying, evidence=Evidence(is_base_file=data_source == "astute"))
+    assert {stage for stage in (None, *Stage) if is_written_by_deployment(source, stage)} == stages
+
+
+@pytest.mark.parametrize(("stage", "debug"), [(None, False), (Stage.PRE, True)])
+def test_restore_undoes_an_uploaded_edit_but_not_a_deployment(master: Master, stage: Stage | None, debug: bool) -> None:
+    master.sync()
+    master.rewrite("astute", debug=True)
+    master.sync(stage=stage)
+    assert master.sync(node_changes=UNDO).problems == ()
+    assert master.read("astute")["debug"] is master.get_values("astute")["debug"] is debug
+
+
+def test_restore_keeps_globals_that_a_failed_deployment_has_computed(master: Master) -> None:
+    master.sync()
+    master.rewrite("astute", debug=True)
+    master.rewrite("globals", use_syslog=False)
+    master.sync(stage=Stage.PRE)
+    master.sync(stage=Stage.MAIN)
+    master.sync(node_changes=UNDO)
+    assert master.read("globals")["use_syslog"] is False
+
+
+@pytest.mark.parametrize(("fuel_password", "password"), [(None, "changed"), ("CANARY-old", "CANARY-old")])
+def test_restore_brings_back_a_secret_only_if_fuel_still_has_it(
+    master: Master, fuel_password: str | None, password: str
+) -> None:
+    master.sync()
+    master.edit("astute", "CANARY-old", "changed")
+    master.edit("astute", "workers: 4", "workers: 5")
+    if fuel_password:
+        master.run_fields["load_nailgun_data"] = lambda _node_id: [{"nova": {"db_password": fuel_password}}]
+    report = master.sync(node_changes=UNDO)
+    assert master.read("astute")["nova"] == {"debug": False, "workers": 4, "db_password": password}
+    assert list_errors(report) == ([] if fuel_password else [AmbiguousError])
+
+
+def test_restore_leaves_a_new_file_alone(master: Master) -> None:
+    master.sync()
+    master.get_path("override/common").parent.mkdir()
+    master.get_path("override/common").write_text("debug: true")
+    report = master.sync(node_changes=UNDO, unsafe_share=1)
+    assert (list_errors(report), report.uploads, report.writes) == ([AmbiguousError], 0, 0)
+
+
+@pytest.mark.parametrize("handling", [KEEP, UNDO])
+def test_values_from_another_tool_never_replace_an_edited_file(master: Master, handling: ChangeHandling) -> None:
+    master.sync()
+    master.edit("globals", "- 2", "- 3")
+    master.client.put_values(*master.locate("globals"), {"use_syslog": "other", "glance": {}})
+    report = master.sync(node_changes=handling)
+    assert (list_errors(report), report.uploads, report.writes) == ([AmbiguousError], 0, 0)
+
+
+def test_edit_of_a_key_whose_rule_repeats_fuels_value_is_not_uploaded(master: Master) -> None:
+    master.sync()
+    master.set_rules(build_rule("nova.workers", 4))
+    master.sync()
+    master.edit("astute", "workers: 4", "workers: 5")
+    master.run_fields["load_nailgun_data"] = lambda _node_id: [{"nova": {"workers": 4}}]
+    master.sync()
+    assert master.read("astute")["nova"]["workers"] == master.get_values("astute")["nova"]["workers"] == 4
+
+
+@pytest.mark.parametrize(("nailgun_data", "password"), [((), "CANARY-old"), (None, "new-secret")])
+def test_secret_stays_after_its_rule_if_nailgun_cannot_be_asked(
+    master: Master, nailgun_data: Any, password: str
+) -> None:
+    master.sync()
+    master.set_rules(build_rule("nova.db_password", "new-secret"))
+    master.sync()
+    master.set_rules()
+    master.run_fields["load_nailgun_data"] = lambda _node_id: nailgun_data
+    master.sync()
+    assert master.read("astute")["nova"]["db_password"] == password
+
+
+def test_retired_password_does_not_return_to_a_computed_file(master: Master) -> None:
+    master.rewrite("globals", connection="mysql://nova:CANARY-old@db")
+    master.sync_override("globals", {"connection": "mysql://elsewhere"})
+    master.edit("astute", "CANARY-old", "CANARY-new")
+    master.set_overrides("globals", {})
+    assert list_errors(master.sync()) == [UnknownOriginError]
+    assert master.read("globals")["connection"] == "mysql://elsewhere"
+
+
+@pytest.mark.parametrize(
+    ("copy", "workers", "errors"), [(None, 4, []), ({"workers": 8}, 8, [UnknownOriginError])], ids=["block", "value"]
+)
+def test_plugins_copy_of_an_override_does_not_become_its_own_value(
+    master: Master, copy: dict[str, int] | None, workers: int, errors: list[type[Exception]]
+) -> None:
+    master.get_path("override/plugins").parent.mkdir()
+    master.get_path("override/plugins").write_text("other: 1")
+    master.sync()
+    master.set_rules(build_rule("nova.workers", 8))
+    master.sync()
+    master.rewrite("override/plugins", nova=copy or master.read("astute")["nova"])
+    master.sync()
+    master.set_rules()
+    assert list_errors(master.sync()) == errors
+    assert master.read("override/plugins")["nova"]["workers"] == workers
+
+
+class TestOverridesOfWhichOnlyTheMarkerIsLeft:
+    @pytest.fixture(autouse=True)
+    def _lose_everything(self, master: Master) -> None:
+        master.sync_override("astute", {"debug": True})
+        master.lose_records()
+        master.set_overrides("astute", {})
+        master.client.put_values(*master.locate("astute"), {})
+
+    @pytest.mark.parametrize("handling", [ChangeHandling.UPLOAD, UNDO])
+    def test_they_are_not_uploaded(self, master: Master, handling: ChangeHandling) -> None:
+        assert list_errors(master.sync(node_changes=handling)) == [AmbiguousError]
+        assert master.get_values("astute") == {}
+
+    def test_user_can_accept_them(self, master: Master) -> None:
+        master.sync(accept=Accept.NODE)
+        assert master.get_values("astute")["debug"] is True
+
+    def test_restore_takes_nailguns_values(self, master: Master) -> None:
+        master.run_fields["load_nailgun_data"] = lambda _node_id: [{"debug": False}]
+        master.sync(node_changes=UNDO)
+        assert master.read("astute")["debug"] is False
