@@ -38,8 +38,10 @@ def nodes_dir(tmp_path: Path) -> Path:
 
 
 @pytest.fixture
-def master(tmp_path: Path, clock: ManualClock, cli: CommandLine) -> Iterator[Master]:
+def master(tmp_path: Path, clock: ManualClock, cli: CommandLine, monkeypatch: pytest.MonkeyPatch) -> Iterator[Master]:
     """A master with node 1, which has not been synced."""
+    # Renewals follow the real time, so one could revive a lease that a test has let expire on its own clock.
+    monkeypatch.setattr("configdb_sync.infrastructure.store.lease.RENEW_INTERVAL_SECONDS", 3600)
     with (
         connect_embedded(f"sqlite:///{tmp_path}/configdb.sqlite", policy=RetryPolicy(attempts=1)) as client,
         closing(open_store(f"sqlite:///{tmp_path}/store.sqlite")) as database,

@@ -6,6 +6,7 @@ import hashlib
 
 import pytest
 
+from configdb_sync.basics.hiera.marker import read_marker
 from configdb_sync.core.sync.run_options import ChangeHandling
 from configdb_sync.errors import (
     AccessError,
@@ -16,7 +17,7 @@ from configdb_sync.errors import (
 )
 from configdb_sync.infrastructure.store.lease import LEASE_SECONDS
 from tests.core.overrides.builders import build_rule
-from tests.core.sync.master import Master, list_errors
+from tests.core.sync.master import ENV, Master, list_errors
 from tests.support.trees import GLOBALS
 
 
@@ -39,6 +40,16 @@ def test_file_is_not_written_if_the_effective_data_cannot_be_checked(pending: Ma
     report = pending.sync_with("environment-created", lambda: pending.fail_requests("GET", "etags"))
     assert list_errors(report) == [RequestRejectedError]
     assert pending.get_path("globals").read_text() == GLOBALS
+
+
+def test_stale_etags_do_not_take_an_override_out_of_a_file(pending: Master, monkeypatch: pytest.MonkeyPatch) -> None:
+    pending.sync()
+    pending.set_overrides("globals", {})
+    stale_etags = {levels: pending.client.get_etags(ENV, levels) for levels in ((), (("nodes", "1"),))}
+    pending.set_overrides("globals", {"use_syslog": False})
+    monkeypatch.setattr(pending.client, "get_etags", lambda _environment, levels: stale_etags[levels])
+    assert list_errors(pending.sync()) == [UnexpectedResponseError]
+    assert pending.read("globals")["use_syslog"] is False
 
 
 def test_file_is_not_written_if_its_rule_was_removed_during_the_run(master: Master) -> None:
@@ -74,7 +85,7 @@ def test_nothing_is_uploaded_before_the_first_records_are_published(master: Mast
     def fail_records() -> None:
         master.fail_requests("PUT", master.format_url_path("bookkeeping", "values"))
 
-    assert RequestRejectedError in list_errors(master.sync_with("environment-created", fail_records))
+    assert set(list_errors(master.sync_with("environment-created", fail_records))) == {RequestRejectedError}
     assert master.get_values("astute") == {}
 
 
@@ -89,8 +100,12 @@ def test_failure_after_the_write_is_reported(master: Master, step: str, data_sou
 
 @pytest.mark.parametrize(("step", "method", "path"), [("run-started", "POST", ""), ("before-upload", "PUT", "/1/")])
 def test_rejected_credentials_stop_the_run(master: Master, step: str, method: str, path: str) -> None:
-    report = master.sync_with(step, lambda: master.fail_requests(method, path, 403))
-    assert isinstance(report.fatal_error, AccessError)
+    def reject_credentials() -> None:
+        master.cli.requests.clear()
+        master.fail_requests(method, path, 403)
+
+    assert isinstance(master.sync_with(step, reject_credentials).fatal_error, AccessError)
+    assert len(master.cli.pop_writes()) == 1
 
 
 @pytest.mark.parametrize("step", ["before-write", "after-write"])
@@ -158,3 +173,10 @@ def test_file_that_was_created_for_an_override_is_removed_with_it(master: Master
     master.set_overrides("override/common", {})
     master.sync()
     assert not master.get_path("override/common").exists()
+
+
+def test_lost_marker_is_put_back(pending: Master) -> None:
+    pending.sync()
+    pending.rewrite("globals")
+    pending.sync()
+    assert read_marker(pending.get_path("globals").read_bytes()) is not None

@@ -8,12 +8,13 @@ from typing import Any
 import pytest
 
 from configdb_sync.basics.hiera.documents import HieraReader
-from configdb_sync.core.sync.decision import Accept
+from configdb_sync.core.sync.decision import Accept, derive_node_values
 from configdb_sync.core.sync.node_changes import is_written_by_deployment
 from configdb_sync.core.sync.node_work import SourceDocument
 from configdb_sync.core.sync.origin import Evidence
 from configdb_sync.core.sync.run_options import ChangeHandling, Stage
 from configdb_sync.errors import AmbiguousError, UnknownOriginError
+from configdb_sync.infrastructure.store.records import OverriddenKey, Record
 from tests.core.overrides.builders import build_rule
 from tests.core.sync.master import Master, list_errors
 
@@ -69,6 +70,24 @@ def test_restore_brings_back_a_secret_only_if_fuel_still_has_it(
     report = master.sync(node_changes=UNDO)
     assert master.read("astute")["nova"] == {"debug": False, "workers": 4, "db_password": password}
     assert list_errors(report) == ([] if fuel_password else [AmbiguousError])
+
+
+def test_restore_does_not_bring_back_a_key_that_is_a_secret(master: Master) -> None:
+    master.rewrite("globals", users={"CANARY-old": "nova"})
+    master.sync()
+    master.rewrite("globals", users={"other": "nova"})
+    assert list_errors(master.sync(node_changes=UNDO)) == [AmbiguousError]
+    assert "CANARY-old" not in master.read("globals")["users"]
+
+
+def test_new_file_that_a_rule_needs_is_uploaded_whole(master: Master) -> None:
+    """A restore would take the rest of the file for edits."""
+    master.sync()
+    master.set_rules(build_rule("debug", True))
+    master.get_path("override/common").parent.mkdir()
+    master.get_path("override/common").write_text("{debug: false, other: 1}")
+    master.sync(node_changes=KEEP)
+    assert master.get_values("override/common") == {"debug": False, "other": 1}
 
 
 def test_restore_leaves_a_new_file_alone(master: Master) -> None:
@@ -141,7 +160,7 @@ def test_plugins_copy_of_an_override_does_not_become_its_own_value(
 class TestOverridesOfWhichOnlyTheMarkerIsLeft:
     @pytest.fixture(autouse=True)
     def _lose_everything(self, master: Master) -> None:
-        master.sync_override("astute", {"debug": True})
+        master.sync_override("astute", {"debug": "verbose"})
         master.lose_records()
         master.set_overrides("astute", {})
         master.client.put_values(*master.locate("astute"), {})
@@ -151,11 +170,25 @@ class TestOverridesOfWhichOnlyTheMarkerIsLeft:
         assert list_errors(master.sync(node_changes=handling)) == [AmbiguousError]
         assert master.get_values("astute") == {}
 
+    def test_they_are_masked_because_their_rule_may_have_been_sensitive(self, master: Master) -> None:
+        plan = master.build_run(accept=Accept.NODE).plan()
+        assert plan.uploads == 1
+        assert "verbose" not in repr(plan)
+
     def test_user_can_accept_them(self, master: Master) -> None:
         master.sync(accept=Accept.NODE)
-        assert master.get_values("astute")["debug"] is True
+        assert master.get_values("astute")["debug"] == "verbose"
 
     def test_restore_takes_nailguns_values(self, master: Master) -> None:
         master.run_fields["load_nailgun_data"] = lambda _node_id: [{"debug": False}]
         master.sync(node_changes=UNDO)
         assert master.read("astute")["debug"] is False
+
+
+def test_copy_of_an_override_in_globals_has_the_base_files_own_value_below_it() -> None:
+    state = OverriddenKey("old", ("ours",))
+    evidence = Evidence(
+        is_rewritten=True, is_globals=True, base_overrides=[{"key": state}], load_fuel_values=lambda: [{"key": "new"}]
+    )
+    file, record = HieraReader().read(b"key: ours"), Record("", (), {"key": state})
+    assert derive_node_values(file, record, None, {}, evidence=evidence).values == {"key": "new"}

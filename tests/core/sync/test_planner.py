@@ -9,6 +9,7 @@ import pytest
 from configdb_sync.basics.hiera.errors import UnreadableDocumentError
 from configdb_sync.core.overrides.rules import DamagedRulesError, Scope
 from configdb_sync.core.sync.decision import Accept
+from configdb_sync.core.sync.fingerprint import compute_files_digest
 from configdb_sync.core.sync.owners import NoOwners
 from configdb_sync.core.sync.report import Report
 from configdb_sync.core.sync.run_options import ChangeHandling, Stage
@@ -24,6 +25,7 @@ from configdb_sync.errors import (
     UnsafeError,
     WithheldUploadError,
 )
+from configdb_sync.fuel.nodes.node_files import NodeSnapshot
 from configdb_sync.infrastructure.store.approvals import Approvals
 from tests.core.overrides.builders import build_rule
 from tests.core.sync.master import ENV, Master, list_errors
@@ -294,6 +296,21 @@ class TestFingerprints:
         master.sync()
         master.set_rules(build_rule("use_syslog", False))
         assert master.sync().writes == 1
+
+    @pytest.mark.parametrize("mimics_tuning_box", [False, True], ids=["etags", "no-etags"])
+    def test_override_for_all_nodes_reaches_a_node_that_was_in_sync(
+        self, master: Master, mimics_tuning_box: bool
+    ) -> None:
+        master.cli.mimics_tuning_box = mimics_tuning_box
+        master.sync()
+        master.sync()
+        master.client.put_overrides(ENV, (), master.storage.definitions["globals"], {"use_syslog": False})
+        assert master.sync().writes == 1
+
+    def test_hiera_yaml_is_part_of_the_fingerprint(self) -> None:
+        snapshots = [NodeSnapshot("1", {}, {}, hiera_yaml=text) for text in (b"old", b"new")]
+        old_digest, new_digest = (compute_files_digest(snapshot, (), (), "") for snapshot in snapshots)
+        assert old_digest != new_digest
 
     def test_new_unreadable_file_is_reported(self, master: Master) -> None:
         master.sync()

@@ -6,8 +6,11 @@ from typing import Any
 
 import pytest
 
+from configdb_sync.basics.common.masking import Masker
+from configdb_sync.basics.hiera.writer import OriginalText
 from configdb_sync.core.overrides.rules import DamagedRulesError
-from configdb_sync.core.sync.record_purge import purge_records
+from configdb_sync.core.sync.record_purge import erase_secrets, purge_records
+from configdb_sync.infrastructure.store.records import OverriddenKey, Record
 from tests.core.overrides.builders import build_rule
 from tests.core.sync.master import ENV, Master
 
@@ -33,13 +36,27 @@ def test_purged_record_has_no_secret(master: Master, key: str, value: Any) -> No
 def test_overrides_are_undone_after_a_purge(master: Master) -> None:
     master.sync()
     values = master.read("globals")
-    master.set_overrides("globals", {"use_syslog": False, "admin_password": "CANARY-new"})
+    master.set_overrides("globals", {"glance": values["glance"] | {"rates": []}, "admin_password": "CANARY-new"})
     master.sync()
+    published_record = master.get_values("bookkeeping")["globals"]
     purge_records(master.storage, master.database, ["globals"])
+    assert master.get_values("bookkeeping")["globals"] != published_record
     master.set_overrides("globals", {})
     assert master.sync().problems == ()
     assert master.read("globals") == values
     assert "CANARY" not in dump_record(master, "globals")
+
+
+def test_key_that_is_a_secret_is_erased() -> None:
+    state = OverriddenKey({"password": "CANARY-old", "CANARY-old": 1}, ({"password": "CANARY-old", "CANARY-old": 2},))
+    assert erase_secrets(Record("", (), {"users": state}), Masker(key=b"test")).overridden == {}
+
+
+def test_original_text_with_a_secret_in_a_comment_is_erased() -> None:
+    original_texts = {"debug": OriginalText("debug: false  # CANARY-old", ())}
+    record = Record("", (), {"debug": OverriddenKey(False, (True,))}, original_texts)
+    masker = Masker(key=b"test").with_secrets_in([{"password": "CANARY-old"}])
+    assert erase_secrets(record, masker).original_texts == {}
 
 
 def test_damaged_rules_stop_a_purge_of_some_data_sources(master: Master) -> None:

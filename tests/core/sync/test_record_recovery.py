@@ -17,11 +17,15 @@ def lose_local_records(master: Master) -> None:
     master.records.delete("1", master.records.load("1"))
 
 
-def lose_one_record(master: Master) -> None:
-    master.records.delete("1", ["astute"])
+def lose_published_record(master: Master) -> None:
     published = master.get_values("bookkeeping")
     del published["astute"]
     master.client.put_values(*master.locate("bookkeeping"), published)
+
+
+def lose_one_record(master: Master) -> None:
+    master.records.delete("1", ["astute"])
+    lose_published_record(master)
 
 
 def damage_local_record(master: Master) -> None:
@@ -30,6 +34,11 @@ def damage_local_record(master: Master) -> None:
 
 def damage_published_record(master: Master) -> None:
     master.client.put_values(*master.locate("bookkeeping"), master.get_values("bookkeeping") | {"astute": 1})
+
+
+def damage_both_records(master: Master) -> None:
+    damage_local_record(master)
+    damage_published_record(master)
 
 
 @pytest.mark.parametrize(
@@ -52,13 +61,43 @@ def test_new_master_removes_an_override_that_has_ended(master: Master) -> None:
     assert master.read("astute")["debug"] is False
 
 
-@pytest.mark.parametrize("damage", [lose_one_record, Master.lose_records])
+@pytest.mark.parametrize(
+    "damage",
+    [lose_published_record, lose_one_record, damage_published_record, damage_both_records, Master.lose_records],
+)
 def test_difference_without_a_record_changes_neither_side(master: Master, damage: Callable[[Master], None]) -> None:
     master.sync()
     damage(master)
     master.rewrite("astute", debug=True)
     assert list_errors(master.sync()) == [AmbiguousError]
     assert (master.read("astute")["debug"], master.get_values("astute")["debug"]) == (True, False)
+
+
+def test_new_master_does_not_upload_an_edited_override(master: Master) -> None:
+    master.sync_override("astute", {"debug": True})
+    lose_local_records(master)
+    master.rewrite("astute", debug="edited")
+    assert list_errors(master.sync()) == [AmbiguousError]
+    assert master.get_values("astute")["debug"] is False
+
+
+def test_new_master_does_not_write_a_damaged_value_when_an_override_ends(master: Master) -> None:
+    master.sync_override("astute", {"debug": True})
+    lose_local_records(master)
+    master.client.put_values(*master.locate("astute"), master.get_values("astute") | {"debug": "damaged"})
+    master.set_overrides("astute", {})
+    assert master.sync().problems
+    assert master.read("astute")["debug"] is True
+
+
+def test_override_that_only_the_local_record_knows_is_not_uploaded(master: Master) -> None:
+    master.sync()
+    old_published = master.get_values("bookkeeping")
+    master.set_overrides("astute", {"debug": True})
+    master.sync()
+    master.client.put_values(*master.locate("bookkeeping"), old_published)
+    master.rewrite("astute")
+    assert master.sync().uploads == 0
 
 
 @pytest.mark.parametrize("is_restored", [False, True], ids=["another-master", "backup"])

@@ -89,6 +89,13 @@ def test_own_values_below_overrides_are_kept_with_their_record(master: Master) -
     assert list(master.records.load("1")) == ["astute"]
 
 
+def test_new_master_keeps_the_own_values_below_overrides(master: Master) -> None:
+    master.sync_override("astute", {"debug": True})
+    master.records.delete("1", master.records.load("1"))
+    build_cleaner(master).forget(remove_overrides=True)
+    assert master.get_values("astute") == {"debug": False}
+
+
 def test_all_values_are_kept_if_the_record_is_unreadable(master: Master) -> None:
     master.sync()
     master.lose_records()

@@ -43,13 +43,16 @@ def test_run_does_not_start_while_the_environment_is_locked(master: Master) -> N
     assert master.client.get_environment(ENV) is None
 
 
-def test_run_that_has_lost_its_lease_leaves_the_index_alone(master: Master) -> None:
+def test_run_that_has_lost_its_lease_writes_nothing_more(master: Master) -> None:
+    def lose_lease() -> None:
+        master.cli.requests.clear()
+        master.clock.advance(LEASE_SECONDS)
+
     master.add_node("2")
-    report = master.sync_with("node-done", lambda: master.clock.advance(LEASE_SECONDS))
+    report = master.sync_with("node-done", lose_lease)
     assert isinstance(report.fatal_error, BusyError)
     assert report.unattempted_nodes == ("2",)
-    assert master.get_values("astute", "2") == {}
-    assert "nodes" not in master.client.get_values(ENV, (), master.storage.definitions["bookkeeping"])
+    assert master.cli.pop_writes() == []
 
 
 def test_no_node_is_read_after_the_time_limit(master: Master) -> None:
@@ -170,13 +173,25 @@ def test_override_counts_as_written_only_once_it_is_in_the_file(master: Master) 
     assert (tracker.checks, tracker.is_complete) == ({"1": KeyCheck(frozenset())}, True)
 
 
-def test_override_in_an_unreadable_file_does_not_count_as_written(master: Master) -> None:
+def test_node_in_sync_is_examined_again_if_the_tracker_lacks_its_keys(master: Master) -> None:
+    tracker = master.run_fields["tracker"] = Tracker()
+    master.sync_override("globals", {"use_syslog": False})
+    master.sync()  # This one stores a fingerprint.
+    tracker.digests.clear()
+    master.sync()
+    assert ("use_syslog",) in tracker.digests["1"]
+
+
+@pytest.mark.parametrize("is_raw", [False, True], ids=["rule", "raw"])
+def test_override_in_an_unreadable_file_does_not_count_as_written(master: Master, is_raw: bool) -> None:
     tracker = master.run_fields["tracker"] = Tracker()
     master.sync()
-    master.set_rules(build_rule("use_syslog", False))
+    master.set_rules(build_rule("debug" if is_raw else "use_syslog", False))
+    if is_raw:
+        master.set_overrides("globals", {"use_syslog": False})
     master.get_path("globals").write_text("[")
     master.sync()
-    assert tracker.digests == {"1": {("use_syslog",): NOT_WRITTEN}}
+    assert tracker.digests["1"]["use_syslog",] == NOT_WRITTEN
 
 
 @pytest.mark.parametrize("earlier_syncs", [0, 1])
