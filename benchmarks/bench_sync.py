@@ -1,4 +1,7 @@
-"""Syncs and queries, relative to a bare client that sends the same requests and to PyYAML."""
+"""Syncs from node directories, and queries, relative to a bare client, to each other and to PyYAML.
+
+Times are clock times, so they include the server's share.
+"""
 
 from __future__ import annotations
 
@@ -9,10 +12,12 @@ import sys
 import tempfile
 from collections.abc import Iterator
 from functools import partial
+from http import HTTPStatus
 from pathlib import Path
 
 import yaml
 
+from benchmarks.bare_client import RecordedRequest, read_request_log
 from benchmarks.measurement import Measurement, Summary, main, require
 from benchmarks.processes import CLI, measure_command, time_call
 from benchmarks.servers import Server, run_configdb, run_tuning_box
@@ -43,14 +48,14 @@ def _build_sync_options(directory: Path, state_name: str) -> tuple[str, ...]:
     return ("--env", str(ENVIRONMENT_ID), "--from", nodes_dir, "--state", state_dir, "--parallel", CONNECTIONS)
 
 
-def _record_sync(request_log: Path, *options: str) -> list[list[str]]:
-    """Run a sync, and return the method, path and body of each request."""
+def _record_sync(request_log: Path, *options: str) -> list[RecordedRequest]:
+    """Run a sync, and return its requests."""
     measure_command(sys.executable, "-m", "benchmarks.recording", request_log, "sync", *options)
-    return [json.loads(line) for line in request_log.read_text().splitlines()]
+    return read_request_log(request_log)
 
 
-def _time_bare_client(nodes_dir: Path, request_log: Path, server: Server, connections: str = CONNECTIONS) -> float:
-    arguments = (nodes_dir, request_log, server.url, server.token_file or "/dev/null", connections)
+def _time_bare_client(request_log: Path, server: Server, connections: str = CONNECTIONS) -> float:
+    arguments = (request_log, server.url, server.token_file or "/dev/null", connections)
     return measure_command(sys.executable, "-m", "benchmarks.bare_client", *arguments).seconds
 
 
@@ -66,14 +71,14 @@ def _measure_first_sync(directory: Path, node_count: int, rounds: int) -> Iterat
                 *CLI, "sync", *_build_sync_options(directory, f"sync-{round_number}"), *server.options
             )
         with run_configdb(directory / f"bare-{round_number}") as server:
-            time_pairs.append((usage.seconds, _time_bare_client(directory / "trees", request_log, server)))
+            time_pairs.append((usage.seconds, _time_bare_client(request_log, server)))
     yield _build_time_ratio(
-        f"first sync of {node_count} nodes / bare client", time_pairs, maximum=1.5, summary=Summary.FIRST_SYNC
+        f"first sync of {node_count} nodes / bare client", time_pairs, maximum=2.5, summary=Summary.FIRST_SYNC
     )
 
 
 def _measure_idle_sync(directory: Path, node_count: int, rounds: int) -> Iterator[Measurement]:
-    """Yield the time of a sync that finds nothing to do, relative to the first sync."""
+    """Yield the best time of three syncs with nothing to do, relative to the first sync, with the embedded ConfigDB."""
 
     def time_sync(state_name: str) -> float:
         # The report's own duration excludes the start of the interpreter.
@@ -124,23 +129,22 @@ def _estimate_loader_seconds(nodes_dir: Path) -> float:
 
 def _measure_tuning_box(directory: Path, node_count: int, rounds: int) -> Iterator[Measurement]:
     """Count and time the requests to tuning-box, which has no digests and accounts for nearly all of the time."""
-    first_log, idle_log, empty_nodes_dir = directory / "first", directory / "idle", directory / "empty"
+    first_log, idle_log = directory / "first", directory / "idle"
     with postgresql.run_cluster() as cluster:
         with run_tuning_box(cluster.create("recording"), directory) as server:
             options = (*_build_sync_options(directory, "recording"), *server.options)
             first_requests, idle_requests = _record_sync(first_log, *options), _record_sync(idle_log, *options)
-        uploads = [(path, body) for method, path, body in first_requests if method == "PUT" and "/nodes/" in path]
+        uploads = [request for request in first_requests if request.method == "PUT" and "/nodes/" in request.path]
         yield Measurement("requests to tuning-box, first sync", len(first_requests), "", maximum=2 * len(uploads) + 10)
         # Each document is read once: those of the nodes, and the overrides at the root.
-        document_paths = {path.partition("?")[0] for _, path, _ in idle_requests if "/resources/" in path}
+        document_paths = {request.path.partition("?")[0] for request in idle_requests if "/resources/" in request.path}
         yield Measurement("requests to tuning-box, idle sync", len(idle_requests), "", maximum=len(document_paths) + 5)
 
-        # The bare client creates the environment, and sends one PUT and one GET per document.
-        minimal_requests: list[object] = [
-            [method, path, body] for method, path, body in first_requests if method == "POST"
-        ]
-        for path, body in uploads:
-            minimal_requests += [["PUT", path, body], ["GET", f"{path}?effective", None]]
+        # This floor does not replay the first sync. It creates the environment, and sends one PUT and one GET per
+        # document, so any further request counts against the sync.
+        minimal_requests = [request for request in first_requests if request.method == "POST"]
+        for upload in uploads:
+            minimal_requests += [upload, RecordedRequest("GET", f"{upload.path}?effective", {}, None, HTTPStatus.OK)]
         first_log.write_text("".join(json.dumps(request) + "\n" for request in minimal_requests))
         with (
             run_tuning_box(cluster.create("bare"), directory) as bare_server,
@@ -148,7 +152,7 @@ def _measure_tuning_box(directory: Path, node_count: int, rounds: int) -> Iterat
         ):
             command = (*CLI, "sync", *_build_sync_options(directory, "state"), *server.options)
             # Parallel requests fail at random on tuning-box, so the floor sends one at a time, as a sync does.
-            time_floor = partial(_time_bare_client, empty_nodes_dir, server=bare_server, connections="1")
+            time_floor = partial(_time_bare_client, server=bare_server, connections="1")
             # A first sync cannot be repeated on the same server.
             for name, request_log, round_count in (("first", first_log, 1), ("idle", idle_log, rounds)):
                 time_pairs = [(measure_command(*command).seconds, time_floor(request_log)) for _ in range(round_count)]

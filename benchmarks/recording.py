@@ -1,4 +1,4 @@
-"""Run a command and log each of its HTTP requests as a JSON list of method, path and body.
+"""Run a command and log each of its HTTP requests for ``bare_client.py``.
 
 Usage: ``python -m benchmarks.recording REQUEST_LOG ARGUMENT...``.
 """
@@ -11,6 +11,7 @@ import threading
 from pathlib import Path
 from unittest import mock
 
+from benchmarks.bare_client import RecordedRequest
 from configdb_sync.cli import main as cli
 from configdb_sync.infrastructure.http.connections import HttpTransport
 from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse
@@ -23,9 +24,11 @@ def main(request_log: str, *arguments: str) -> None:
 
     def log_and_send(transport: HttpTransport, request: HttpRequest) -> HttpResponse:
         body = None if request.body is None else request.body.decode()
+        response = send(transport, request)
+        recorded_request = RecordedRequest(request.method, request.path, dict(request.headers), body, response.status)
         with lock:
-            print(json.dumps([request.method, request.path, body]), file=log)
-        return send(transport, request)
+            print(json.dumps(recorded_request), file=log)
+        return response
 
     with Path(request_log).open("w", encoding="utf-8") as log, mock.patch.object(HttpTransport, "send", log_and_send):
         cli.main(list(arguments))
