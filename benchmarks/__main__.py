@@ -16,6 +16,7 @@ BENCHMARK_DIRECTORY = Path(__file__).resolve().parent
 PEERS = {
     "hiera": ("hiera",),
     "mcollective": ("mcollective",),
+    "scale_out": ("mcollective",),
     "server": ("postgresql",),
     "status_page": ("browser",),
     "sync": ("postgresql",),

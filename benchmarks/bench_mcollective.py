@@ -1,4 +1,8 @@
-"""Reading all nodes over MCollective, relative to a round trip and a bare transfer on the same broker. Needs root."""
+"""Reading all nodes over MCollective, relative to a round trip and a bare transfer on the same broker. Needs root.
+
+The baselines use the project's own connection to the broker. The simulated nodes send cached replies, and the files are
+neither parsed nor uploaded; ``bench_scale_out.py`` measures a whole stage.
+"""
 
 from __future__ import annotations
 
@@ -8,16 +12,16 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Callable, Iterator
-from contextlib import closing, contextmanager
+from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
 
 from benchmarks.measurement import Measurement, Summary, compare_rounds, main, require
 from benchmarks.processes import time_call
+from benchmarks.simulation import list_node_ids, load_bus_settings, run_simulator
 from benchmarks.trees import write_environment
-from configdb_sync.basics.common.clock import SystemClock
 from configdb_sync.fuel.mcollective.broker import BrokerConnection
-from configdb_sync.fuel.mcollective.bus_settings import BusLimits, BusSettings, Destination, read_config
+from configdb_sync.fuel.mcollective.bus_settings import BusSettings, Destination
 from configdb_sync.fuel.mcollective.client import BusRpc
 from configdb_sync.fuel.nodes.mcollective import MCollectiveNodes
 from configdb_sync.fuel.nodes.node_files import NodeSnapshot
@@ -25,13 +29,12 @@ from configdb_sync.fuel.nodes.remote.commands import CommandBuilder
 from tests.lab import laboratory
 from tests.lab.laboratory import Laboratory
 from tests.support import node_messages
-from tests.support.simulator.bus import Simulator
-from tests.support.simulator.faults import parse_faults
-from tests.support.simulator.nodes import SimulatedNodes
-from tests.support.simulator.tree import Tree, load_tree
 
 TREE_COUNT = 50
 """The number of distinct node directories, which the simulated nodes share."""
+
+FIRST_NODE_ID = 1000
+"""The IDs of the simulated nodes start above those of the real daemons."""
 
 SILENT_NODE_COUNT = 20
 QUEUE = "/queue/configdb-sync-bench"
@@ -48,7 +51,7 @@ def measure(full: bool) -> Iterator[Measurement]:
         write_environment(nodes_dir, TREE_COUNT, 1)
         yield _measure_daemons(lab, nodes_dir)
 
-        with _run_simulator(lab, nodes_dir, node_count):
+        with run_simulator(lab.config, nodes_dir, FIRST_NODE_ID, node_count):
             results = json.loads(subprocess.check_output([*THIS_MODULE, "read", lab.config, str(node_count)]))
         yield Measurement(
             f"read of {node_count} nodes / round trip and transfer",
@@ -59,10 +62,10 @@ def measure(full: bool) -> Iterator[Measurement]:
         )
         yield Measurement("peak memory of that read", results["peak_mb"], "MB", maximum=150, summary=Summary.BUS_MEMORY)
 
-        node_ids = _list_node_ids(node_count)
+        node_ids = list_node_ids(FIRST_NODE_ID, node_count)
         silent_ids = node_ids[:: node_count // SILENT_NODE_COUNT]
         with (
-            _run_simulator(lab, nodes_dir, node_count, f"{','.join(silent_ids)}=silent"),
+            run_simulator(lab.config, nodes_dir, FIRST_NODE_ID, node_count, f"{','.join(silent_ids)}=silent"),
             BusRpc(lab.build_settings()) as bus,
         ):
             nodes = MCollectiveNodes(bus, env=1, timeout=timeout)
@@ -104,41 +107,9 @@ def _read_nodes(nodes: MCollectiveNodes, node_ids: list[str], expected_failures:
     assert failure_count == expected_failures, f"{failure_count} nodes could not be read"
 
 
-def _list_node_ids(count: int) -> list[str]:
-    # Start above the IDs of the real daemons.
-    return [str(number) for number in range(1000, 1000 + count)]
-
-
-def _load_bus_settings(config_path: str) -> BusSettings:
-    return read_config(Path(config_path), {}, identity="master", uid=0, limits=BusLimits())
-
-
-@contextmanager
-def _run_simulator(lab: Laboratory, nodes_dir: Path, node_count: int, *faults: str) -> Iterator[None]:
-    """Run simulated nodes in a subprocess for the duration of the block. ``faults`` are specs such as ``7=silent``."""
-    command = [*THIS_MODULE, "simulate", str(lab.config), str(nodes_dir), str(node_count), *faults]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, stdin=subprocess.PIPE) as process:
-        try:
-            assert process.stdout is not None
-            assert process.stdout.readline() == b"ready\n"
-            yield
-        finally:
-            process.terminate()
-
-
-def _simulate_nodes(config_path: str, nodes_dir: str, node_count: str, *faults: str) -> None:
-    """Serve simulated nodes on the broker until this process is terminated. Prints ``ready`` once they listen."""
-    settings = _load_bus_settings(config_path)
-    base_trees = [load_tree(path) for path in sorted(Path(nodes_dir).iterdir())]
-    node_ids = _list_node_ids(int(node_count))
-    trees = {node_id: Tree(base_trees[index % len(base_trees)]) for index, node_id in enumerate(node_ids)}
-    nodes = SimulatedNodes(trees, settings.signer, parse_faults(faults))
-    Simulator(settings, nodes, SystemClock()).run(lambda: False, lambda: print("ready", flush=True))
-
-
 def _measure_and_print_read(config_path: str, node_count: str) -> None:
     """Print the times and the peak memory as JSON. This runs in its own process so that the memory is the reader's."""
-    settings, node_ids = _load_bus_settings(config_path), _list_node_ids(int(node_count))
+    settings, node_ids = load_bus_settings(config_path), list_node_ids(FIRST_NODE_ID, int(node_count))
     with BusRpc(settings) as bus:
         nodes = MCollectiveNodes(bus, env=1)
         _read_nodes(nodes, node_ids)  # Warm up: the simulator compresses each reply only once.
@@ -183,10 +154,8 @@ def _time_transfer(settings: BusSettings, messages: list[bytes]) -> float:
         return time.perf_counter() - start
 
 
-SUBPROCESS_COMMANDS: dict[str, Callable[..., None]] = {"simulate": _simulate_nodes, "read": _measure_and_print_read}
-
 if __name__ == "__main__":
-    if sys.argv[1:] and sys.argv[1] in SUBPROCESS_COMMANDS:
-        SUBPROCESS_COMMANDS[sys.argv[1]](*sys.argv[2:])
+    if sys.argv[1:2] == ["read"]:
+        _measure_and_print_read(*sys.argv[2:])
     else:
         main(measure)

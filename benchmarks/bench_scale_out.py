@@ -1,76 +1,173 @@
-"""The worst case of a deployment: Fuel adds a node, so every ``astute.yaml`` changes, while override rules exist.
+"""The plugin's stage over a real broker with simulated nodes, while override rules exist. Needs root.
 
-The files list all nodes, so they grow with the cloud. The floor is a process that only reads and compresses them.
+When Fuel adds a node, every ``astute.yaml`` changes and loses its overrides. The files list all nodes, so they grow
+with the cloud. At 1000 nodes, they take 3 GB of disk space, and the simulated nodes need 5 GB of memory.
+
+CPU time and memory are those of the stage's process, which includes the embedded ConfigDB. The clock time also includes
+the broker, the simulated nodes and a fake Nailgun. The baseline only reads the files from disk and compresses them.
 """
 
 from __future__ import annotations
 
+import logging
+import os
+import re
 import shutil
 import sys
 import tempfile
 from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
 from pathlib import Path
 from typing import NamedTuple
 
 from benchmarks.bench_overrides import choose_assignments
-from benchmarks.measurement import Measurement, Summary, main
-from benchmarks.processes import CLI, measure_command
-from benchmarks.trees import ENVIRONMENT_ID, write_environment
+from benchmarks.measurement import Measurement, Summary, main, require
+from benchmarks.processes import CLI, Usage, measure_command
+from benchmarks.simulation import run_simulator
+from benchmarks.trees import ENVIRONMENT_ID, choose_roles, format_fqdn, write_environment
+from configdb_sync.core.sync.limits import get_stage_limit
+from configdb_sync.fuel.mcollective.client import BusRpc
+from configdb_sync.fuel.nodes.mcollective import MCollectiveNodes
+from configdb_sync.fuel.nodes.node_files import NodeSnapshot
+from tests.lab import laboratory
+from tests.lab.laboratory import Laboratory
+from tests.support.nailgun import create_nailgun, serve_with_login
 
+FUEL_RELEASE = "9.2"
 RULE_COUNT = 20
+OVERRIDDEN_FILES_PER_NODE = 2
+"""The rules change ``astute.yaml`` and ``globals.yaml``."""
+
 READ_AND_COMPRESS = """\
 import pathlib, sys, zlib
 for path in pathlib.Path(sys.argv[1]).glob("node-*/etc/hiera/**/*.yaml"):
     zlib.compress(path.read_bytes(), 1)
 """
+STAGE_TOTALS = re.compile(r"(\d+) nodes, (\d+) documents? uploaded, (\d+) files? written")
 
 
 class Limits(NamedTuple):
-    """The highest CPU times of the stage and of ``find``, as multiples of the floor."""
+    """The highest CPU times of the stage and of ``find``, as multiples of the baseline."""
 
     stage: float
     find: float
 
 
-LIMITS_BY_NODE_COUNT = {200: Limits(stage=45, find=7), 1000: Limits(stage=18, find=3)}
+LIMITS_BY_NODE_COUNT = {200: Limits(stage=55, find=7), 1000: Limits(stage=20, find=3)}
+
+
+@dataclass(frozen=True)
+class Master:
+    """Runs commands as on a Fuel master whose environment has ``node_count`` nodes."""
+
+    lab: Laboratory
+    state_dir: Path
+    nailgun_url: str
+    node_count: int
+
+    def run(self, *arguments: str | Path) -> Usage:
+        """Run a command on the environment."""
+        return measure_command(*CLI, *arguments, "--env", str(ENVIRONMENT_ID), "--state", self.state_dir)
+
+    def sync(self, *options: str) -> Usage:
+        """Run the command of the plugin's tasks. The added options name what a real master finds in its own files."""
+        connections = ("--mco-config", self.lab.config, "--nailgun", self.nailgun_url)
+        time_limit = str(get_stage_limit(FUEL_RELEASE))
+        return self.run("sync", "--from", "mcollective", *options, *connections, "--time-limit", time_limit)
+
+    def run_stage(self, stage: str, *, has_changes: bool) -> Usage:
+        """Run a stage, and check its log, because a stage that only warns about a node exits with 0 too."""
+        usage = self.sync("--stage", stage)
+        totals = STAGE_TOTALS.search(usage.output)
+        assert totals is not None, usage.output
+        assert usage.output.splitlines()[-1].startswith("ok:"), usage.output
+        node_count, upload_count, write_count = map(int, totals.groups())
+        assert node_count == self.node_count, usage.output
+        if has_changes:
+            assert upload_count >= node_count, usage.output
+            assert write_count == OVERRIDDEN_FILES_PER_NODE * node_count, usage.output
+        else:
+            assert upload_count == write_count == 0, usage.output
+        return usage
+
+    def check_overrides(self) -> None:
+        """Check that the files of the first and the last node have the value of every rule."""
+        with BusRpc(self.lab.build_settings()) as bus:
+            for snapshot in MCollectiveNodes(bus, env=ENVIRONMENT_ID).read(["1", str(self.node_count)]):
+                assert isinstance(snapshot, NodeSnapshot), snapshot
+                value_count = sum(file.content.count(b"overridden") for file in snapshot.files.values())
+                assert value_count >= RULE_COUNT, f"node {snapshot.node_id} has {value_count} overridden values"
 
 
 def measure(full: bool) -> Iterator[Measurement]:
     """Add a node to clouds of 200 and 1000 nodes, or in a quick run to one of 10."""
+    require(laboratory.find_missing_prerequisite())
+    logging.getLogger("werkzeug").setLevel(logging.WARNING)  # The fake Nailgun would log every request.
     for node_count, limits in LIMITS_BY_NODE_COUNT.items() if full else [(10, LIMITS_BY_NODE_COUNT[200])]:
-        with tempfile.TemporaryDirectory() as directory:
-            yield from _measure_added_node(Path(directory, "trees"), Path(directory, "state"), node_count, limits)
+        with tempfile.TemporaryDirectory() as directory, laboratory.run_laboratory([]) as lab:
+            nodes_dir, state_dir = Path(directory, "trees"), Path(directory, "state")
+            with _start_deployment(lab, nodes_dir, state_dir, node_count) as master:
+                yield _measure_first_stage(master, nodes_dir)
+            with _start_deployment(lab, nodes_dir, state_dir, node_count + 1) as master:
+                yield from _measure_added_node(master, nodes_dir, limits)
 
 
-def _measure_added_node(nodes_dir: Path, state_dir: Path, node_count: int, limits: Limits) -> Iterator[Measurement]:
-    options = ("--env", str(ENVIRONMENT_ID), "--state", state_dir)
-    sync = (*CLI, "sync", "--from", nodes_dir, *options)
+@contextmanager
+def _start_deployment(lab: Laboratory, nodes_dir: Path, state_dir: Path, node_count: int) -> Iterator[Master]:
+    """Serve Nailgun, and nodes whose files Fuel has just written, for the duration of the block."""
+    shutil.rmtree(nodes_dir, ignore_errors=True)
     write_environment(nodes_dir, node_count, ENVIRONMENT_ID)
-    measure_command(*sync)
+    roles = {node_id: choose_roles(node_id) for node_id in range(1, node_count + 1)}
+    nailgun = create_nailgun(FUEL_RELEASE, ENVIRONMENT_ID, roles).set_all_statuses("deploying")
+    for node in nailgun.nodes:
+        node["fqdn"] = format_fqdn(node["id"])
+    with serve_with_login(nailgun) as url, run_simulator(lab.config, nodes_dir, first_id=1, count=node_count):
+        yield Master(lab, state_dir, url, node_count)
+
+
+def _measure_first_stage(master: Master, nodes_dir: Path) -> Measurement:
+    """Set the rules, and measure the stage that uploads the nodes for the first time and applies the rules to them."""
+    # Rules need an environment, which the sync of one node creates.
+    master.sync("--node", "1")
     assignments = choose_assignments(nodes_dir / "node-1/etc/hiera")
     # A block that a rule changes is rewritten for each node; see docs/design/performance.md.
     assignments = [assignment for assignment in assignments if not assignment.startswith("network_")][:RULE_COUNT]
-    measure_command(*CLI, "override", "set", *assignments, "--all", *options)
-    measure_command(*sync)
+    master.run("override", "set", *assignments, "--all")
+    stage = master.run_stage("main", has_changes=True)
+    return Measurement(f"first stage of {master.node_count} nodes", stage.cpu_seconds, "s", detail=_describe(stage))
 
-    shutil.rmtree(nodes_dir)
-    write_environment(nodes_dir, node_count + 1, ENVIRONMENT_ID)
-    floor = measure_command(sys.executable, "-c", READ_AND_COMPRESS, nodes_dir)
-    old_bytes = _sum_file_sizes(state_dir)
-    stage = measure_command(*sync, "--stage", "main", "--time-limit", "1740")
-    added_kb = (_sum_file_sizes(state_dir) - old_bytes) / 1000
-    find = measure_command(*CLI, "find", "*_password", *options)
 
+def _measure_added_node(master: Master, nodes_dir: Path, limits: Limits) -> Iterator[Measurement]:
+    """Measure the stage that finds every node changed, the next one, which finds nothing to do, and a search."""
+    old_node_count = master.node_count - 1
+    baseline = measure_command(sys.executable, "-c", READ_AND_COMPRESS, nodes_dir)
+    old_bytes = _sum_file_sizes(master.state_dir)
+    stage = master.run_stage("main", has_changes=True)
+    added_kb = (_sum_file_sizes(master.state_dir) - old_bytes) / 1000
+    master.check_overrides()
     yield Measurement(
-        f"stage after adding a node to {node_count} / floor",
-        stage.cpu_seconds / floor.cpu_seconds,
+        f"stage after adding a node to {old_node_count} / compression",
+        stage.cpu_seconds / baseline.cpu_seconds,
         maximum=limits.stage,
-        detail=f"{stage}; floor {floor.cpu_seconds:.1f} s",
+        detail=f"{_describe(stage)}; compression {baseline.cpu_seconds:.1f} s",
         summary=Summary.SCALE_OUT,
     )
-    yield Measurement("  peak memory", stage.peak_mb, "MB", maximum=250)
-    yield Measurement("  growth of the state per node", added_kb / node_count, "KB", maximum=20)
-    yield Measurement("  find / floor", find.cpu_seconds / floor.cpu_seconds, maximum=limits.find, detail=str(find))
+    yield Measurement("  peak memory", stage.peak_mb, "MB", maximum=300)
+    yield Measurement("  growth of the state per node", added_kb / old_node_count, "KB", maximum=20)
+
+    idle_stage = master.run_stage("post", has_changes=False)
+    yield Measurement("  next stage, with nothing to do", idle_stage.cpu_seconds, "s", detail=_describe(idle_stage))
+    find = master.run("find", "*_password")
+    yield Measurement(
+        "  find / compression", find.cpu_seconds / baseline.cpu_seconds, maximum=limits.find, detail=str(find)
+    )
+
+
+def _describe(stage: Usage) -> str:
+    """Return the usage of a stage that has just ended, and the machine's load, on which its clock time depends."""
+    _, five_minute_load, _ = os.getloadavg()
+    return f"{stage}, load {five_minute_load:.1f}"
 
 
 def _sum_file_sizes(directory: Path) -> int:
