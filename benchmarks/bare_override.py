@@ -1,6 +1,7 @@
 """The baseline for ``override set debug=true --all``: read each node's values and rewrite one override document.
 
-It does no validation or bookkeeping. Arguments: the state directory and the environment's ID.
+It uses the project's own client and embedded server, and does no validation or bookkeeping.
+Arguments: the state directory and the environment's ID.
 """
 
 from __future__ import annotations

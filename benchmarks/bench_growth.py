@@ -1,4 +1,4 @@
-"""How the CPU time and memory of a sync grow with the number of nodes, at 400 KB of files per node."""
+"""How the CPU time and memory of a sync from directories grow with the number of nodes, at 400 KB of files each."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""The lookups of a Puppet run through the ConfigDB backend, relative to Hiera's YAML backend. Times are CPU times."""
+"""500 Hiera lookups through the ConfigDB backend, relative to Hiera's YAML backend.
+
+Times are the CPU times of one Ruby process. They leave out its start, the server's work and the wait for the server.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The cost of 100 override rules on 1000 nodes of 400 KB, relative to an idle sync (embedded ConfigDB, SQLite)."""
+"""The cost of 100 override rules on 1000 node directories of 400 KB (embedded ConfigDB, SQLite), by the clock."""
 
 from __future__ import annotations
 
@@ -59,13 +59,13 @@ def _measure_rule_overhead(directory: Path, node_count: int) -> Iterator[Measure
     )
 
     shutil.copytree(cloud_dir / "state", directory / "bare")
-    bare_client = measure_command(
+    baseline = measure_command(
         sys.executable, "-m", "benchmarks.bare_override", directory / "bare", str(ENVIRONMENT_ID)
     )
     usages["override set --all"] = override_set = _measure_cli(cloud_dir, "override", "set", "debug=true", "--all")
-    detail = f"{override_set.seconds:.1f} s and {bare_client.seconds:.1f} s"
+    detail = f"{override_set.seconds:.1f} s and {baseline.seconds:.1f} s"
     yield Measurement(
-        "override set --all / bare client", override_set.seconds / bare_client.seconds, maximum=4, detail=detail
+        "override set --all / reads and writes alone", override_set.seconds / baseline.seconds, maximum=4, detail=detail
     )
     idle_sync, _ = usage_pairs[0]
     usages |= {"override list": _measure_cli(cloud_dir, "override", "list"), "an idle sync": idle_sync}

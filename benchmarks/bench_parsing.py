@@ -1,6 +1,7 @@
 """Parsing Hiera files, relative to ``yaml.CSafeLoader``.
 
 Times are CPU times. CSafeLoader would take over a minute, so it parses a sample and its time is scaled by bytes.
+Our reader parses each distinct block once, and CSafeLoader every file, so the ratio shows how much the files share.
 """
 
 from __future__ import annotations

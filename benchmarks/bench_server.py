@@ -1,4 +1,7 @@
-"""The ConfigDB server relative to tuning-box 0.1.0, with the same PostgreSQL, two workers each and four connections."""
+"""The ConfigDB server relative to tuning-box 0.1.0, with the same PostgreSQL, two workers each and four connections.
+
+Only our server checks a token, and only it keeps connections open: tuning-box has gunicorn's synchronous workers.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""The CPU time of short commands, relative to importing the libraries that they need."""
+"""The CPU time of short commands, relative to importing click, SQLAlchemy, Werkzeug and PyYAML.
+
+``--help`` needs only some of them, so its limit is below 1.
+"""
 
 from __future__ import annotations
 

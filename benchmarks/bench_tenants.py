@@ -88,7 +88,10 @@ def _insert_tenants(database_url: str, count: int) -> None:
 def _compare_with_keystone(
     directory: Path, database_url: str, identity_service: keystone.Keystone, full: bool
 ) -> Measurement:
-    """Compare GET of a tenant with Keystone's GET of a project. Both validate the same token and have two workers."""
+    """Compare GET of a tenant with Keystone's GET of a project. Both get the same token and have two workers.
+
+    Both cache tokens. Keystone always runs on SQLite, with one thread per worker and its cache on.
+    """
     _insert_tenants(database_url, 100)
     headers = {"X-Auth-Token": identity_service.issue_token()}
     projects = requests.get(f"{identity_service.url}/projects", headers=headers, timeout=30).json()["projects"]

@@ -3,7 +3,8 @@
 A module ``bench_<name>.py`` defines ``measure(full)``, which yields measurements, and ends with
 ``if __name__ == "__main__": main(measure)``. ``full`` selects the sizes that the limits apply to.
 
-A limit on time is always a ratio to another server or a baseline from the same run, so that it holds on any machine.
+A limit on time is always a ratio to another server or a baseline from the same run, so that it depends little on
+the machine.
 """
 
 from __future__ import annotations
@@ -22,14 +23,14 @@ class Summary(Enum):
     FIRST_SYNC = "first sync / bare client"
     IDLE_SYNC = "idle sync / first sync"
     RULES = "idle sync with 100 rules / without"
-    SCALE_OUT = "stage after an added node / floor"
+    SCALE_OUT = "stage after an added node / compression"
     PARSING = "parsing / PyYAML's C loader"
-    BUS = "read over MCollective / bare transfer"
+    BUS = "read over MCollective / trip + transfer"
     HIERA = "Hiera lookups in ConfigDB / in files"
     PUT = "PUT rate / tuning-box"
     GET = "effective GET rate / tuning-box"
     TENANT = "tenant GET rate / Keystone"
-    FIRST_SYNC_MEMORY = "memory of the largest first sync"
+    FIRST_SYNC_MEMORY = "memory of a first sync from directories"
     BUS_MEMORY = "memory of a read over MCollective"
 
 
