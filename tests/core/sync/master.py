@@ -16,6 +16,7 @@ from configdb_sync.basics.common import failpoints
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import LevelPath
 from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.core.overrides.ledger import Ledger
 from configdb_sync.core.overrides.rules import Change, Rule
 from configdb_sync.core.overrides.storage import OverrideStorage
 from configdb_sync.core.sync.limits import Deadline
@@ -108,6 +109,10 @@ class Master:
         """Return a node's values in ConfigDB."""
         return self.client.get_values(*self.locate(data_source, node))
 
+    def read_ledger(self) -> Ledger:
+        """Return the node's ledger in ConfigDB."""
+        return self.storage.read_ledger((("nodes", "1"),))
+
     def set_overrides(self, data_source: str, overrides: dict[str, Any], node: str = "1") -> None:
         """Replace the raw overrides of a node's document."""
         self.client.put_overrides(*self.locate(data_source, node), overrides)
@@ -157,13 +162,17 @@ class Master:
         )
         return replace(run, **self.run_fields)
 
-    def sync(self, *, time_limit: float | None = None, **options: Any) -> Report:
-        """Sync with the lock, the journal and the approvals."""
+    def build_session(self, *, time_limit: float | None = None, **options: Any) -> RunSession:
+        """Return a run with the lock, the journal and the approvals."""
         run = self.build_run(**options)
         environment, stage = run.options.environment, run.options.stage and run.options.stage.value
         info = RunInfo(run.run_id, environment, run.nodes.location, "alice", "master", os.getpid(), stage=stage)
         progress = RunProgress(run.run_id, environment, self.clock, stage)
-        return RunSession(run, info, self.directory.parent, Deadline(self.clock, time_limit), progress).sync()
+        return RunSession(run, info, self.directory.parent, Deadline(self.clock, time_limit), progress)
+
+    def sync(self, **options: Any) -> Report:
+        """Sync with the options of ``build_session``."""
+        return self.build_session(**options).sync()
 
     def sync_override(self, data_source: str, overrides: dict[str, Any]) -> Report:
         """Sync for the first time, then set raw overrides and sync them."""

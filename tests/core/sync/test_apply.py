@@ -7,6 +7,7 @@ import hashlib
 import pytest
 
 from configdb_sync.basics.hiera.marker import read_marker
+from configdb_sync.core.overrides.rules import DamagedRulesError
 from configdb_sync.core.sync.run_options import ChangeHandling
 from configdb_sync.errors import (
     AccessError,
@@ -15,6 +16,7 @@ from configdb_sync.errors import (
     RequestRejectedError,
     UnexpectedResponseError,
 )
+from configdb_sync.infrastructure.http.transport import HttpRequest
 from configdb_sync.infrastructure.store.lease import LEASE_SECONDS
 from tests.core.overrides.builders import build_rule
 from tests.core.sync.master import ENV, Master, list_errors
@@ -58,6 +60,38 @@ def test_file_is_not_written_if_its_rule_was_removed_during_the_run(master: Mast
     report = master.sync_with("render-written", master.set_rules)
     assert list_errors(report) == [UnexpectedResponseError]
     assert master.get_path("globals").read_text() == GLOBALS
+
+
+def test_overrides_stay_if_the_rules_are_lost_during_the_run(master: Master) -> None:
+    def lose_rules() -> None:
+        master.client.put_overrides(ENV, (), master.storage.definitions["bookkeeping"], {})
+
+    master.sync()
+    master.set_rules(build_rule("use_syslog", False))
+    assert list_errors(master.sync_with("render-written", lose_rules)) == [DamagedRulesError]
+    assert master.client.get_overrides(*master.locate("globals")) == {"use_syslog": False}
+
+
+def test_first_run_notices_that_another_client_writes_to_its_new_environment(master: Master) -> None:
+    def override_for_all_nodes_at_node_2(request: HttpRequest) -> None:
+        if "/nodes/2/" in request.path:
+            master.cli.interceptor = None
+            master.client.put_overrides(ENV, (), master.storage.definitions["globals"], {"added": 1})
+
+    master.add_node("2")
+    master.add_node("3")
+    master.cli.interceptor = override_for_all_nodes_at_node_2
+    report = master.sync()
+    assert [(problem.node, problem.phase) for problem in report.problems] == [("2", "verify")]
+    assert master.read("globals", "3")["added"] == 1
+
+
+def test_data_source_that_cannot_be_created_fails_with_the_servers_error(master: Master) -> None:
+    master.sync()
+    master.get_path("extra").write_text("debug: true")
+    master.fail_requests("POST", "")
+    [problem] = master.sync(data_sources=("extra",)).problems
+    assert (type(problem), problem.data_source) == (RequestRejectedError, "extra")
 
 
 @pytest.mark.parametrize(("data_source", "kind"), [("globals", "overrides"), ("bookkeeping", "values")])
@@ -173,6 +207,14 @@ def test_file_that_was_created_for_an_override_is_removed_with_it(master: Master
     master.set_overrides("override/common", {})
     master.sync()
     assert not master.get_path("override/common").exists()
+
+
+def test_file_that_a_restore_brings_back_is_not_ours_to_remove(master: Master) -> None:
+    master.sync()
+    master.get_path("globals").unlink()
+    master.sync(node_changes=ChangeHandling.UNDO)
+    assert master.read("globals")["use_syslog"] is True
+    assert not master.records.load("1")["globals"].created
 
 
 def test_lost_marker_is_put_back(pending: Master) -> None:

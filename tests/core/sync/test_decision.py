@@ -107,6 +107,23 @@ def test_ambiguous_key_is_unchanged_while_other_keys_are_synced() -> None:
     assert next_decision.target == {"b": 2, "a": 5}
 
 
+def test_ambiguous_value_does_not_pass_for_an_override_after_an_unconfirmed_write() -> None:
+    stored = {"a": 1, "b": 2}
+    decision = build_decision({"a": 5, "b": 2}, {"b": 9}, stored=stored)
+    pending_record = replace(build_record(decision), overridden=decision.overridden)
+    next_decision = build_decision({"a": 5, "b": 2}, {"b": 9}, record=pending_record, stored=stored)
+    assert next_decision.node_values.ambiguous_keys == ("a",)
+    assert next_decision.target == {"a": 5, "b": 9}
+
+
+@pytest.mark.parametrize(("stored_block", "port"), [({"host": "a", "port": 3306}, 3306), ({"host": "a"}, 3307)])
+def test_marked_leaf_stays_after_its_override_if_its_own_value_is_lost(stored_block: dict[str, Any], port: int) -> None:
+    file_values, marker = {"db": {"host": "a", "port": 3307}}, Marker((("db", "port"),))
+    first = build_decision(file_values, file_values, stored={"db": stored_block}, marker=marker)
+    decision = build_decision(file_values, {}, record=build_record(first), marker=first.marker)
+    assert decision.target == {"db": {"host": "a", "port": port}}
+
+
 def test_created_file_is_not_uploaded_after_records_are_lost() -> None:
     """On a known node with no stored values, data that equals the effective data came from an override."""
     assert build_decision({"a": 9}, {"a": 9}, stored={}).node_values.values == {}

@@ -7,13 +7,17 @@ from typing import Any
 
 import pytest
 
+from configdb_sync.basics.common.jsonvalues import ABSENT
 from configdb_sync.basics.hiera.documents import HieraReader
+from configdb_sync.basics.hiera.marker import Marker, replace_marker
+from configdb_sync.core.overrides.warnings import WarningKind
 from configdb_sync.core.sync.decision import Accept, derive_node_values
 from configdb_sync.core.sync.node_changes import is_written_by_deployment
 from configdb_sync.core.sync.node_work import SourceDocument
 from configdb_sync.core.sync.origin import Evidence
 from configdb_sync.core.sync.run_options import ChangeHandling, Stage
 from configdb_sync.errors import AmbiguousError, UnknownOriginError
+from configdb_sync.fuel.nodes.node_files import NodeFile
 from configdb_sync.infrastructure.store.records import OverriddenKey, Record
 from tests.core.overrides.builders import build_rule
 from tests.core.sync.master import Master, list_errors
@@ -37,6 +41,43 @@ def test_rewritten_file_is_fuels_only_in_the_stages_that_follow_its_task(
     source = SourceDocument(data_source, f"{data_source}.yaml", None, HieraReader().read(b"a: 1"), None, False)
     source = replace(source, is_deploying=is_deploying, evidence=Evidence(is_base_file=data_source == "astute"))
     assert {stage for stage in (None, *Stage) if is_written_by_deployment(source, stage)} == stages
+
+
+@pytest.mark.parametrize(
+    ("data_source", "has_new_inputs", "is_edited", "stages"),
+    [
+        ("globals", True, False, {Stage.MAIN}),
+        ("globals", False, False, set()),
+        ("globals", True, True, set()),
+        ("override/common", True, False, set()),
+    ],
+)
+def test_file_that_is_not_rewritten_is_fuels_only_if_it_is_globals_and_was_due(
+    data_source: str, has_new_inputs: bool, is_edited: bool, stages: set[Stage]
+) -> None:
+    content = replace_marker(b"a: 1\n", Marker((("a",),)))
+    file = NodeFile(f"{data_source}.yaml", "", content, "sha256", mode=0o600, owner=0, group=0)
+    record = Record("digest", ("before the edit" if is_edited else file.sha256,))
+    source = SourceDocument(data_source, file.path, file, HieraReader().read(content), record, False)
+    source = replace(source, evidence=Evidence(has_new_inputs=has_new_inputs))
+    assert {stage for stage in (None, *Stage) if is_written_by_deployment(source, stage)} == stages
+
+
+@pytest.mark.parametrize(
+    ("handling", "stage", "is_edit"),
+    [(ChangeHandling.UPLOAD, Stage.PRE, False), (ChangeHandling.UPLOAD, None, True), (KEEP, Stage.PRE, True)],
+)
+def test_change_to_fuels_value_is_an_edit_except_in_a_stage_that_uploads_changes(
+    master: Master, handling: ChangeHandling, stage: Stage | None, is_edit: bool
+) -> None:
+    master.use_nailgun()
+    master.sync()
+    master.set_rules(build_rule("added", 2))  # Because of the rule, the key is uploaded in either case.
+    master.rewrite("astute", added=1)
+    master.run_fields["load_nailgun_data"] = lambda _node_id: [{"added": 1}]
+    master.sync(node_changes=handling, stage=stage)
+    assert master.get_values("astute")["added"] == 1
+    assert master.records.load("1")["astute"].values_before_edits == ({("added",): ABSENT} if is_edit else {})
 
 
 @pytest.mark.parametrize(("stage", "debug"), [(None, False), (Stage.PRE, True)])
@@ -72,6 +113,22 @@ def test_restore_brings_back_a_secret_only_if_fuel_still_has_it(
     assert list_errors(report) == ([] if fuel_password else [AmbiguousError])
 
 
+def test_restore_brings_back_a_secret_that_was_just_deleted(master: Master) -> None:
+    master.sync()
+    master.edit("astute", "  db_password: CANARY-old\n", "")
+    assert master.sync(node_changes=UNDO).problems == ()
+    assert master.read("astute")["nova"]["db_password"] == "CANARY-old"
+
+
+def test_restore_does_not_write_stored_values_that_the_file_may_never_have_had(master: Master) -> None:
+    master.sync()
+    master.records.delete("1", master.records.load("1"))
+    master.client.put_values(*master.locate("globals"), master.read("globals") | {"use_syslog": "other"})
+    assert master.sync().uploads == 1
+    master.sync(node_changes=UNDO)
+    assert master.read("globals")["use_syslog"] is True
+
+
 def test_restore_does_not_bring_back_a_key_that_is_a_secret(master: Master) -> None:
     master.rewrite("globals", users={"CANARY-old": "nova"})
     master.sync()
@@ -88,6 +145,8 @@ def test_new_file_that_a_rule_needs_is_uploaded_whole(master: Master) -> None:
     master.get_path("override/common").write_text("{debug: false, other: 1}")
     master.sync(node_changes=KEEP)
     assert master.get_values("override/common") == {"debug": False, "other": 1}
+    assert master.sync(node_changes=UNDO).problems == ()
+    assert master.read("override/common") == {"debug": True, "other": 1}
 
 
 def test_restore_leaves_a_new_file_alone(master: Master) -> None:
@@ -105,6 +164,24 @@ def test_values_from_another_tool_never_replace_an_edited_file(master: Master, h
     master.client.put_values(*master.locate("globals"), {"use_syslog": "other", "glance": {}})
     report = master.sync(node_changes=handling)
     assert (list_errors(report), report.uploads, report.writes) == ([AmbiguousError], 0, 0)
+
+
+def test_edit_of_an_overridden_key_is_discarded_with_a_warning(master: Master) -> None:
+    master.sync_override("globals", {"use_syslog": False})
+    master.edit("globals", "use_syslog: false", "use_syslog: edited")
+    [node] = master.sync().nodes
+    assert (WarningKind.EDITED, ("use_syslog",)) in [(warning.kind, warning.key) for warning in node.plan.warnings]
+    assert master.read("globals")["use_syslog"] is False
+
+
+def test_edit_is_uploaded_if_the_key_is_overridden_only_in_another_file(master: Master) -> None:
+    master.rewrite("globals", debug=True)
+    master.sync_override("astute", {"debug": True})
+    master.set_overrides("globals", {"use_syslog": False})
+    master.sync()
+    master.edit("globals", "debug: true", "debug: edited")
+    master.sync()
+    assert master.read("globals")["debug"] == master.get_values("globals")["debug"] == "edited"
 
 
 def test_edit_of_a_key_whose_rule_repeats_fuels_value_is_not_uploaded(master: Master) -> None:
@@ -185,10 +262,17 @@ class TestOverridesOfWhichOnlyTheMarkerIsLeft:
         assert master.read("astute")["debug"] is False
 
 
-def test_copy_of_an_override_in_globals_has_the_base_files_own_value_below_it() -> None:
-    state = OverriddenKey("old", ("ours",))
+@pytest.mark.parametrize(
+    ("written_value", "text", "base_values"),
+    [("ours", b"key: ours", {"key": "new"}), (ABSENT, b"{}", {})],
+    ids=["changed", "removed"],
+)
+def test_copy_of_an_override_in_globals_has_the_base_files_own_value_below_it(
+    written_value: Any, text: bytes, base_values: dict[str, str]
+) -> None:
+    state = OverriddenKey("old", (written_value,))
     evidence = Evidence(
-        is_rewritten=True, is_globals=True, base_overrides=[{"key": state}], load_fuel_values=lambda: [{"key": "new"}]
+        is_rewritten=True, is_globals=True, base_overrides=[{"key": state}], load_fuel_values=lambda: [base_values]
     )
-    file, record = HieraReader().read(b"key: ours"), Record("", (), {"key": state})
-    assert derive_node_values(file, record, None, {}, evidence=evidence).values == {"key": "new"}
+    file, record = HieraReader().read(text), Record("", (), {"key": state})
+    assert derive_node_values(file, record, None, {}, evidence=evidence).values == base_values

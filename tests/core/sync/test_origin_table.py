@@ -73,22 +73,24 @@ def test_retired_secret_in_a_list_or_mapping_is_not_put_back(own_value: Any) -> 
     assert find_origin(leaf, retire_own_value(Evidence(), "ours")).name == "UNKNOWN"
 
 
-@pytest.mark.parametrize(
-    ("leaf", "evidence", "origin"),
-    [
-        (CASES["A1"][0], Evidence(is_base_file=True), "PERSON"),
-        (CASES["A1"][0], Evidence(is_globals=True), "PERSON"),
-        (CHANGED, add_fuel_values(replace(BASE, follows_upload=True), key="own"), "FUEL"),
-        (CHANGED, add_fuel_values(COMPUTED, key="own"), "FUEL"),
-        (OURS, add_fuel_values(CASES["B2"][1], key="ours"), "FUEL"),
-        (OURS, replace(CASES["B2"][1], load_fuel_values=lambda: None), "UNKNOWN"),
-        (OURS, replace(CASES["C5"][1], is_rewritten=True, is_regenerated=True), "FUEL"),
-        (OURS._replace(path=("url",)), CASES["C7"][1], "UNKNOWN"),
-        (OURS._replace(node_value=ABSENT), CASES["C10"][1], "UNKNOWN"),
-    ],
-    ids=["A1-base", "A1-globals", "A3-pre", "A3-computed", "B2-has-key", "B2-failed", "C5", "C7", "C10"],
-)
-def test_row_does_not_apply_without_one_of_its_conditions(
-    leaf: OverriddenLeaf, evidence: Evidence, origin: str
-) -> None:
+NEAR_MISSES = {
+    "A1-base": (CASES["A1"][0], Evidence(is_base_file=True), "PERSON"),
+    "A1-globals": (CASES["A1"][0], Evidence(is_globals=True), "PERSON"),
+    "A1-still-a-mapping": (OverriddenLeaf(KEY, {"password": "own"}, [ABSENT], {"user": "a"}), Evidence(), "PERSON"),
+    "A3-pre": (CHANGED, add_fuel_values(replace(BASE, follows_upload=True), key="own"), "FUEL"),
+    "A3-computed": (CHANGED, add_fuel_values(COMPUTED, key="own"), "FUEL"),
+    "A3-own-value": (OURS._replace(file_value="own"), CASES["A3"][1], "FUEL"),
+    "B2-has-key": (OURS, add_fuel_values(CASES["B2"][1], key="ours"), "FUEL"),
+    "B2-failed": (OURS, replace(CASES["B2"][1], load_fuel_values=lambda: None), "UNKNOWN"),
+    "C5": (OURS, replace(CASES["C5"][1], is_rewritten=True, is_regenerated=True), "FUEL"),
+    "C7": (OURS._replace(path=("url",)), CASES["C7"][1], "UNKNOWN"),
+    "C8-no-text": (OURS._replace(node_value=False), CASES["C8"][1], "OVERRIDE"),
+    "C8-base-value": (OURS._replace(path=("url",)), add_fuel_values(PASSWORD, key="other", url="own"), "OVERRIDE"),
+    "C10": (OURS._replace(node_value=ABSENT), CASES["C10"][1], "UNKNOWN"),
+}
+
+
+@pytest.mark.parametrize("case", NEAR_MISSES)
+def test_row_does_not_apply_without_one_of_its_conditions(case: str) -> None:
+    leaf, evidence, origin = NEAR_MISSES[case]
     assert find_origin(leaf, evidence).name == origin

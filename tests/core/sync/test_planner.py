@@ -26,6 +26,7 @@ from configdb_sync.errors import (
     WithheldUploadError,
 )
 from configdb_sync.fuel.nodes.node_files import NodeSnapshot
+from configdb_sync.infrastructure.http.transport import HttpResponse
 from configdb_sync.infrastructure.store.approvals import Approvals
 from tests.core.overrides.builders import build_rule
 from tests.core.sync.master import ENV, Master, list_errors
@@ -143,6 +144,13 @@ class TestUnreadableFiles:
         master.sync_override("globals", {"use_syslog": False})
         master.set_overrides("globals", {})
         master.edit("globals", "rates:", "rates: [")
+        assert stops_deployment(master.sync(stage=Stage.MAIN))
+
+    def test_unreadable_file_with_an_ended_override_stops_a_deployment(self, master: Master) -> None:
+        master.sync_override("globals", {"use_syslog": False})
+        master.set_overrides("globals", {})
+        master.get_path("globals").unlink()
+        master.get_path("globals").symlink_to("nowhere.yaml")
         assert stops_deployment(master.sync(stage=Stage.MAIN))
 
 
@@ -306,6 +314,24 @@ class TestFingerprints:
         master.sync()
         master.client.put_overrides(ENV, (), master.storage.definitions["globals"], {"use_syslog": False})
         assert master.sync().writes == 1
+
+    def test_ledger_that_is_lost_again_is_stored_again(self, master: Master) -> None:
+        master.sync_override("globals", {"use_syslog": False})
+        for _ in range(2):
+            master.set_overrides("bookkeeping", {})
+            master.sync()
+            assert master.read_ledger().synced
+
+    def test_override_that_a_stale_response_has_hidden_is_written_later(self, master: Master) -> None:
+        master.sync_override("globals", {"use_syslog": False})
+        master.set_overrides("globals", {"use_syslog": "new"})
+        path = master.format_url_path("globals", "overrides")
+        stale_response = HttpResponse(200, {"content-type": "application/json"}, b'{"use_syslog": false}')
+        master.cli.interceptor = lambda request: stale_response if request.path.endswith(path) else None
+        assert master.sync().writes == 0
+        master.cli.interceptor = None
+        master.sync()
+        assert master.read("globals")["use_syslog"] == "new"
 
     def test_hiera_yaml_is_part_of_the_fingerprint(self) -> None:
         snapshots = [NodeSnapshot("1", {}, {}, hiera_yaml=text) for text in (b"old", b"new")]

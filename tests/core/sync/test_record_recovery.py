@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 
 import pytest
 
@@ -32,8 +33,8 @@ def damage_local_record(master: Master) -> None:
     master.records.save("1", {"astute": LOST_RECORD})
 
 
-def damage_published_record(master: Master) -> None:
-    master.client.put_values(*master.locate("bookkeeping"), master.get_values("bookkeeping") | {"astute": 1})
+def damage_published_record(master: Master, data_source: str = "astute") -> None:
+    master.client.put_values(*master.locate("bookkeeping"), master.get_values("bookkeeping") | {data_source: 1})
 
 
 def damage_both_records(master: Master) -> None:
@@ -71,6 +72,28 @@ def test_difference_without_a_record_changes_neither_side(master: Master, damage
     master.rewrite("astute", debug=True)
     assert list_errors(master.sync()) == [AmbiguousError]
     assert (master.read("astute")["debug"], master.get_values("astute")["debug"]) == (True, False)
+
+
+def test_file_that_holds_only_an_override_needs_no_record(master: Master) -> None:
+    master.sync_override("override/common", {"debug": True})
+    master.lose_records()
+    report = master.sync()
+    assert (report.problems, report.uploads) == ((), 0)
+
+
+@pytest.mark.parametrize(
+    "damage",
+    [partial(damage_published_record, data_source="override/common"), Master.lose_records],
+    ids=["damaged", "lost"],
+)
+def test_difference_without_a_record_is_not_uploaded_from_a_file_without_values(
+    master: Master, damage: Callable[[Master], None]
+) -> None:
+    master.sync_override("override/common", {"debug": True})
+    damage(master)
+    master.rewrite("override/common", other=1)
+    assert list_errors(master.sync()) == [AmbiguousError]
+    assert master.get_values("override/common") == {}
 
 
 def test_new_master_does_not_upload_an_edited_override(master: Master) -> None:

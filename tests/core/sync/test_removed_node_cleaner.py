@@ -12,9 +12,10 @@ from configdb_sync.basics.settings.parsers import DEFAULT_LEVELS, Levels
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.inventory.storage import load_inventory
 from configdb_sync.core.overrides.editor import OverrideEditor, WriteAccess
+from configdb_sync.core.overrides.ledger import Ledger
 from configdb_sync.core.sync.forget import ExistingNodes, RemovedNodeCleaner
 from configdb_sync.errors import BusyError, ConcurrentChangeError, SettingsError
-from configdb_sync.infrastructure.store.records import LOST_RECORD
+from configdb_sync.infrastructure.store.records import LOST_RECORD, delete_node_records
 from tests.core.overrides.builders import NODE_1, build_rule
 from tests.core.sync.master import ENV, Master
 
@@ -66,6 +67,15 @@ def test_node_that_may_exist_is_not_forgotten(master: Master, existing_nodes: Ex
     assert cleaner.forget(remove_overrides=True).forgotten_ids == ()
 
 
+def test_node_of_which_only_the_index_entry_is_left_is_forgotten(master: Master) -> None:
+    master.sync()
+    master.lose_records()
+    delete_node_records(master.database, ENV, "1", [master.nodes.location], [])
+    for data_source in ("astute", "globals"):
+        master.client.put_values(*master.locate(data_source), {})
+    assert build_cleaner(master).forget(remove_overrides=False).forgotten_ids == ("1",)
+
+
 def test_unknown_node_is_an_error(master: Master) -> None:
     master.sync()
     with pytest.raises(SettingsError, match="nothing to forget"):
@@ -87,6 +97,7 @@ def test_own_values_below_overrides_are_kept_with_their_record(master: Master) -
     build_cleaner(master).forget(remove_overrides=True)
     assert master.get_values("astute") == {"debug": False}
     assert list(master.records.load("1")) == ["astute"]
+    assert master.read_ledger() == Ledger()
 
 
 def test_new_master_keeps_the_own_values_below_overrides(master: Master) -> None:

@@ -11,7 +11,8 @@ from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.core.overrides.progress import KeyCheck
 from configdb_sync.core.overrides.secrets import read_secret_fields
-from configdb_sync.core.overrides.states import NOT_WRITTEN
+from configdb_sync.core.overrides.states import NO_OVERRIDE, NOT_WRITTEN
+from configdb_sync.core.sync.decision import Accept
 from configdb_sync.core.sync.limits import Deadline
 from configdb_sync.core.sync.run import process_nodes
 from configdb_sync.core.sync.run_options import RunOptions, Stage
@@ -124,6 +125,17 @@ def test_interrupted_run_is_recorded(master: Master, history: RunStore) -> None:
     assert history.find("last").outcome == INTERRUPTED
 
 
+def test_run_that_hangs_is_recorded_before_the_process_exits(master: Master, history: RunStore) -> None:
+    def give_up() -> None:
+        session = master.build_session()
+        session.progress.stop(OutOfTimeError("late"))
+        session.save_partial_report(session.progress.build_report())
+        assert history.find("last").exit == ExitCode.OUT_OF_TIME
+
+    master.run_fields["run_id"] = "req-hung"
+    master.sync_with("run-started", give_up)
+
+
 def test_run_that_fails_before_its_first_node_is_recorded(master: Master, history: RunStore) -> None:
     master.fail_requests("GET", "environments", 403)
     with pytest.raises(AccessError):
@@ -180,6 +192,19 @@ def test_node_in_sync_is_examined_again_if_the_tracker_lacks_its_keys(master: Ma
     tracker.digests.clear()
     master.sync()
     assert ("use_syslog",) in tracker.digests["1"]
+
+
+@pytest.mark.parametrize("is_only_in_file", [False, True])
+def test_end_of_an_override_that_the_tracker_never_saw_is_tracked(master: Master, is_only_in_file: bool) -> None:
+    master.sync_override("astute", {"debug": True})
+    master.set_overrides("astute", {})
+    if is_only_in_file:
+        master.lose_records()
+        master.set_overrides("bookkeeping", {})
+    tracker = master.run_fields["tracker"] = Tracker()
+    master.sync(accept=Accept.CONFIGDB)
+    assert master.read("astute")["debug"] is False
+    assert tracker.digests == {"1": {("debug",): NO_OVERRIDE}}
 
 
 @pytest.mark.parametrize("is_raw", [False, True], ids=["rule", "raw"])

@@ -98,6 +98,15 @@ def test_unattempted_nodes_count_as_failed() -> None:
     )
 
 
+@pytest.mark.parametrize(("finished", "unattempted"), [((), ("1",)), (("2",), ())], ids=["ready-node-left", "all-done"])
+def test_timeout_that_affects_no_deploying_node_is_a_warning(
+    finished: tuple[str, ...], unattempted: tuple[str, ...]
+) -> None:
+    nodes = [(node_id, None) for node_id in finished]
+    report = build_report(*nodes, fatal_error=errors.OutOfTimeError("late"), unattempted=unattempted)
+    assert apply_policy_to_report(report, Stage.MAIN, DEFAULT_POLICY, STATUSES) == WARNING_RESULT
+
+
 def test_post_stage_fails_only_if_the_policy_includes_post() -> None:
     for report in (build_report(("2", DOCUMENT_ERROR)), build_report(fatal_error=OUTAGE_ERROR)):
         assert apply_policy_to_report(report, Stage.POST, DEFAULT_POLICY, None) == WARNING_RESULT

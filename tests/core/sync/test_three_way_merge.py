@@ -179,6 +179,16 @@ def test_block_mixing_stored_and_effective_leaves_is_resolved() -> None:
     assert resolve_by_leaves({"b": {"x": 1, "y": 2}}, stored, effective).ambiguous_keys == ()
 
 
+@pytest.mark.parametrize(
+    ("stored_value", "file_value", "node_value"),
+    [(5, {"ours": 1, "new": 2}, {"new": 2}), (5, {}, {}), ({"deleted": 1}, {"ours": 1}, {})],
+    ids=["added-leaf", "emptied", "deleted-leaf"],
+)
+def test_edit_of_an_overriding_mapping_is_ambiguous(stored_value: Any, file_value: Any, node_value: Any) -> None:
+    resolution = resolve_by_leaves({"k": file_value}, {"k": stored_value}, {"k": {"ours": 1, "deleted": 1}})
+    assert (resolution.ambiguous_keys, resolution.node_values) == (("k",), {"k": node_value})
+
+
 def test_scalar_that_replaces_a_mapping_becomes_the_nodes_own_value() -> None:
     node_value, written_value = {"x": {"p": 1}, "y": 1}, {"x": {"p": 2}, "y": 2}
     for scalar in (5, "text", ["p"], None):
