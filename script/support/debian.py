@@ -8,7 +8,7 @@ import shutil
 import subprocess
 import sys
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 import policy
@@ -39,13 +39,11 @@ def install(packages: Sequence[str]) -> bool:
     """
     arguments = ["install", "-y", "--no-install-recommends", *packages]
     print(f"installing Debian packages: {' '.join(packages)}", file=sys.stderr, flush=True)
-    # This waits for a running upgrade, which the policy would keep from restarting its own services.
-    _run_apt(["check"])
-    with policy.prevent_service_starts():
-        if _run_apt(arguments):
+    with policy.prevent_service_starts() as environ:
+        if _run_apt(arguments, environ=environ):
             return True
         _update_package_lists([])
-        return _run_apt(arguments)
+        return _run_apt(arguments, environ=environ)
 
 
 def unpack(packages: Sequence[str], cache: Path, destination: Path) -> bool:
@@ -166,6 +164,6 @@ def _update_package_lists(apt_options: Sequence[str]) -> None:
             return
 
 
-def _run_apt(arguments: Sequence[str], directory: Path | None = None) -> bool:
+def _run_apt(arguments: Sequence[str], directory: Path | None = None, environ: Mapping[str, str] | None = None) -> bool:
     """Run apt-get and return whether it succeeded. On failure, print the end of its error output."""
-    return has_apt() and subprocess.run([APT_GET, *arguments], cwd=directory, check=False).returncode == 0
+    return has_apt() and subprocess.run([APT_GET, *arguments], cwd=directory, env=environ, check=False).returncode == 0

@@ -3,32 +3,59 @@
 from __future__ import annotations
 
 import contextlib
+import fcntl
+import os
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 
 FILE = Path("/usr/sbin/policy-rc.d")
-_DENY_SCRIPT = "#!/bin/sh\n# Temporary: in effect while packages for the tests are installed.\nexit 101\n"
+_VARIABLE = "CONFIGDB_SYNC_DENY_SERVICE_STARTS"
+_BACKUP_SUFFIX = ".before-tests"
+# Other processes get the machine's own answer. So the file does no harm to an upgrade that runs at the same time, or
+# if a killed installation leaves it behind.
+_SCRIPT = f"""#!/bin/sh
+# Temporary: denies service starts only to the installation of packages for the tests of configdb-sync.
+[ -z "${_VARIABLE}" ] || exit 101
+[ ! -x "$0{_BACKUP_SUFFIX}" ] || exec "$0{_BACKUP_SUFFIX}" "$@"
+""".encode()
 
 
 @contextlib.contextmanager
-def prevent_service_starts(file: Path = FILE) -> Iterator[None]:
-    """Install a policy that denies all service starts, and restore the machine's own policy on exit."""
-    backup = file.with_name(f"{file.name}.before-tests")
-    # If a backup exists, an earlier run was killed, and the current file is ours.
-    if file.exists() and not backup.exists():
-        file.rename(backup)
-    _write_deny_policy(file)
+def prevent_service_starts(file: Path = FILE) -> Iterator[dict[str, str]]:
+    """Yield the environment with which apt starts no service, and restore the machine's own policy on exit."""
+    backup = file.with_name(file.name + _BACKUP_SUFFIX)
+    with _lock_directory(file.parent):
+        # If a backup exists or the file is ours, an earlier run was killed.
+        if file.exists() and not backup.exists() and file.read_bytes() != _SCRIPT:
+            file.rename(backup)
+        _write_script(file)
+        try:
+            yield os.environ | {_VARIABLE: "1"}
+        finally:
+            if backup.exists():
+                backup.rename(file)
+            else:
+                file.unlink(missing_ok=True)
+
+
+@contextlib.contextmanager
+def _lock_directory(directory: Path) -> Iterator[None]:
+    """Keep out the installations of other clones, which would take our file or the backup for their own."""
+    descriptor = os.open(directory, os.O_RDONLY)
     try:
+        try:
+            fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            print("waiting for another installation of packages", file=sys.stderr, flush=True)
+            fcntl.flock(descriptor, fcntl.LOCK_EX)
         yield
     finally:
-        if backup.exists():
-            backup.rename(file)
-        else:
-            file.unlink(missing_ok=True)
+        os.close(descriptor)
 
 
-def _write_deny_policy(file: Path) -> None:
+def _write_script(file: Path) -> None:
     temporary = file.with_name(f"{file.name}.new")
-    temporary.write_text(_DENY_SCRIPT)
+    temporary.write_bytes(_SCRIPT)
     temporary.chmod(0o755)
     temporary.replace(file)

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import contextlib
 import fcntl
 import subprocess
-from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 import debian
@@ -53,21 +51,3 @@ def test_other_error_is_reported_at_once(apt_get: Path) -> None:
     process = subprocess.run(command, capture_output=True, text=True, check=False, timeout=TIMEOUT_SECONDS)
     assert process.returncode == 1
     assert "no-such-package" in process.stderr
-
-
-def test_running_upgrade_is_waited_for_before_service_starts_are_denied(monkeypatch: pytest.MonkeyPatch) -> None:
-    steps = []
-
-    @contextlib.contextmanager
-    def deny_service_starts() -> Iterator[None]:
-        steps.append("deny")
-        yield
-
-    def run_apt(arguments: Sequence[str]) -> bool:
-        steps.append(arguments[0])
-        return True
-
-    monkeypatch.setattr("policy.prevent_service_starts", deny_service_starts)
-    monkeypatch.setattr(debian, "_run_apt", run_apt)
-    assert debian.install(["ruby"])
-    assert steps == ["check", "deny", "install"]

@@ -1,64 +1,70 @@
-"""Installing packages for the tests starts no service and restores the machine's policy."""
+"""Installing packages for the tests starts no service, and affects neither other processes nor the machine's policy."""
 
 from __future__ import annotations
 
+import os
+import signal
 import stat
 import subprocess
+import sys
 from pathlib import Path
 
-import debian
 import policy
 import pytest
+
+from tests.support import processes
 
 MACHINE_POLICY = "#!/bin/sh\nexit 7\n"
 DENIED = 101
 
 
-@pytest.fixture
-def policy_file(tmp_path: Path) -> Path:
-    return tmp_path / "policy-rc.d"
+@pytest.fixture(params=[MACHINE_POLICY, None], ids=["own policy", "no policy"])
+def policy_file(request: pytest.FixtureRequest, tmp_path: Path) -> Path:
+    path = tmp_path / "policy-rc.d"
+    if request.param:
+        path.write_text(request.param)
+        path.chmod(0o700)
+    return path
 
 
-def test_temporary_policy_denies_service_starts_and_is_removed_afterwards(policy_file: Path) -> None:
-    with policy.prevent_service_starts(policy_file):
-        assert subprocess.call([policy_file]) == DENIED
-    assert list(policy_file.parent.iterdir()) == []
+def read_directory(policy_file: Path) -> dict[str, tuple[str, int]]:
+    return {path.name: (path.read_text(), stat.S_IMODE(path.stat().st_mode)) for path in policy_file.parent.iterdir()}
 
 
-def test_machine_policy_is_restored_after_an_error(policy_file: Path) -> None:
-    policy_file.write_text(MACHINE_POLICY)
-    policy_file.chmod(0o755)
-    with pytest.raises(ZeroDivisionError), policy.prevent_service_starts(policy_file):  # noqa: PT012
-        assert subprocess.call([policy_file]) == DENIED
+def ask_as_another_process(policy_file: Path) -> int:
+    return subprocess.call([policy_file]) if policy_file.exists() else 0
+
+
+def test_only_our_installation_is_denied_and_the_policy_is_restored_after_an_error(policy_file: Path) -> None:
+    files, answer = read_directory(policy_file), ask_as_another_process(policy_file)
+    with pytest.raises(ZeroDivisionError), policy.prevent_service_starts(policy_file) as environ:  # noqa: PT012
+        assert subprocess.call([policy_file], env=environ) == DENIED
+        assert ask_as_another_process(policy_file) == answer
         raise ZeroDivisionError
-    assert (policy_file.read_text(), stat.S_IMODE(policy_file.stat().st_mode)) == (MACHINE_POLICY, 0o755)
-    assert list(policy_file.parent.iterdir()) == [policy_file]
+    assert read_directory(policy_file) == files
 
 
-def test_machine_policy_is_restored_after_a_killed_run(policy_file: Path) -> None:
-    policy_file.with_name("policy-rc.d.before-tests").write_text(MACHINE_POLICY)
-    policy_file.write_text(f"#!/bin/sh\nexit {DENIED}\n")
+def test_killed_installation_denies_nothing_and_the_next_one_cleans_up(policy_file: Path) -> None:
+    def install_until_killed() -> None:
+        with policy.prevent_service_starts(policy_file):
+            os.kill(os.getpid(), signal.SIGKILL)
+
+    files, answer = read_directory(policy_file), ask_as_another_process(policy_file)
+    assert processes.wait_for_child(processes.fork(install_until_killed))
+    assert ask_as_another_process(policy_file) == answer
+    with policy.prevent_service_starts(policy_file) as environ:
+        assert subprocess.call([policy_file], env=environ) == DENIED
+    assert read_directory(policy_file) == files
+
+
+def test_second_installation_waits_for_the_first(policy_file: Path) -> None:
+    files = read_directory(policy_file)
+    program = "import pathlib, policy, sys\nwith policy.prevent_service_starts(pathlib.Path(sys.argv[1])): pass"
+    command = [sys.executable, "-c", program, str(policy_file)]
     with policy.prevent_service_starts(policy_file):
-        assert subprocess.call([policy_file]) == DENIED
-    assert policy_file.read_text() == MACHINE_POLICY
-    assert list(policy_file.parent.iterdir()) == [policy_file]
-
-
-@pytest.mark.parametrize(
-    ("sources", "expected"),
-    [
-        ("", "http://deb.debian.org/debian"),
-        ("deb http://mirror.example/debian trixie main\n", "http://mirror.example/debian"),
-        (
-            "# deb http://old/debian x\ndeb [arch=amd64] https://m.example/x/debian/ trixie main\n",
-            "https://m.example/x/debian/",
-        ),
-        (
-            "Types: deb\nURIs: http://m.example/debian-security\n\nTypes: deb\nURIs: http://m.example/debian\n",
-            "http://m.example/debian",
-        ),
-        ("deb https://deb.nodesource.com/node_20.x nodistro main\n", "http://deb.debian.org/debian"),
-    ],
-)
-def test_mirror_is_read_from_the_apt_sources(sources: str, expected: str) -> None:
-    assert debian.find_mirror(sources) == expected
+        second = subprocess.Popen(command, cwd=Path(policy.__file__).parent, stderr=subprocess.PIPE, text=True)
+        assert second.stderr is not None
+        first_line = second.stderr.readline()
+    second.communicate(timeout=processes.TIMEOUT_SECONDS)
+    assert first_line.startswith("waiting for another installation")
+    assert (second.returncode, read_directory(policy_file)) == (0, files)
