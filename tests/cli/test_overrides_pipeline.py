@@ -14,10 +14,10 @@ from typing import Any, NamedTuple
 
 import pytest
 import yaml
-from peers import ensure_tool
 
 from configdb_sync.basics.common.exit_codes import ExitCode
 from tests.support import processes, service
+from tests.support.tools import require_tool
 
 ROOT = Path(__file__).resolve().parents[2]
 DOCUMENT = ROOT / "docs/how-to/version-control.md"
@@ -94,7 +94,7 @@ class Runner:
         return process.returncode, process.stdout + process.stderr
 
     def git(self, *arguments: str) -> str:
-        ensure_tool("git")
+        require_tool("git")
         return subprocess.run(
             ["git", *AUTHOR, *arguments], cwd=self.directory, check=True, capture_output=True, text=True
         ).stdout.strip()

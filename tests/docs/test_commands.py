@@ -15,7 +15,6 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import pytest
-from peers import ensure_tool
 
 from configdb_sync.basics.common.clock import SystemClock
 from tests.support import packages, processes
@@ -23,6 +22,7 @@ from tests.support.command_line import CommandLine, Result
 from tests.support.documents import Command, find_missing_line, parse_commands
 from tests.support.fixtures import ROOT
 from tests.support.service import run_configdb_server, run_public_endpoint
+from tests.support.tools import require_tool
 
 PAGES = [path for path in sorted((ROOT / "docs").rglob("*.md")) if parse_commands(path.read_text(encoding="utf-8"))]
 TIMEOUT_SECONDS = 600
@@ -79,7 +79,7 @@ def test_commands_on_a_page_print_the_documented_output(
     A server that the page starts gets a free port, which replaces the default one in the page's variables.
     """
     if "$ git " in page.read_text(encoding="utf-8"):
-        ensure_tool("git")
+        require_tool("git")
     shutil.copytree(ROOT / "examples", tmp_path / "examples", symlinks=True)
     monkeypatch.chdir(tmp_path)
     environ = processes.build_environ(cli.state, PATH=f"{Path(sys.executable).parent}:{os.environ['PATH']}")

@@ -7,7 +7,6 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from peers import ensure_tool
 
 from configdb_sync.basics.hiera import dumper
 from configdb_sync.fuel.nodes.hiera_backend import build_removal_program
@@ -15,6 +14,7 @@ from tests.hiera_backend.backend import LIBRARY, ROOT, SCRIPTS_DIR, TIMEOUT_SECO
 from tests.hiera_backend.fuel_node import SCRIPT
 from tests.hiera_backend.node_ruby import build_node_environ
 from tests.hiera_backend.servers import Server
+from tests.support.tools import require_tool
 
 # Methods and constants added in Ruby 2.0 to 2.3. Later ones fail in the tests that run on 2.3.
 NEWER_NAMES = re.compile(
@@ -33,8 +33,7 @@ def ruby_files(tmp_path: Path) -> list[Path]:
 
 def parse_as_ruby_1_9(*paths: Path) -> tuple[str, str]:
     """Return the syntax trees and the errors. The parser prints both to standard output, and always exits with 0."""
-    if ensure_tool("ruby-parse") is None:
-        pytest.skip("ruby-parse is not installed here")
+    require_tool("ruby-parse")
     result = subprocess.run(
         ["ruby-parse", "--19", *paths], capture_output=True, text=True, check=True, timeout=TIMEOUT_SECONDS
     )

@@ -6,8 +6,7 @@ import subprocess
 from dataclasses import dataclass
 from pathlib import Path
 
-import pytest
-from peers import ensure_tool
+from tests.support.tools import require_tool
 
 _NEW_KEY_OPTIONS = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes")
 
@@ -81,8 +80,7 @@ def create_master_certificate(directory: Path) -> tuple[Path, Path]:
 
 
 def _run_openssl(*arguments: str | Path) -> None:
-    if ensure_tool("openssl") is None:
-        pytest.skip("openssl is not installed here")
+    require_tool("openssl")
     process = subprocess.run(["openssl", *map(str, arguments)], capture_output=True, text=True, check=False, timeout=60)
     if process.returncode:
         raise RuntimeError(f"openssl {arguments[0]}: {process.stderr[-1000:]}")

@@ -19,14 +19,12 @@ from fractions import Fraction
 from pathlib import Path
 from typing import Any
 
-import pytest
-from peers import ensure_tool
-
 from configdb_sync.basics.common.jsonvalues import Json
 from configdb_sync.basics.hiera.documents import HieraDocument, HieraReader
 from configdb_sync.basics.hiera.scalars import RubyScalar
 from configdb_sync.basics.hiera.type_marks import restore_key_type, restore_types
 from configdb_sync.errors import DocumentError
+from tests.support.tools import require_tool
 
 _SCRIPT = Path(__file__).with_name("ruby_oracle.rb")
 _BATCH_SIZE = 40
@@ -59,9 +57,7 @@ class RubyOracle:
 @contextmanager
 def start_ruby_oracle() -> Iterator[RubyOracle]:
     """Start the oracle, or skip the test if Ruby is not installed."""
-    ruby = ensure_tool("ruby")
-    if ruby is None:
-        pytest.skip("Ruby is not installed: no ruby on PATH")
+    ruby = require_tool("ruby")
     # Ruby reads a time without a zone as local time, so run it in UTC.
     command = [ruby, "-W0", str(_SCRIPT)]
     with subprocess.Popen(

@@ -16,7 +16,6 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from peers import ensure_tool
 from werkzeug.middleware.dispatcher import DispatcherMiddleware
 from werkzeug.serving import make_server
 
@@ -28,6 +27,7 @@ from tests.lab.certificates import Authority, create_authority
 from tests.peers import keystone as peer
 from tests.support.command_line import CommandLine, Result, snapshot
 from tests.support.nailgun import serve_nailgun
+from tests.support.tools import require_tool
 from tests.support.trees import create_node_trees
 
 LOOPBACK_SAN = "IP:127.0.0.1"
@@ -85,8 +85,7 @@ def serve_configdb(
 
 @pytest.fixture(scope="module")
 def servers(keystone: peer.Keystone, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Servers]:
-    if ensure_tool("openssl") is None:
-        pytest.skip("openssl is not installed here")
+    require_tool("openssl")
     directory = tmp_path_factory.mktemp("peers")
     database_url = f"sqlite:///{directory}/configdb.sqlite"
     authority = create_authority(directory, "own")

@@ -9,23 +9,20 @@ from collections.abc import Iterator
 import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
-from peers import ensure_tool
 
 from configdb_sync.fuel.mcollective.marshal import MarshalError, MarshalLimits, RubyValue, String, Symbol, dumps, loads
 from tests.fuel.mcollective import oracle
 from tests.fuel.mcollective.oracle import Oracle, to_oracle_notation
 from tests.fuel.mcollective.strategies import apply_mutations, mutations, values
 from tests.fuel.mcollective.vectors import REPLY, REPLY_BODY, REQUEST, REQUEST_BODY
+from tests.support.tools import require_tool
 
 oracle_settings = settings(max_examples=60, suppress_health_check=[HealthCheck.function_scoped_fixture], deadline=None)
 
 
 @pytest.fixture(scope="module")
 def ruby() -> Iterator[Oracle]:
-    path = ensure_tool("ruby")
-    if path is None:
-        pytest.skip("ruby is not installed here")
-    with oracle.run_oracle(path) as ruby_oracle:
+    with oracle.run_oracle(require_tool("ruby")) as ruby_oracle:
         yield ruby_oracle
 
 

@@ -11,14 +11,13 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from peers import ensure_tool
-
 from configdb_sync.errors import NodeError
 from configdb_sync.fuel.mcollective.outcomes import Outcome, Reply
 from configdb_sync.fuel.nodes.services import NodeServices
 from tests.fuel.nodes.shell import PATH, ShellRpc
 from tests.hiera_backend.backend import require_programs
 from tests.support.manifests import write_files
+from tests.support.tools import require_tool
 
 NODE = "46"
 FIXED_PATHS = (
@@ -106,8 +105,7 @@ def get_message(result: object) -> str:
 def create_shell(tmp_path: Path) -> RootedShell:
     shell = RootedShell(path=f"{tmp_path}/bin:{PATH}", root=tmp_path)
     for name, tool in NODE_TOOLS.items():
-        if path := ensure_tool(tool):
-            shell.install(name, f'exec {shlex.quote(path)} "$@"')
+        shell.install(name, f'exec {shlex.quote(require_tool(tool))} "$@"')
     return shell
 
 

@@ -6,11 +6,11 @@ import os
 from collections.abc import Iterator
 
 import pytest
-from peers import ensure_tool
 
 from configdb_sync.fuel.nodes import services
 from tests.fuel.nodes.containers import Container, run_container
 from tests.lab.broker import RABBITMQ_BIN_DIR
+from tests.support.tools import require_tool
 
 KEYSTONE = ("keystone-main", "keystone-admin")
 APPLICATION = """
@@ -157,7 +157,7 @@ def test_only_a_lasting_connection_to_rabbitmq_keeps_its_mark(node: Container) -
     node.write("/run/daemon.rb", DAEMON)
     node.write("/run/pool", "1")
     # Inode numbers grow strictly only on one processor.
-    ensure_tool("ruby")
+    require_tool("ruby")
     daemon = f"taskset -c {min(os.sched_getaffinity(0))} ruby /run/daemon.rb"
     node.start(f"{daemon} heat-engine guest")
     assert not node.wait_for_health(lambda health: "connections to RabbitMQ" in health.checked).healthy

@@ -7,19 +7,19 @@ import shutil
 from pathlib import Path
 
 import pytest
-from peers import ensure_tool
 
 from tests.fuel.plugin.jail import Jail
 from tests.hiera_backend.fuel_node import create_fuel_nodes, find_changed_paths, find_secret_files
 from tests.hiera_backend.servers import serve_configdb
 from tests.support.command_line import snapshot_contents
+from tests.support.tools import require_tool
 
 REMOVE = "configdb-sync admin hiera-backend remove --env 5 --from /trees"
 
 
 @pytest.mark.needs("node-ruby")
 def test_packaged_command_removes_the_backend(master: Jail, tmp_path: Path) -> None:
-    ruby = Path(os.path.realpath(ensure_tool("ruby") or ""))
+    ruby = Path(os.path.realpath(require_tool("ruby")))
     if ruby.parent != Path("/usr/bin"):
         pytest.skip("ruby is not installed here, but unpacked")
     (master.root / "usr/bin/ruby").unlink(missing_ok=True)

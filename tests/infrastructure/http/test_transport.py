@@ -11,13 +11,13 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 import pytest
-from peers import ensure_tool
 
 from configdb_sync.configdb.client.connect import connect
 from configdb_sync.errors import ConnectionLostError, SettingsError, TLSError
 from configdb_sync.infrastructure.http.session import RetryPolicy
 from configdb_sync.infrastructure.http.transport import TransferLimits
 from tests.configdb.client.support import fake_timing
+from tests.support.tools import require_tool
 
 
 class Handler(BaseHTTPRequestHandler):
@@ -60,9 +60,7 @@ def run_server(context: ssl.SSLContext | None = None) -> Iterator[tuple[int, lis
 @pytest.fixture(scope="module")
 def certificate(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, Path]:
     """A self-signed certificate for 127.0.0.1 and its key."""
-    program = ensure_tool("openssl")
-    if program is None:
-        pytest.skip("openssl is not installed here")
+    program = require_tool("openssl")
     directory = tmp_path_factory.mktemp("tls")
     command = [program, "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "2", "-subj", "/CN=configdb"]
     command += [

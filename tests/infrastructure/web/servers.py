@@ -14,9 +14,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from peers import ensure_tool
-
 from tests.support.processes import build_environ
+from tests.support.tools import require_tool
 
 TIMEOUT_SECONDS = 120.0
 _START_SCRIPT = """
@@ -135,7 +134,7 @@ def read_until_closed(connection: socket.socket) -> bytes:
 def create_certificate(directory: Path) -> tuple[Path, Path]:
     """Create a self-signed certificate for 127.0.0.1, and return the paths of the certificate and its key."""
     certificate, key = directory / "cert.pem", directory / "key.pem"
-    ensure_tool("openssl")
+    require_tool("openssl")
     command = ["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "2", "-subj", "/CN=localhost"]
     command += ["-addext", "subjectAltName=IP:127.0.0.1", "-out", str(certificate), "-keyout", str(key)]
     subprocess.run(command, check=True, capture_output=True, timeout=60)
