@@ -80,16 +80,20 @@ def read_codename() -> str:
     return match[1] if match else ""
 
 
-def find_mirror(sources: str) -> str:
-    """Return the Debian mirror in apt's ``sources``, or the default one."""
-    urls = re.findall(r"^(?:URIs:|deb (?:\[[^]]*\] )?) *(\S+/debian/?)(?:\s|$)", sources, flags=re.MULTILINE)
-    return urls[0] if urls else MIRROR
+def find_mirror() -> str:
+    """Return the URI of the mirror from which this machine gets its release of Debian, or else the default one.
 
+    Only a source's own index tells Debian from a third party, so this fetches the package lists if there are none.
+    """
+    filters = ("Origin: Debian", f"Codename: {read_codename()}", "Identifier: Packages")
+    command = ["apt-get", "indextargets", "--format", "$(REPO_URI)", *filters]
 
-def read_mirror() -> str:
-    """Return the Debian mirror that this machine uses, or the default one."""
-    source_files = [Path("/etc/apt/sources.list"), *sorted(Path("/etc/apt/sources.list.d").glob("*"))]
-    return find_mirror("\n".join(path.read_text(errors="replace") for path in source_files if path.is_file()))
+    def list_mirrors() -> list[str]:
+        return subprocess.run(command, capture_output=True, text=True, check=False).stdout.split()
+
+    if not list_mirrors():
+        _update_package_lists([])
+    return next(iter(list_mirrors()), MIRROR)
 
 
 def unpack_from_release(release: str, packages: Sequence[str], cache: Path, destination: Path) -> bool:
@@ -98,7 +102,7 @@ def unpack_from_release(release: str, packages: Sequence[str], cache: Path, dest
     release_cache = cache / release
     release_cache.mkdir(parents=True, exist_ok=True)
     sources = release_cache / "sources.list"
-    sources.write_text(f"deb [signed-by={KEYRING}] {read_mirror()} {release} main\n")
+    sources.write_text(f"deb [signed-by={KEYRING}] {find_mirror()} {release} main\n")
     apt_options = [
         *_prepare_cache(release_cache),
         *("-o", f"Dir::Etc::SourceList={sources}"),

@@ -4,8 +4,8 @@ A machine that has run the tests before hides what they take from it without dec
 Debian's required packages, apt, and what the README asks the user to install. The commands start with no environment
 variable but CI=true, so a skip that tests/skips.txt does not allow is a failure. They get no data from real clouds.
 
-The root uses this machine's network, its Debian mirror, its apt and pip proxies and index, and its local certificate
-authorities. It is not a security boundary.
+The root uses this machine's network, its Debian mirror, the proxies and logins in /etc/apt and /etc/pip.conf, and its
+local certificate authorities. It is not a security boundary.
 """
 
 from __future__ import annotations
@@ -31,6 +31,7 @@ CODENAMES = {12: "bookworm", 13: "trixie"}
 USER_PACKAGES = ("python3", "ca-certificates")
 """What the README asks a user without root to have installed. Root needs nothing."""
 USER = "tester"
+SYSTEM_UMASK = 0o022
 CLONE = Path("/srv/configdb-sync")
 PARENT_DIRECTORY = Path("/var/tmp")
 """A root takes gigabytes, and /tmp is in memory on Debian 13."""
@@ -40,7 +41,10 @@ PROGRAMS = (
     peers.Program("mmdebstrap", "mmdebstrap"),
     *peers.NAMESPACE_PROGRAMS,
 )
-MACHINE_FILES = ("etc/hosts", "etc/pip.conf", "etc/resolv.conf", "usr/local/share/ca-certificates")
+MACHINE_FILES = (
+    *("etc/apt/auth.conf", "etc/apt/auth.conf.d", "etc/apt/mirrors", "etc/pip.conf"),
+    *("etc/hosts", "etc/resolv.conf", "usr/local/share/ca-certificates"),
+)
 """The files that say how this machine reaches its package sources. apt's settings are selected one by one."""
 APT_SOURCE_SETTING = re.compile(r"^Acquire::(?:https?::\S+|Check-Valid-Until|Check-Date) .*\n", flags=re.MULTILINE)
 
@@ -57,12 +61,17 @@ class FreshRoot:
     release: int
     user: str
 
+    @property
+    def umask(self) -> int:
+        """The umask of a login on Debian 13, where a user's new files are writable for the user's own group."""
+        return SYSTEM_UMASK if self.user == "root" else 0o002
+
     def create(self) -> None:
         """Install the system, and clone the project's last commit into it. Raises ``FreshRootError``."""
         self._install_system()
         clone = self.directory / CLONE.relative_to("/")
         # The clone gets a new owner, so it must not share files with the project.
-        run_step(["git", "-c", "advice.detachedHead=false", "clone", "--quiet", "--no-hardlinks", PROJECT, clone])
+        run_step(["git", "clone", "--no-hardlinks", PROJECT, clone], umask=self.umask)
         if self.user != "root":
             run_step(["chroot", self.directory, "/usr/sbin/useradd", "--create-home", self.user])
             run_step(["chroot", self.directory, "/bin/chown", "-R", f"{self.user}:", CLONE])
@@ -70,7 +79,7 @@ class FreshRoot:
     def run(self, command: Sequence[str]) -> None:
         """Run a command in the clone. Raises ``FreshRootError`` if it fails."""
         log(f"$ {shlex.join(command)}")
-        if exit_code := subprocess.call(self.wrap_command(command), stdin=subprocess.DEVNULL):
+        if exit_code := subprocess.call(self.wrap_command(command), stdin=subprocess.DEVNULL, umask=self.umask):
             raise FreshRootError(f"{shlex.join(command)} exited with {exit_code} on {self}")
 
     def wrap_command(self, command: Sequence[str]) -> list[str]:
@@ -89,13 +98,15 @@ class FreshRoot:
         """Install the required packages and apt, and for a user without root also ``USER_PACKAGES``."""
         self._copy_source_settings()
         packages = [] if self.user == "root" else [f"--include={','.join(USER_PACKAGES)}"]
-        options = ["--quiet", "--mode=root", "--variant=minbase", "--skip=check/empty", f"--keyring={debian.KEYRING}"]
+        options = ["--mode=root", "--variant=minbase", "--skip=check/empty", f"--keyring={debian.KEYRING}"]
         codename = CODENAMES[self.release]
-        target = [codename, str(self.directory), f"deb {debian.read_mirror()} {codename} main"]
+        # A mirror's URI may have a password, so it stays out of the command line.
+        sources = self.directory.with_name("sources.list")
+        sources.write_text(f"deb {debian.find_mirror()} {codename} main\n")
         # mmdebstrap mounts this machine's /dev in the root. If it is killed, that mount must be gone before the root
         # is deleted.
         namespaces = ["unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
-        run_step([*namespaces, "mmdebstrap", *options, *packages, *target])
+        run_step([*namespaces, "mmdebstrap", *options, *packages, codename, self.directory, sources])
 
     def _copy_source_settings(self) -> None:
         """Copy what the root needs to reach this machine's package sources."""
@@ -124,10 +135,16 @@ def log(text: str) -> None:
     print(f"fresh: {text}", file=sys.stderr, flush=True)
 
 
-def run_step(command: Sequence[str | Path]) -> None:
+def run_step(command: Sequence[str | Path], umask: int = SYSTEM_UMASK) -> None:
     """Run a set-up command. Raises ``FreshRootError`` with the end of its output if it fails."""
     process = subprocess.run(
-        command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False
+        command,
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        umask=umask,
+        check=False,
     )
     if process.returncode:
         raise FreshRootError(f"cannot create the root:\n{process.stdout[-2000:].rstrip()}")
@@ -140,7 +157,9 @@ def prepare_machine() -> None:
     peers.install_programs(PROGRAMS, peers.CACHE)
     if missing_packages := sorted({program.package for program in PROGRAMS if not program.is_installed()}):
         raise FreshRootError(f"install these packages first: apt-get install {' '.join(missing_packages)}")
-    status = subprocess.run(["git", "status", "--porcelain"], cwd=PROJECT, capture_output=True, text=True, check=False)
+    # With its optional locks, git would rewrite the index, which would then belong to root.
+    command = ["git", "--no-optional-locks", "status", "--porcelain"]
+    status = subprocess.run(command, cwd=PROJECT, capture_output=True, text=True, check=False)
     if status.returncode:
         raise FreshRootError(f"cannot clone {PROJECT}: {status.stderr.strip()}")
     if status.stdout:
@@ -195,7 +214,8 @@ def main(arguments: Sequence[str]) -> int:
 
 
 if __name__ == "__main__":
-    # The root is also deleted when CI cancels the job.
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
-    os.umask(0o022)
+    # The root is also deleted when CI cancels the job, or the terminal is closed.
+    for signal_number in (signal.SIGHUP, signal.SIGTERM):
+        signal.signal(signal_number, signal.default_int_handler)
+    os.umask(SYSTEM_UMASK)
     sys.exit(main(sys.argv[1:]))

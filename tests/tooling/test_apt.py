@@ -1,8 +1,9 @@
-"""F9: the scripts wait while another process holds a lock of the real apt, here with private directories."""
+"""F9: the scripts wait for a lock of apt and find Debian's mirror. This is the real apt, with private directories."""
 
 from __future__ import annotations
 
 import fcntl
+import hashlib
 import subprocess
 from pathlib import Path
 
@@ -12,6 +13,7 @@ import pytest
 from tests.support.manifests import write_files
 
 TIMEOUT_SECONDS = 120
+PACKAGES = "Package: example\nVersion: 1\nArchitecture: all\n"
 
 pytestmark = pytest.mark.skipif(not debian.has_apt(), reason="apt is not installed here")
 
@@ -51,3 +53,21 @@ def test_other_error_is_reported_at_once(apt_get: Path) -> None:
     process = subprocess.run(command, capture_output=True, text=True, check=False, timeout=TIMEOUT_SECONDS)
     assert process.returncode == 1
     assert "no-such-package" in process.stderr
+
+
+@pytest.mark.usefixtures("apt_get")
+@pytest.mark.parametrize("has_mirror", [True, False])
+def test_mirror_is_the_source_that_serves_debian_whatever_its_name(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, has_mirror: bool
+) -> None:
+    releases = {"vendor/debian": ("Vendor", "trixie"), "security": ("Debian", "trixie-security")}
+    if has_mirror:
+        releases["proxy"] = ("Debian", "trixie")
+    sources, digest = "", hashlib.sha256(PACKAGES.encode()).hexdigest()
+    for name, (origin, codename) in releases.items():
+        index = f"Origin: {origin}\nCodename: {codename}\nSHA256:\n {digest} {len(PACKAGES)} Packages\n"
+        write_files(tmp_path / name, {"Release": index, "Packages": PACKAGES})
+        sources += f"deb [trusted=yes] file:{tmp_path / name} ./\n"
+    write_files(tmp_path, {"etc/apt/sources.list": sources})
+    monkeypatch.setattr(debian, "read_codename", lambda: "trixie")
+    assert debian.find_mirror().startswith(f"file:{tmp_path}/proxy" if has_mirror else debian.MIRROR)

@@ -23,7 +23,7 @@ def test_user_without_root_has_exactly_the_packages_that_the_readme_names() -> N
 def test_ci_runs_the_test_commands_of_the_readme_and_nothing_else() -> None:
     lines = (ROOT / ".ci/run").read_text(encoding="utf-8").splitlines()
     commands = [line for line in lines if not line.startswith(("#", "set -", "cd "))]
-    assert sorted(commands) == sorted(re.findall(r"(?m)^\$ (script/(?:test|fresh).*?) +#", README))
+    assert commands == re.findall(r"(?m)^\$ (script/(?:test|fresh).*?) +#", README)
     assert "script/fresh" in commands
 
 
