@@ -115,7 +115,7 @@ class CircuitBreaker:
             self._consecutive_failures = 0
 
     def record_failure(self, error: ConfigDBSyncError) -> None:
-        """Count a failure, and raise ``error`` if it must stop the run."""
+        """Count a failure, and raise ``error`` if it must stop the run. Otherwise, drop its traceback (U13)."""
         if isinstance(error, AccessError | StateError):
             raise error
         if isinstance(error, UnavailableError):
@@ -124,3 +124,15 @@ class CircuitBreaker:
                 should_stop = self._consecutive_failures >= self._limit
             if should_stop:
                 raise error
+        _drop_tracebacks(error)
+
+
+def _drop_tracebacks(error: BaseException) -> None:
+    """Release the frames that an error and the errors before it have passed through, and with them a node's files.
+
+    From Python 3.12 on, an error that a ``contextmanager`` has caught forms a reference cycle with those frames.
+    """
+    link: BaseException | None = error
+    while link is not None:
+        link.__traceback__ = None
+        link = link.__context__

@@ -35,11 +35,11 @@ def append(name: str, text: str) -> Damage:
     return append_text
 
 
-def reject(name: str, method: str, path_part: str) -> Damage:
+def reject(name: str, method: str, path_part: str, status: int = 400) -> Damage:
     def respond(request: HttpRequest) -> HttpResponse | None:
         if request.method != method or path_part not in request.path:
             return None
-        return HttpResponse(400, {"content-type": "application/json"}, msgspec.json.encode({"msg": LONG_TEXT}))
+        return HttpResponse(status, {"content-type": "application/json"}, msgspec.json.encode({"msg": LONG_TEXT}))
 
     def change_file_and_reject(hiera_dir: Path, cli: CommandLine) -> None:
         (hiera_dir / name).parent.mkdir(exist_ok=True)
@@ -54,6 +54,15 @@ def make_all_keys_ambiguous(hiera_dir: Path, cli: CommandLine) -> None:
     (hiera_dir / "globals.yaml").write_text(MANY_KEYS.replace(": old", ": new"))
     delete_local_records(cli)
     delete_digest_records(cli, "1")
+
+
+def remove_files_before_the_write(hiera_dir: Path, cli: CommandLine) -> None:
+    def remove_files(request: HttpRequest) -> None:
+        if request.method == "PUT":
+            shutil.rmtree(hiera_dir, ignore_errors=True)
+
+    assert cli("override", "set", "key1=new", "--node", "1", "--env", "5").code == 0
+    cli.interceptor = remove_files
 
 
 def make_file_too_large(hiera_dir: Path, _cli: CommandLine) -> None:
@@ -76,6 +85,8 @@ DAMAGES: dict[str, Damage] = {
     "unsafe": lambda hiera_dir, _cli: (hiera_dir / "globals.yaml").write_text("a: 1\n"),
     "ambiguous": make_all_keys_ambiguous,
     "upload rejected": reject("globals.yaml", "PUT", "/nodes/"),
+    "upload not found": reject("globals.yaml", "PUT", "/nodes/", 404),
+    "write fails": remove_files_before_the_write,
     "data source rejected": reject("plugins/new.yaml", "POST", "/components"),
 }
 

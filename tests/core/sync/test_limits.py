@@ -7,7 +7,7 @@ import yaml
 
 from configdb_sync.basics.common.package import PACKAGE_DIRECTORY
 from configdb_sync.core.sync.limits import CircuitBreaker, Deadline, get_stage_limit
-from configdb_sync.errors import BusyError, OutOfTimeError, StateError
+from configdb_sync.errors import BusyError, NodeError, OutOfTimeError, StateError
 from tests.support.clocks import ManualClock
 
 
@@ -93,3 +93,16 @@ def test_database_error_stops_the_run_at_once() -> None:
     """No file may be written without its record."""
     with pytest.raises(StateError):
         CircuitBreaker().record_failure(StateError("the disk is full", "free some space"))
+
+
+def test_failure_that_does_not_stop_the_run_keeps_no_frame_alive() -> None:
+    try:
+        try:
+            raise OSError
+        except OSError as cause:
+            raise NodeError("the disk is full") from cause
+    except NodeError as error:
+        failure = error
+    CircuitBreaker().record_failure(failure)
+    assert failure.__cause__ is not None
+    assert (failure.__traceback__, failure.__cause__.__traceback__) == (None, None)
