@@ -254,7 +254,8 @@ def _write_wrappers(program: Program, root: Path, destination: Path) -> Path:
 
 def _build_environ(root: Path) -> dict[str, str]:
     """Return the variables that point programs unpacked below ``root`` to their libraries and configuration."""
-    library_directories = sorted({path.parent for path in root.glob("usr/lib/**/*.so*")})
+    # Some packages of Debian 12 still have their libraries below /lib.
+    library_directories = sorted({path.parent for top in ("lib", "usr/lib") for path in root.glob(f"{top}/**/*.so*")})
     ruby_extensions = [path.parent for path in sorted(root.glob("usr/lib/**/rbconfig.rb"))]
     environ = {
         "LD_LIBRARY_PATH": _join_paths(path for path in library_directories if path.name.endswith("-linux-gnu")),

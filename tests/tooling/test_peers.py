@@ -14,6 +14,7 @@ from peers import MCOLLECTIVE_FILES, PEERS
 SUPPORT = Path(__file__).resolve().parents[2] / "script/support"
 NAMES = ("LD_LIBRARY_PATH", "RUBYLIB", "GEM_PATH", "PERL5LIB", "RPM_CONFIGDIR", "OPENSSL_CONF")
 UNPACKED_FILES = {
+    "lib/x86_64-linux-gnu/libproc2.so.0": "",
     "usr/lib/x86_64-linux-gnu/libruby.so.3": "",
     "usr/lib/x86_64-linux-gnu/ruby/3.3.0/rbconfig.rb": "",
     "usr/lib/ruby/3.3.0/set.rb": "",
@@ -56,7 +57,7 @@ def read_wrapper_environ(peers: Any, cache: Path, **environ: str) -> dict[str, s
 def test_wrapper_points_to_the_unpacked_libraries(peers: Any, cache: Path) -> None:
     root = cache / "peers"
     variables = read_wrapper_environ(peers, cache)
-    assert variables["LD_LIBRARY_PATH"] == f"{root}/usr/lib/x86_64-linux-gnu"
+    assert variables["LD_LIBRARY_PATH"] == f"{root}/lib/x86_64-linux-gnu:{root}/usr/lib/x86_64-linux-gnu"
     assert variables["RUBYLIB"].split(":")[0] == f"{root}/usr/lib/x86_64-linux-gnu/ruby/3.3.0"
     assert {f"{root}/usr/lib/ruby/3.3.0", f"{root}/usr/lib/ruby/vendor_ruby"} <= set(variables["RUBYLIB"].split(":"))
     assert variables["GEM_PATH"] == f"{root}/usr/share/rubygems-integration/all:{root}/usr/lib/ruby/gems/3.3.0:"
