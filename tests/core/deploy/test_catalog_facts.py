@@ -33,7 +33,7 @@ LOOKUPS_WITHOUT_HAZARD = (
 
 
 @pytest.fixture(scope="module")
-def facts() -> Any:
+def catalogs() -> Any:
     return json.loads((require_data() / "recorded/nodes/catalog-facts-9.2.json").read_bytes())
 
 
@@ -47,14 +47,14 @@ def format_option(resource_type: str) -> str:
     return str(ServiceOption(resource_type, "DEFAULT/example"))
 
 
-def test_each_file_is_the_one_that_its_resource_type_writes(facts: Any) -> None:
+def test_each_file_is_the_one_that_its_resource_type_writes(catalogs: Any) -> None:
     resource_types = OPTION_FILES.keys() - TYPES_OF_OTHER_CLOUDS
     paths = {resource_type: OPTION_FILES[resource_type].path for resource_type in resource_types}
-    assert paths == {resource_type: facts["option_types"].get(resource_type) for resource_type in resource_types}
+    assert paths == {resource_type: catalogs["option_types"].get(resource_type) for resource_type in resource_types}
 
 
-def test_every_daemon_of_a_known_service_is_a_reader_of_some_file(facts: Any) -> None:
-    services = {name.removesuffix(" (pacemaker)") for names in facts["services"].values() for name in names}
+def test_every_daemon_of_a_known_service_is_a_reader_of_some_file(catalogs: Any) -> None:
+    services = {name.removesuffix(" (pacemaker)") for names in catalogs["services"].values() for name in names}
     programs = {get_resource_program(f"p_{name}") for name in services}
     projects = {file.project for file in OPTION_FILES.values()}
     daemons = {program for program in programs if program.partition("-")[0] in projects}
@@ -63,8 +63,8 @@ def test_every_daemon_of_a_known_service_is_a_reader_of_some_file(facts: Any) ->
     assert daemons >= ROUTING_AGENTS
 
 
-def test_option_in_a_file_with_unknown_readers_is_announced(facts: Any) -> None:
-    unknown_types = set(facts["option_types_by_role"]["controller"]) - OPTION_FILES.keys()
+def test_option_in_a_file_with_unknown_readers_is_announced(catalogs: Any) -> None:
+    unknown_types = set(catalogs["option_types_by_role"]["controller"]) - OPTION_FILES.keys()
     assert unknown_types
     assert [name for name in unknown_types if "cannot be checked" not in describe_hazards(format_option(name))] == []
 
@@ -75,8 +75,8 @@ def test_option_that_a_routing_agent_reads_is_announced() -> None:
     assert [name for name in resource_types if "lose traffic" not in describe_hazards(format_option(name))] == []
 
 
-def test_every_key_that_can_change_neutrons_files_is_announced(facts: Any) -> None:
-    lookups = {key for keys in facts["lookups_of_tasks_that_write_neutron_conf"].values() for key in keys}
+def test_every_key_that_can_change_neutrons_files_is_announced(catalogs: Any) -> None:
+    lookups = {key for keys in catalogs["lookups_of_tasks_that_write_neutron_conf"].values() for key in keys}
     names = lookups - USED_LEAVES.keys() - set(match_keys(lookups, LOOKUPS_WITHOUT_HAZARD))
     names |= {f"{key}.{leaf}" for key, leaves in USED_LEAVES.items() for leaf in leaves}
     assert sorted(name for name in names if "lose traffic" not in describe_hazards(name)) == []

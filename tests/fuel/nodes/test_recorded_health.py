@@ -149,4 +149,5 @@ def test_ceph_shows_the_local_osds_that_are_in_the_cluster(shell: RootedShell) -
         (shell.root / f"var/lib/ceph/osd/ceph-{osd_id}").mkdir(parents=True)
     shell.install("ceph", replay("ceph-osd-dump-2016.txt"))
     health = check_health(shell)
-    assert (health.healthy, health.unhealthy) == ({"ceph:osd.1": "8"}, set())
+    assert health.healthy == {"ceph:osd.1": "8"}
+    assert not health.unhealthy
