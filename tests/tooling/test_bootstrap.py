@@ -222,7 +222,8 @@ def make_project_read_only(project: Path) -> Iterator[Callable[[], None]]:
     def make_read_only() -> None:
         if os.geteuid() != 0:
             for path in (project, *project.rglob("*")):
-                path.chmod(path.stat().st_mode & 0o555)
+                if not path.is_symlink():
+                    path.chmod(path.stat().st_mode & 0o555)
             return
         for options in (["--bind", str(project)], ["-o", "remount,ro,bind"]):
             result = subprocess.run(["mount", *options, str(project)], capture_output=True, text=True, check=False)

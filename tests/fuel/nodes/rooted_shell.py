@@ -115,7 +115,8 @@ def set_up_puppet(shell: RootedShell) -> tuple[Path, Path]:
     ini_file, log = shell.root / "example.conf", shell.root / "var/log/puppet.log"
     log.parent.mkdir(parents=True)
     write_files(shell.root / "etc/puppet/modules", {"example/lib/puppet/type/example_config.rb": INI_TYPE})
-    directories = " ".join(f"--{name} {shell.root}/{name}" for name in ("confdir", "vardir", "logdir", "rundir"))
+    directory_options = ("confdir", "vardir", "publicdir", "logdir", "rundir")
+    directories = " ".join(f"--{name} {shell.root}/{name}" for name in directory_options)
     shell.install("puppet", f'exec {shutil.which("puppet")} "$@" {directories}')
     shell.environ = {**os.environ, "PATH": f"{shell.root}/bin:{os.environ['PATH']}", "INI_FILE": str(ini_file)}
     return ini_file, log
