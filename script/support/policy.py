@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 FILE = Path("/usr/sbin/policy-rc.d")
-_VARIABLE = "CONFIGDB_SYNC_DENY_SERVICE_STARTS"
+_VARIABLE = "TESTS_DENY_SERVICE_STARTS"
 _BACKUP_SUFFIX = ".before-tests"
 # Other processes get the machine's own answer. So the file does no harm to an upgrade that runs at the same time, or
 # if a killed installation leaves it behind.
