@@ -14,6 +14,13 @@ from configdb_sync.errors import SettingsError
 DEFAULT_BATCH_SIZE = "20%"
 """How many nodes ``deploy`` redeploys at once."""
 
+REMOVED_DEPLOY_ARGUMENTS = dict.fromkeys(
+    ("quick", "task"),
+    "with only some of the tasks, services could keep the old value. Leave it out, or override a service option such as"
+    " nova.conf:DEFAULT/debug, which needs no task",
+)
+"""The arguments that ``deploy`` had up to release 0.1.1, each with the reason and what to use instead."""
+
 Key: TypeAlias = str | Sequence[str]
 """A key in Puppet's syntax (``a."b.c".d``), or its segments."""
 
@@ -70,3 +77,11 @@ def resolve_scopes(inventory: Inventory, node: Names | None, role: Names | None,
 def parse_level(level: Level) -> LevelPath:
     """Return the names and values of a level, with node names unresolved. Raises ``SettingsError``."""
     return () if level is None or level == "/" else parse_levels([level])
+
+
+def reject_removed_arguments(names: Iterable[str]) -> None:
+    """Raise ``SettingsError`` for one of the ``REMOVED_DEPLOY_ARGUMENTS``, and ``TypeError`` for any other name."""
+    for name in names:
+        if name not in REMOVED_DEPLOY_ARGUMENTS:
+            raise TypeError(f"unexpected keyword argument {name!r}")
+        raise SettingsError(f"`{name}` was removed", hint=REMOVED_DEPLOY_ARGUMENTS[name])

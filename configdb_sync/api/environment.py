@@ -9,9 +9,16 @@ from collections.abc import Callable, Collection
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Literal
+from typing import TYPE_CHECKING, Literal, Never
 
-from configdb_sync.api.arguments import DEFAULT_BATCH_SIZE, Key, Names, parse_names, parse_selection
+from configdb_sync.api.arguments import (
+    DEFAULT_BATCH_SIZE,
+    Key,
+    Names,
+    parse_names,
+    parse_selection,
+    reject_removed_arguments,
+)
 from configdb_sync.api.queries import Queries
 from configdb_sync.api.session import Session
 from configdb_sync.basics.common.clock import generate_run_id
@@ -179,11 +186,10 @@ class Environment:
         node: Names | None = None,
         role: Names | None = None,
         redeploy: bool = False,
-        quick: bool = False,
-        task: Names | None = None,
         batch: int | str = DEFAULT_BATCH_SIZE,
         together: Names | None = None,
         noop: bool = False,
+        **removed: Never,
     ) -> RolloutPlan:
         """Return what ``deploy`` would do, without changing anything (U34).
 
@@ -193,20 +199,17 @@ class Environment:
         Args:
             node, role: Deploy only these nodes. The default is all.
             redeploy: Run all tasks even on a node that only gets service options, and so needs none (U38).
-            quick: Run only the tasks that the changed keys are known to need. Other services may keep the old value.
-            task: With ``quick``, also run these tasks, and those that Fuel always runs together with them.
             batch: How many nodes to deploy at once after the clusters and the canaries: ``5`` or ``"20%"``.
             together: The clusters, such as ``"controller"``, whose members go at once instead of one at a time (U37).
             noop: Run Puppet in noop mode, which changes nothing and deploys nothing.
 
-        Raises ``SettingsError`` for invalid arguments or for ``quick`` without manifests, and another
+        Raises ``SettingsError`` for invalid arguments, such as the former ``quick`` and ``task``, and another
         ``ConfigDBSyncError`` if ConfigDB or Nailgun fails.
         """
         from configdb_sync.api import rollout
 
-        options = rollout.parse_options(
-            quick=quick, task=task, batch=batch, noop=noop, together=together, redeploy=redeploy
-        )
+        reject_removed_arguments(removed)
+        options = rollout.parse_options(batch=batch, noop=noop, together=together, redeploy=redeploy)
         request = rollout.RolloutRequest(self.id, parse_selection(node, role), options)
         return rollout.plan_rollout(self.session, request, self.source)
 
@@ -216,8 +219,6 @@ class Environment:
         node: Names | None = None,
         role: Names | None = None,
         redeploy: bool = False,
-        quick: bool = False,
-        task: Names | None = None,
         batch: int | str = DEFAULT_BATCH_SIZE,
         together: Names | None = None,
         noop: bool = False,
@@ -227,6 +228,7 @@ class Environment:
         allow_agent_restart: bool = False,
         confirm: Callable[[RolloutPlan], bool] = lambda _: True,
         listener: RolloutListener | None = None,
+        **removed: Never,
     ) -> RolloutReport:
         """Sync the nodes whose overrides have changed, and have Fuel redeploy them in batches (U34).
 
@@ -250,9 +252,8 @@ class Environment:
         from configdb_sync.api import rollout
         from configdb_sync.core.deploy.rollout import RolloutListener
 
-        options = rollout.parse_options(
-            quick=quick, task=task, batch=batch, noop=noop, together=together, redeploy=redeploy
-        )
+        reject_removed_arguments(removed)
+        options = rollout.parse_options(batch=batch, noop=noop, together=together, redeploy=redeploy)
         return rollout.deploy(
             self.session,
             rollout.RolloutRequest(self.id, parse_selection(node, role), options),

@@ -11,7 +11,6 @@ from configdb_sync.basics.common.jsonvalues import ABSENT
 from configdb_sync.configdb.client.edits import NoSuchKeyError, NotOverriddenError
 from configdb_sync.core.deploy.noop import PropertyChange
 from configdb_sync.core.deploy.plan import Batch, ChangedKey, RolloutPlan
-from configdb_sync.core.deploy.quick import UnknownTaskError
 from configdb_sync.core.deploy.report import (
     DegradedClusterError,
     RolloutFailedError,
@@ -152,7 +151,6 @@ __all__ = [
     "UnknownKeyError",
     "UnknownNameError",
     "UnknownNodeError",
-    "UnknownTaskError",
     "UnsafeError",
     "ValueChange",
     "WarningKind",

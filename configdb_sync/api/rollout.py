@@ -10,8 +10,6 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 
-import msgspec
-
 from configdb_sync.api.arguments import Names, Selection, parse_names
 from configdb_sync.api.option_check import OptionChecker
 from configdb_sync.api.option_edits import check_option_edits
@@ -32,7 +30,6 @@ from configdb_sync.core.deploy.option_check import PlanOptionCheck
 from configdb_sync.core.deploy.plan import Batch, BatchSize, NodeChanges, NodeCondition, PlanOptions, RolloutPlan
 from configdb_sync.core.deploy.planning import build_plan
 from configdb_sync.core.deploy.probe import CommandProbe
-from configdb_sync.core.deploy.quick import PLUGIN_TASKS
 from configdb_sync.core.deploy.report import RolloutReport
 from configdb_sync.core.deploy.rollout import Rollout, RolloutListener
 from configdb_sync.core.deploy.runner import run_rollout
@@ -42,13 +39,10 @@ from configdb_sync.core.deploy.transactions import FuelTransactions
 from configdb_sync.core.deploy.way_back import find_causes
 from configdb_sync.core.inventory.nodes import select_nodes
 from configdb_sync.core.overrides.rules import Change
-from configdb_sync.core.readers.model import ReaderMap
-from configdb_sync.core.readers.tasks import build_task_list
 from configdb_sync.core.sync.limits import Deadline
 from configdb_sync.core.sync.report import Report
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.fuel.mcollective.outcomes import Rpc
-from configdb_sync.fuel.nailgun.client import NailgunClient
 from configdb_sync.fuel.nailgun.roster import FAILED_STATUSES
 from configdb_sync.fuel.nodes.services import NodeServices
 from configdb_sync.fuel.plugin.fuel_settings import build_no_nailgun_error
@@ -86,17 +80,10 @@ class Safeguards:
             raise SettingsError("`check` is empty", hint="give a shell command that exits with 0 if the cloud is well")
 
 
-def parse_options(
-    *, quick: bool, task: Names | None, batch: int | str, noop: bool, together: Names | None, redeploy: bool
-) -> PlanOptions:
+def parse_options(*, batch: int | str, noop: bool, together: Names | None, redeploy: bool) -> PlanOptions:
     """Validate the arguments of ``Environment.plan_rollout``. Raises ``SettingsError``."""
-    extra_tasks = parse_names(task, "task")
-    if extra_tasks and not quick:
-        raise SettingsError("`task` has no effect, because all tasks run", hint="add `quick`, or leave `task` out")
-    if redeploy and quick:
-        raise SettingsError("`redeploy` runs all tasks, and `quick` only some", hint="give only one of them")
     clusters = parse_clusters(parse_names(together, "together"))
-    return PlanOptions(BatchSize.parse(batch), quick, extra_tasks, noop, clusters, redeploy)
+    return PlanOptions(BatchSize.parse(batch), noop, clusters, redeploy)
 
 
 def plan_rollout(session: Session, request: RolloutRequest, source: str | Path | None) -> RolloutPlan:
@@ -231,8 +218,8 @@ class _Target:
         return self.option_check.add_to(plan, list(nodes.values()))
 
     def _build_plan(self, nodes: Mapping[str, NodeChanges]) -> RolloutPlan:
-        request, reader_map = self.request, self.finder.reader_map
-        return build_plan(request.environment_id, list(nodes.values()), self.node_ids, request.options, reader_map)
+        request = self.request
+        return build_plan(request.environment_id, list(nodes.values()), self.node_ids, request.options)
 
     def find_changes(self, node_ids: Collection[str] | None) -> Mapping[str, NodeChanges]:
         with open_view(self.session, self.request.environment_id) as view:
@@ -275,8 +262,6 @@ def _open_target(
                 hint="`dry_run` shows the plan",
             )
         reader_map = load_reader_map(session, environment_id)
-        if request.options.is_quick:
-            reader_map = _check_for_quick(reader_map, nailgun, environment_id)
         finder = ChangeFinder(DeploymentTracker(database, environment_id), reader_map, nailgun)
         node_ids = None
         if not request.selection.selects_all_nodes:
@@ -295,16 +280,3 @@ def _open_target(
 def _load_masker(session: Session, environment_id: int) -> Masker:
     with open_view(session, environment_id) as view:
         return view.load_masker(view.read_rules())
-
-
-def _check_for_quick(reader_map: ReaderMap | None, nailgun: NailgunClient | None, environment_id: int) -> ReaderMap:
-    """Return the readers, with a problem for each of Nailgun's tasks that the setting ``manifests`` hides."""
-    if reader_map is None:
-        raise SettingsError(
-            "`quick` needs to know which tasks read a key, but no Puppet manifests were found",
-            hint="run this on the Fuel master, set `manifests` to the release's modules, or leave `quick` out",
-        )
-    tasks = build_task_list(nailgun.get_deployment_tasks(environment_id)).tasks if nailgun else ()
-    known_ids = PLUGIN_TASKS.union(reader_map.list_tasks(None))
-    problems = (f"the task {task.id} is not in {reader_map.directory}" for task in tasks if task.id not in known_ids)
-    return msgspec.structs.replace(reader_map, problems=(*reader_map.problems, *problems))

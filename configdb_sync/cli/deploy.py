@@ -8,7 +8,7 @@ from typing import Self
 import click
 from msgspec import Struct
 
-from configdb_sync.api.arguments import DEFAULT_BATCH_SIZE
+from configdb_sync.api.arguments import DEFAULT_BATCH_SIZE, REMOVED_DEPLOY_ARGUMENTS
 from configdb_sync.api.environment import Environment
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.wording import format_count, format_node_ids
@@ -18,7 +18,6 @@ from configdb_sync.cli.options import (
     PLAN_SETTINGS,
     selection_options,
     split_names,
-    target_option,
     with_environment,
     yes_option,
 )
@@ -56,13 +55,9 @@ class ChangedKeyOutput(KeyedOutput, frozen=True):
 
 
 class BatchOutput(Struct, frozen=True):
-    """Nodes that are deployed at once. A ``direct`` batch runs no task.
-
-    In another one, ``tasks`` are by node ID or ``master``, and null if all tasks run.
-    """
+    """Nodes that are deployed at once. A ``direct`` batch runs no task, and any other runs all."""
 
     nodes: list[str]
-    tasks: dict[str, list[str]] | None
     direct: bool
 
 
@@ -76,7 +71,6 @@ class RolloutPlanOutput(Struct, frozen=True):
     batches: list[BatchOutput]
     together: dict[str, str]
     needs_tasks: dict[str, str]
-    not_quick: dict[str, str]
     left_out: dict[str, str]
     postponed: list[str]
     warnings: list[str]
@@ -94,17 +88,9 @@ class RolloutPlanOutput(Struct, frozen=True):
                 for node_id, keys in plan.keys.items()
                 for key in keys
             ],
-            batches=[
-                BatchOutput(
-                    batch.node_ids,
-                    None if batch.tasks is None else {node: sorted(tasks) for node, tasks in batch.tasks.items()},
-                    batch.is_direct,
-                )
-                for batch in plan.batches
-            ],
+            batches=[BatchOutput(batch.node_ids, batch.is_direct) for batch in plan.batches],
             together=dict(plan.together_reasons),
             needs_tasks=dict(plan.task_reasons),
-            not_quick=dict(plan.complete_reasons),
             left_out=dict(plan.left_out),
             postponed=list(plan.postponed_ids),
             warnings=list(plan.warnings),
@@ -195,14 +181,14 @@ class _ProgressPrinter(RolloutListener):
         self._bar = None
 
 
-@command("deploy", example="configdb-sync deploy --node 3")
+@command(
+    "deploy",
+    example="configdb-sync deploy --node 3",
+    removed_flags={f"--{name}": reason for name, reason in REMOVED_DEPLOY_ARGUMENTS.items()},
+)
 @with_environment(*PLAN_SETTINGS, "wait", "keep_runs", "manifests", source=True)
 @selection_options
 @click.option("--redeploy", is_flag=True, help="Run all tasks, even to set a service option.")
-@click.option("--quick", is_flag=True, help="Run fewer tasks. Other services may keep the old value.")
-@target_option(
-    "--task", multiple=True, metavar="LIST", callback=split_names, help="With --quick, also run these tasks."
-)
 @click.option(
     "--batch",
     metavar="SIZE",
@@ -233,8 +219,6 @@ def deploy(
     node: tuple[str, ...] | None,
     role: tuple[str, ...] | None,
     redeploy: bool,
-    quick: bool,
-    task: tuple[str, ...] | None,
     batch: str,
     together: tuple[str, ...] | None,
     check: str | None,
@@ -258,9 +242,7 @@ def deploy(
         raise SettingsError("--yes cannot be combined with --dry-run", hint="give only one of them")
     is_text = output_format == "text"
     if dry_run:
-        plan = env.plan_rollout(
-            node=node, role=role, redeploy=redeploy, quick=quick, task=task, batch=batch, together=together, noop=noop
-        )
+        plan = env.plan_rollout(node=node, role=role, redeploy=redeploy, batch=batch, together=together, noop=noop)
         if is_text:
             show_escaped_lines(render_rollout_plan(plan))
         else:
@@ -283,8 +265,6 @@ def deploy(
             node=node,
             role=role,
             redeploy=redeploy,
-            quick=quick,
-            task=task,
             batch=batch,
             noop=noop,
             together=together,

@@ -202,19 +202,33 @@ class DocumentedCommand(click.Command):
     """A command whose help starts with examples, one per line of ``example``, and omits the shared options.
 
     ``renamed_flags`` maps each deprecated flag to its new name. It works, but no help or completion shows it.
+    ``removed_flags`` maps each flag that no longer works to the reason, which says what to use instead.
     """
 
-    def __init__(self, *args: Any, example: str, renamed_flags: Mapping[str, str] | None = None, **kwargs: Any) -> None:
+    def __init__(
+        self,
+        *args: Any,
+        example: str,
+        renamed_flags: Mapping[str, str] | None = None,
+        removed_flags: Mapping[str, str] | None = None,
+        **kwargs: Any,
+    ) -> None:
         super().__init__(*args, **kwargs)
         self.params += _create_verbosity_options()
         self.example = example
+        self.removed_flags = removed_flags or {}
         self.renamed_flags = renamed_flags or {}
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         """Parse a command line, and warn about its deprecated flags."""
         option_count = args.index("--") if "--" in args else len(args)
         options, operands = args[:option_count], args[option_count:]
-        remaining = super().parse_args(ctx, [self.renamed_flags.get(word, word) for word in options] + operands)
+        try:
+            remaining = super().parse_args(ctx, [self.renamed_flags.get(word, word) for word in options] + operands)
+        except click.NoSuchOption as error:
+            if reason := self.removed_flags.get(error.option_name):
+                raise click.UsageError(f"{error.option_name} was removed; {reason}", ctx) from None
+            raise
         for old_flag, new_flag in self.renamed_flags.items():
             if old_flag in options and not (ctx.resilient_parsing or is_quiet()):
                 click.echo(f"Warning: {old_flag} is deprecated for this command; use {new_flag}", err=True)
@@ -345,6 +359,6 @@ class LazyGroup(CommandGroup):
         return loaded_command
 
 
-def command(name: str, *, example: str) -> Callable[[Callable[..., Any]], DocumentedCommand]:
+def command(name: str, *, example: str, **attributes: Any) -> Callable[[Callable[..., Any]], DocumentedCommand]:
     """Declare a command. ``example`` has complete command lines for its help."""
-    return click.command(name, cls=DocumentedCommand, example=example)
+    return click.command(name, cls=DocumentedCommand, example=example, **attributes)

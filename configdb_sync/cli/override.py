@@ -46,7 +46,6 @@ from configdb_sync.cli.override_output import format_override_status, show_chang
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.core.inventory.keys import parse_assignment
 from configdb_sync.core.overrides.results import ChangeResult, OverrideOutput
-from configdb_sync.core.overrides.states import DeploymentState
 from configdb_sync.core.overrides.validation import Secret
 from configdb_sync.core.overrides.warnings import CHANGED_LIST_HINT
 from configdb_sync.errors import SettingsError
@@ -80,9 +79,7 @@ def _format_state_notes(rows: Sequence[OverrideOutput]) -> Iterator[str]:
     keys_by_note: dict[str, set[str]] = defaultdict(set)
     for row in rows:
         for group in row.states:
-            if group.deployment is DeploymentState.QUICK:
-                keys_by_note["deployed with --quick"].add(format_key(row.key))
-            elif group.deployment:
+            if group.deployment:
                 keys_by_note[group.deployment].add(format_key(row.key))
             if group.may_be_shadowed:
                 keys_by_note["may be shadowed"].add(format_key(row.key))

@@ -132,7 +132,7 @@ def _add_interrupted_rollout(run: Master) -> None:
     """Write the journal directly, because ``deploy`` needs a Nailgun."""
     path, options = ("configuration", "nova_config"), frozenset({ServiceOption("nova_config", "DEFAULT/workers")})
     key = ChangedKey(path, path, "", ("top-role-compute",), is_removed=True, dropped_options=options)
-    batch, services = Batch({"2": (key,)}, {"2": frozenset({"top-role-compute"})}), frozenset({"nova-compute"})
+    batch, services = Batch({"2": (key,)}), frozenset({"nova-compute"})
     entry = JournalEntry(
         OpenBatch(batch, {"2": services}, is_noop=False, previous_id=7, id=8),
         {"1": services},

@@ -134,12 +134,17 @@ class RolloutJournal:
         if body is None:
             return JournalEntry()
         try:
-            return msgspec.json.decode(body, type=JournalEntry)
+            entry = msgspec.json.decode(body, type=JournalEntry)
         except msgspec.DecodeError:
             raise DamagedStateError(
                 f"the journal of the last rollout of environment {self.environment_id} is damaged",
                 hint=f"restore a backup, or delete its row from the table {ROLLOUTS.name} of the state database",
             ) from None
+        # Up to 0.1.1, a batch could name the only tasks to run. Without its ID, such a transaction is still followed
+        # and its nodes are checked, but it deploys no key.
+        if entry.open_batch and msgspec.json.decode(body)["open_batch"]["batch"].get("tasks") is not None:
+            return replace(entry, open_batch=replace(entry.open_batch, id=None))
+        return entry
 
     def _store(self, connection: sa.Connection, entry: JournalEntry) -> None:
         body = msgspec.json.encode(entry, order="deterministic")

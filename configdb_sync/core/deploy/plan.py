@@ -45,8 +45,6 @@ class PlanOptions:
     """How to deploy. See ``Environment.plan_rollout``."""
 
     batch_size: BatchSize
-    is_quick: bool = False
-    extra_tasks: tuple[str, ...] = ()
     is_noop: bool = False
     together: frozenset[ClusterKind] = frozenset()
     is_redeployment: bool = False
@@ -54,7 +52,7 @@ class PlanOptions:
     @property
     def allows_direct(self) -> bool:
         """Whether a node may run no task at all. It is false if the operator has asked for tasks."""
-        return not (self.is_redeployment or self.is_noop or self.extra_tasks)
+        return not (self.is_redeployment or self.is_noop)
 
 
 @dataclass(frozen=True)
@@ -64,7 +62,7 @@ class ChangedKey:
     Attributes:
         key: The key, with secrets masked.
         path, digest: The key and its override, as in ``KeyDeployment``.
-        readers: The tasks that may read it, or None without manifests. They only explain a complete rollout.
+        readers: The tasks that may read it, or None without manifests. They only explain the plan.
         is_removed: Its override was removed or has expired.
         is_pending: The change has not been synced yet.
         options: The service options under the key.
@@ -149,18 +147,6 @@ class NodeChanges:
         """The lines that the services' files must have once the node is deployed."""
         return {**self.reverted_options, **{option: wanted.texts for option, wanted in self.wanted_options.items()}}
 
-    @property
-    def paths(self) -> tuple[KeyPath, ...]:
-        """The changed keys, unmasked."""
-        return tuple(key.path for key in self.keys)
-
-    @property
-    def dropped_types(self) -> frozenset[str]:
-        """The resource types of the options to remove."""
-        return frozenset(
-            option.resource_type for key in self.keys for option in filter(is_file_option, key.dropped_options)
-        )
-
 
 @dataclass(frozen=True)
 class Batch:
@@ -168,13 +154,11 @@ class Batch:
 
     Attributes:
         keys: The changed keys by node ID.
-        tasks: The tasks of a quick batch by node ID, or ``master``, apart from the plugin's own. None means all.
         is_control_plane: The nodes are controllers, or have one of their tags.
         is_direct: It runs no task. Its options are written to the services' files directly (U38).
     """
 
     keys: Mapping[str, tuple[ChangedKey, ...]]
-    tasks: Mapping[str, frozenset[str]] | None = None
     is_control_plane: bool = False
     is_direct: bool = False
 
@@ -192,11 +176,6 @@ class Batch:
         """The nodes, in natural order."""
         return sorted(self.keys, key=natural_sort_key)
 
-    @property
-    def is_quick(self) -> bool:
-        """Whether it runs only some of the tasks."""
-        return self.tasks is not None
-
 
 @dataclass(frozen=True)
 class RolloutPlan:
@@ -204,7 +183,6 @@ class RolloutPlan:
 
     Attributes:
         batches: In order. A sync of its nodes precedes each.
-        complete_reasons: By node ID, why a node runs all tasks although a quick rollout was requested.
         left_out: The selected nodes that need a deployment or a sync but cannot get it, each with the reason.
         postponed_ids: The nodes that need a deployment, but were not selected.
         pending_ids: The selected nodes that need a sync, even if there are no batches, except those that are left out.
@@ -218,7 +196,6 @@ class RolloutPlan:
 
     environment: int
     batches: tuple[Batch, ...] = ()
-    complete_reasons: Mapping[str, str] = field(default_factory=dict)
     left_out: Mapping[str, str] = field(default_factory=dict)
     postponed_ids: tuple[str, ...] = ()
     warnings: tuple[str, ...] = ()
@@ -243,12 +220,11 @@ class RolloutPlan:
         return {node_id: keys[node_id] for node_id in sorted(keys, key=natural_sort_key)}
 
     def exceeds(self, confirmed: RolloutPlan) -> bool:
-        """Return whether this plan has a change, a task or a warning that a confirmed one lacks."""
+        """Return whether this plan has a change, a kind of batch or a warning that a confirmed one lacks."""
         return not (self._list_effects() <= confirmed._list_effects() and set(self.warnings) <= set(confirmed.warnings))
 
     def _list_effects(self) -> set[tuple[str, object]]:
-        effects: set[tuple[str, object]] = {(node_id, None) for node_id in self.complete_reasons}
-        effects.update((node_id, batch.is_direct) for batch in self.batches for node_id in batch.keys)
-        effects.update((node_id, key.effect) for node_id, keys in self.keys.items() for key in keys)
-        task_lists = (item for batch in self.batches for item in (batch.tasks or {}).items())
-        return effects.union((node_id, task) for node_id, tasks in task_lists for task in tasks)
+        kinds: set[tuple[str, object]] = {
+            (node_id, batch.is_direct) for batch in self.batches for node_id in batch.keys
+        }
+        return kinds.union((node_id, key.effect) for node_id, keys in self.keys.items() for key in keys)

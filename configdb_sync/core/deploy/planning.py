@@ -1,19 +1,16 @@
-"""Decide which nodes to deploy, in which batches, and with which tasks (U34, U37). This module does no I/O."""
+"""Decide which nodes to deploy, and in which batches (U34, U37). This module does no I/O."""
 
 from __future__ import annotations
 
 import itertools
 from collections import Counter
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
-from enum import IntEnum, auto
-from functools import cache, partial
 from typing import NamedTuple
 
 from configdb_sync.basics.common.names import format_names, natural_sort_key
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.option_files import OPTION_FILES
-from configdb_sync.core.deploy import quick
 from configdb_sync.core.deploy.clusters import CLUSTERS, CONTROL_PLANE, ClusterKind, list_clustered_roles
 from configdb_sync.core.deploy.hazards import match_keys
 from configdb_sync.core.deploy.plan import (
@@ -26,24 +23,6 @@ from configdb_sync.core.deploy.plan import (
 )
 from configdb_sync.core.deploy.plan_warnings import list_warnings
 from configdb_sync.core.overrides.service_options import ServiceOption
-from configdb_sync.core.readers.model import ReaderMap
-from configdb_sync.fuel.nailgun.model import MASTER_UID
-
-
-class _Method(IntEnum):
-    """How a node is deployed. Outside the clusters, the batches have this order."""
-
-    COMPLETE = auto()
-    QUICK = auto()
-    DIRECT = auto()
-
-
-class _Methods(NamedTuple):
-    """The method of each planned node, and the reasons of ``RolloutPlan`` against a cheaper one. All are by node ID."""
-
-    by_node: Mapping[str, _Method]
-    task_reasons: Mapping[str, str]
-    complete_reasons: Mapping[str, str]
 
 
 @dataclass
@@ -77,28 +56,26 @@ def build_plan(
     nodes: Sequence[NodeChanges],
     selected_ids: Collection[str] | None,
     options: PlanOptions,
-    reader_map: ReaderMap | None,
 ) -> RolloutPlan:
-    """Plan the rollout of the changed keys. Raises ``UnknownTaskError``.
+    """Plan the rollout of the changed keys.
 
     The members of clusters go first, one at a time. The canaries follow alone, and then the rest in batches. With
     the controllers 1 to 3, the computes 4 to 8 and a batch size of 2, that is: 1; 2; 3; 4; 5 and 6; 7 and 8.
 
     Every node that is due ends up in exactly one place: a batch, ``left_out`` or ``postponed_ids``. If node 6 is
-    offline and node 8 is not selected, the last batch is 5 and 7. A batch never mixes methods, because a transaction
-    has one list of tasks. So if node 7 only gets an option, and the others get ``debug``, it goes last and alone.
+    offline and node 8 is not selected, the last batch is 5 and 7. A batch is either direct or runs tasks on
+    all its nodes. So if node 7 only gets an option, and the others get ``debug``, it goes last and alone.
 
     Args:
         nodes: All nodes of the environment.
         selected_ids: The nodes to deploy, or None for all.
-        reader_map: Required for a quick rollout.
     """
     scope = _find_scope(nodes, selected_ids, options)
     groups, others = _group_members(scope.planned, options)
-    methods = _choose_methods(scope.planned, groups, options, reader_map)
+    direct_ids, task_reasons = _choose_direct_nodes(scope.planned, groups, options)
     node_lists = [group.nodes for group in groups]
-    node_lists += _split_into_batches(others, options.batch_size, methods.by_node)
-    batches = tuple(_build_batch(node_list, methods.by_node, reader_map, options) for node_list in node_lists)
+    node_lists += _split_into_batches(others, options.batch_size, direct_ids)
+    batches = tuple(_build_batch(node_list, direct_ids) for node_list in node_lists)
 
     # Nodes that are not deployed are members too, because they must serve meanwhile.
     members = {changes.node.id: roles for changes in nodes if (roles := list_clustered_roles(changes.node))}
@@ -106,8 +83,7 @@ def build_plan(
     plan = RolloutPlan(
         environment_id,
         batches=batches,
-        complete_reasons=methods.complete_reasons,
-        task_reasons=methods.task_reasons,
+        task_reasons=task_reasons,
         left_out=scope.left_out,
         postponed_ids=tuple(sorted(scope.postponed_ids, key=natural_sort_key)),
         is_noop=options.is_noop,
@@ -144,24 +120,6 @@ def _iter_listed_options(nodes: Sequence[NodeChanges]) -> Iterator[tuple[Service
         for option, wanted in changes.wanted_options.items():
             if len(wanted.texts) > 1:
                 yield option, changes.node.id
-
-
-def _choose_methods(
-    nodes: Sequence[NodeChanges], groups: Sequence[_Group], options: PlanOptions, reader_map: ReaderMap | None
-) -> _Methods:
-    """Give each node the cheapest method that is safe and allowed. The nodes of a group get the same one."""
-    direct_ids, task_reasons = _choose_direct_nodes(nodes, groups, options)
-    methods = dict.fromkeys(direct_ids, _Method.DIRECT)
-    remaining = [changes for changes in nodes if changes.node.id not in direct_ids]
-    complete_reasons = {}
-    if options.is_quick and reader_map:
-        roles = {role for changes in nodes for role in changes.node.roles}
-        quick.check_tasks(reader_map, options.extra_tasks, roles if nodes else None)
-        complete_reasons = _find_complete_reasons(remaining, groups, reader_map)
-        methods |= {changes.node.id: _Method.QUICK for changes in remaining if changes.node.id not in complete_reasons}
-    for changes in remaining:
-        methods.setdefault(changes.node.id, _Method.COMPLETE)
-    return _Methods(methods, task_reasons, complete_reasons)
 
 
 def _choose_direct_nodes(
@@ -235,34 +193,16 @@ def _find_joint_group(cluster: ClusterKind, members: list[NodeChanges], options:
     return _Group(sharing, reason)
 
 
-def _find_complete_reasons(
-    nodes: Sequence[NodeChanges], groups: Sequence[_Group], reader_map: ReaderMap
-) -> dict[str, str]:
-    find_doubt = cache(partial(quick.find_doubt, reader_map))
-    reasons = {}
-    for changes in nodes:
-        if changes.condition.has_failed:
-            # Any task that succeeds would make the node `ready`, although Fuel never finished deploying it.
-            reasons[changes.node.id] = "the last deployment failed"
-        elif doubt := find_doubt(changes.paths, changes.node.roles):
-            reasons[changes.node.id] = doubt
-    for group in groups:
-        node_ids = [changes.node.id for changes in group.nodes]
-        if any(node_id in reasons for node_id in node_ids):
-            reasons = dict.fromkeys(node_ids, "another node of its batch runs all tasks") | reasons
-    return reasons
-
-
 def _split_into_batches(
-    nodes: Sequence[NodeChanges], size: BatchSize, methods: Mapping[str, _Method]
+    nodes: Sequence[NodeChanges], size: BatchSize, direct_ids: Collection[str]
 ) -> Iterator[list[NodeChanges]]:
-    """Yield each canary alone, and then the rest. The nodes of a batch have the same method."""
+    """Yield each canary alone, and then the rest. The direct batches come last."""
     # A node that has failed goes first, so that a second attempt puts no other node at risk.
     ordered = sorted(
         nodes,
         key=lambda changes: (
             not changes.condition.has_failed,
-            methods[changes.node.id],
+            changes.node.id in direct_ids,
             natural_sort_key(changes.node.id),
         ),
     )
@@ -271,7 +211,7 @@ def _split_into_batches(
     canary_ids = {canary.node.id for canary in canaries}
     others = [changes for changes in ordered if changes.node.id not in canary_ids]
     count = size.resolve(len(ordered))
-    for _, same_kind in itertools.groupby(others, key=lambda changes: methods[changes.node.id]):
+    for _, same_kind in itertools.groupby(others, key=lambda changes: changes.node.id in direct_ids):
         group = list(same_kind)
         yield from (group[start : start + count] for start in range(0, len(group), count))
 
@@ -321,30 +261,7 @@ def _list_checked_keys(changes: NodeChanges) -> Iterable[ChangedKey]:
     return [key for key in changes.keys if key.option_types.isdisjoint(changes.unread_types)]
 
 
-def _build_batch(
-    nodes: Sequence[NodeChanges], methods: Mapping[str, _Method], reader_map: ReaderMap | None, options: PlanOptions
-) -> Batch:
-    method, tasks = methods[nodes[0].node.id], None
-    if reader_map and method is _Method.QUICK:
-        tasks = _choose_quick_tasks(nodes, reader_map, options)
+def _build_batch(nodes: Sequence[NodeChanges], direct_ids: Collection[str]) -> Batch:
+    first = nodes[0].node
     keys = {changes.node.id: changes.keys for changes in nodes}
-    return Batch(keys, tasks, CONTROL_PLANE.includes(nodes[0].node), is_direct=method is _Method.DIRECT)
-
-
-def _choose_quick_tasks(
-    nodes: Sequence[NodeChanges], reader_map: ReaderMap, options: PlanOptions
-) -> dict[str, frozenset[str]]:
-    """Return the tasks of a batch by node ID. A node runs every named task that it has, and needs its companions."""
-    role_lists = {changes.node.roles for changes in nodes}
-    needs = {(changes.paths, changes.dropped_types, changes.node.roles) for changes in nodes}
-    named = frozenset(options.extra_tasks).union(*(quick.choose_tasks(reader_map, *need) for need in needs))
-    # One role's companion may also be a task of another role, with further companions there.
-    while True:
-        tasks_by_roles = {roles: quick.add_companions(reader_map, named, roles) for roles in role_lists}
-        if all(tasks <= named for tasks in tasks_by_roles.values()):
-            break
-        named = named.union(*tasks_by_roles.values())
-    master_tasks = frozenset(reader_map.master_tasks) - quick.PLUGIN_TASKS
-    # Some of the nodes' tasks also name the master. Only its exact name selects it, not a pattern.
-    master_tasks |= {task.id for task in reader_map.tasks if task.id in named and MASTER_UID in task.roles}
-    return {changes.node.id: tasks_by_roles[changes.node.roles] for changes in nodes} | {MASTER_UID: master_tasks}
+    return Batch(keys, is_control_plane=CONTROL_PLANE.includes(first), is_direct=first.id in direct_ids)

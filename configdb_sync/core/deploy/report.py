@@ -78,7 +78,7 @@ class TransactionResult:
 
     Attributes:
         status: Nailgun's: ``pending``, ``running``, ``ready`` or ``error``.
-        tasks: Empty until it has ended. A complete deployment lists no tasks that Fuel has skipped.
+        tasks: Empty until it has ended. Those that Fuel has skipped are not listed.
         message: Nailgun's explanation of an error, masked.
         progress: In percent.
         is_resumed: An earlier call started it.
@@ -91,7 +91,6 @@ class TransactionResult:
     message: str = ""
     is_noop: bool = False
     progress: int = 0
-    is_quick: bool = False
     is_resumed: bool = False
     is_stopped: bool = False
 
@@ -162,7 +161,6 @@ def build_task_results(
 ) -> tuple[TaskResult, ...]:
     """Return the result of each task of a batch, from the history. One that had to run but did not is ``missing``."""
     runs_by_task = {(run.node, run.task): run for run in runs}
-    planned = [(node_id, task) for node_id, tasks in (batch.tasks or {}).items() for task in sorted(tasks)]
     started = [key for key, run in runs_by_task.items() if run.status != TaskStatus.SKIPPED]
     started_ids = {node_id for node_id, _ in started}
     # Fuel skips a task whose service is switched off. But without these, the other tasks would not see the overrides.
@@ -175,7 +173,7 @@ def build_task_results(
     required += [] if is_noop else [(MASTER_UID, STAGE_TASKS[stage]) for stage in (Stage.PRE, Stage.MAIN)]
     for key in set(required).difference(started):
         runs_by_task.pop(key, None)
-    node_tasks = dict.fromkeys([*started, *planned, *required])
+    node_tasks = dict.fromkeys([*started, *required])
     return tuple(_build_task_result(key, runs_by_task.get(key), masker) for key in node_tasks)
 
 

@@ -65,7 +65,7 @@ def _deploy(rollout: Rollout) -> None:
     rollout.report = replace(rollout.report, plan=plan)
     if rollout.report.errors or not (plan.batches or plan.pending_ids):
         return
-    rollout.transactions.list_plugin_tasks()  # It raises if the plugin is not enabled.
+    rollout.transactions.check_plugin_enabled()
     rollout.transactions.check_idle(runs_tasks=plan.runs_tasks)
     _check_safe(rollout, plan, plan.batches)
     rollout.services.check_lists(plan.listed_options)
@@ -197,8 +197,8 @@ def _check_unchanged(rollout: Rollout, batch: Batch) -> None:
             reason = changes.condition.obstacle if changes else "the node has left the environment"
             raise RolloutFailedError(str(reason), node=node_id, hint=RETRY_HINT)
         is_confirmed = {key.effect for key in changes.keys} <= {key.effect for key in batch.keys[node_id]}
-        needs_all_tasks = changes.condition.has_failed and (batch.is_quick or batch.is_direct)
-        if not is_confirmed or needs_all_tasks or (batch.is_direct and changes.direct_obstacle):
+        needs_tasks = changes.condition.has_failed or changes.direct_obstacle
+        if not is_confirmed or (batch.is_direct and needs_tasks):
             raise PlanChangedError(
                 f"the overrides or the status of node {node_id} have changed since the plan was confirmed",
                 hint=RETRY_HINT,

@@ -1,4 +1,4 @@
-"""Finish a batch that Fuel deploys, completely or with some of its tasks (U34)."""
+"""Finish a batch that Fuel deploys (U34)."""
 
 from __future__ import annotations
 

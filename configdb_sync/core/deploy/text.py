@@ -9,7 +9,6 @@ from collections.abc import Iterable, Iterator
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.names import Note, format_names, natural_sort_key, sanitize_line
 from configdb_sync.basics.common.wording import (
-    append_node_ids,
     format_count,
     format_node_ids,
     format_problems,
@@ -51,7 +50,6 @@ def _iter_plan_lines(plan: RolloutPlan) -> Iterator[str]:
         yield f"Nothing to deploy in environment {plan.environment}."
     yield from (f"Together: {line}" for line in group_by_line(plan.together_reasons.items()))
     yield from (f"Needs tasks: {line}" for line in group_by_line(plan.task_reasons.items()))
-    yield from (f"Not quick: {line}" for line in group_by_line(plan.complete_reasons.items()))
     yield from _render_omissions(plan)
     yield from (f"Warning: {warning}" for warning in plan.warnings)
     yield from (f"Refused: {error}" for error in plan.errors)
@@ -63,9 +61,6 @@ def _iter_plan_lines(plan: RolloutPlan) -> Iterator[str]:
 
 def _describe_side_effects(plan: RolloutPlan) -> Iterator[Note]:
     """Yield what the operator agrees to by confirming the plan."""
-    if any(batch.is_quick for batch in plan.batches):
-        yield Note("After a quick rollout, other services may keep the old value.")
-        yield Note(f"If one does, run `fuel2 env redeploy {plan.environment}`.")
     if any(key.option_types for keys in plan.keys.values() for key in keys):
         yield Note("A service that has not read its changed options afterward is restarted.")
     if any(batch.is_direct for batch in plan.batches):
@@ -104,22 +99,11 @@ def _describe_batches(batches: tuple[Batch, ...]) -> Iterator[str]:
     yield from lines[:_MAX_LISTED_BATCHES]
     if rest := batches[_MAX_LISTED_BATCHES:]:
         yield f"  ... and {len(rest)} more, with {format_count(sum(len(batch.keys) for batch in rest), 'node')}"
-    node_ids_by_tasks = defaultdict(list)
-    for batch in batches:
-        for node_id, tasks in (batch.tasks or {}).items():
-            if node_id != MASTER_UID:
-                node_ids_by_tasks[", ".join(sorted(tasks))].append(node_id)
-    for names, node_ids in node_ids_by_tasks.items():
-        yield f"  tasks on {format_node_ids(sorted(node_ids, key=natural_sort_key))}: {names}"
 
 
 def format_batch(batch: Batch) -> str:
     """Return a line such as ``redeploy node 1 (control plane)``."""
-    action = "redeploy"
-    if batch.is_direct:
-        action = "write the options on"
-    elif batch.is_quick:
-        action = "run some tasks on"
+    action = "write the options on" if batch.is_direct else "redeploy"
     return f"{action} {format_node_ids(batch.node_ids)}{' (control plane)' if batch.is_control_plane else ''}"
 
 
@@ -185,9 +169,6 @@ def _render_transaction(transaction: TransactionResult, plan: RolloutPlan) -> It
     suffix = f" ({', '.join(remarks)})" if remarks else ""
     ready_count = format_count(sum(task.status is TaskStatus.READY for task in tasks), "task")
     yield f"Transaction {transaction.id}{suffix}: {ready_count} ran on {format_node_ids(node_ids)}"
-    if not any(transaction.find_failures()):
-        skipped = append_node_ids(transaction.group_nodes(TaskStatus.SKIPPED))
-        yield from (f"  skipped by Fuel, because its condition is false: {line}" for line in skipped)
     if transaction.is_noop:
         yield from _render_noop_results([task for task in tasks if task.out_of_sync or task.changes], plan)
 
@@ -230,6 +211,5 @@ def _summarize(report: RolloutReport) -> str:
         return "Not everything was deployed."
     if not report.deployed_ids:
         return "No task had to run."
-    quick_label = " (quick)" if any(transaction.is_quick for transaction in report.transactions) else ""
-    outcome = f"Deployed {format_node_ids(report.deployed_ids)}{quick_label}"
+    outcome = f"Deployed {format_node_ids(report.deployed_ids)}"
     return f"{outcome}, but not everything could be checked." if report.has_unchecked else f"{outcome}."

@@ -162,7 +162,6 @@ class DeploymentTracker:
                 transaction_id,
                 batch.keys[node_id] if node_id in healthy_ids else (),
                 unread.get(node_id, ()),
-                is_quick=batch.is_quick,
             ),
         )
 
@@ -338,8 +337,7 @@ def _find_first_unexamined_ids(nodes: Deployments, next_id: int) -> dict[str, in
     """Return the first transaction that could change the state of a key, by ID of the nodes that have such a key."""
     first_ids = {}
     for node_id, keys in nodes.items():
-        # The key of a quick rollout counts too, because a complete deployment removes that mark.
-        if open_keys := [entry for entry in keys if entry.state is not DeploymentState.DEPLOYED]:
+        if open_keys := [entry for entry in keys if entry.state.is_outstanding]:
             first_ids[node_id] = min(entry.since or next_id for entry in open_keys)
     return first_ids
 
@@ -370,7 +368,7 @@ def _encode_node(node: _TrackedNode) -> TrackedRow | None:
         return None
     counts = Counter(entry.state for entry in node.synced_keys)
     counts[DeploymentState.UNKNOWN] += len(node.check.untracked)
-    deployed = counts[DeploymentState.DEPLOYED] + counts[DeploymentState.QUICK]
+    deployed = counts[DeploymentState.DEPLOYED]
     return TrackedRow(
         msgspec.json.encode(node, order="deterministic"),
         DeploymentCounts(

@@ -135,7 +135,7 @@ def _apply_history_to_key(entry: KeyDeployment, history: NodeHistory) -> KeyDepl
 
 
 def apply_batch(
-    keys: NodeKeys, transaction_id: int, changes: Collection[ChangedKey], unread: Collection[str], *, is_quick: bool
+    keys: NodeKeys, transaction_id: int, changes: Collection[ChangedKey], unread: Collection[str]
 ) -> NodeKeys:
     """Return a node's keys after a transaction of ``deploy``, which has succeeded for ``changes``.
 
@@ -154,10 +154,7 @@ def apply_batch(
             # Removing the options again would change the file again, so the service could never catch up.
             new_entry = replace(new_entry, options=entry.options | entry.dropped_options, dropped_options=frozenset())
         elif change is not None:
-            state = DeploymentState.QUICK if is_quick else DeploymentState.DEPLOYED
-            new_entry = replace(new_entry, state=state, dropped_options=frozenset())
-        elif changes and not is_quick and entry.state is DeploymentState.QUICK:
-            new_entry = replace(new_entry, state=DeploymentState.DEPLOYED)
+            new_entry = replace(new_entry, state=DeploymentState.DEPLOYED, dropped_options=frozenset())
         new_keys.append(new_entry)
     return _drop_finished_removals(new_keys)
 

@@ -14,7 +14,6 @@ from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import format_names
 from configdb_sync.core.deploy.journal import OpenBatch, RolloutJournal
 from configdb_sync.core.deploy.plan import Batch, NodeCondition
-from configdb_sync.core.deploy.quick import PLUGIN_TASKS
 from configdb_sync.core.deploy.report import (
     RETRY_HINT,
     RolloutFailedError,
@@ -76,23 +75,22 @@ class FuelTransactions:
                 hint=f"press Deploy Changes first; if Fuel shows none, run `fuel2 env deploy {self.environment_id}`",
             )
 
-    def list_plugin_tasks(self) -> frozenset[str]:
-        """Return the plugin's tasks in the environment. Raises ``SettingsError`` if its stages are not among them."""
-        task_ids = PLUGIN_TASKS.intersection(task.id for task in self.nailgun.get_deployment_tasks(self.environment_id))
+    def check_plugin_enabled(self) -> None:
+        """Raise ``SettingsError`` unless the plugin's stages are among the environment's tasks."""
+        task_ids = {task.id for task in self.nailgun.get_deployment_tasks(self.environment_id)}
         if not task_ids.issuperset(STAGE_TASKS.values()):
             raise SettingsError(
                 f"the plugin is not enabled in environment {self.environment_id}, so Fuel would overwrite the overrides"
                 " before its tasks read them",
                 hint="enable ConfigDB synchronization in the environment's settings, and press Deploy Changes",
             )
-        return task_ids
 
     def list_warnings(self, *, runs_tasks: bool) -> list[str]:
         """Return what would delay or prevent a rollout now."""
         if self.journal.load().open_batch is not None:
             return ["an earlier rollout was interrupted; its batch will be finished first"]
         try:
-            self.list_plugin_tasks()
+            self.check_plugin_enabled()
             self.check_idle(runs_tasks=runs_tasks)
         except (BusyError, SettingsError, UnsafeError) as error:
             return [f"nothing can be deployed now: {error}"]
@@ -127,12 +125,11 @@ class FuelTransactions:
 
     def start(self, batch: Batch, services: Mapping[str, frozenset[str]], masker: Masker, *, noop: bool) -> OpenBatch:
         """Have Nailgun deploy a batch. Raises ``RunRefusedError`` and ``RunOutcomeUnknownError``."""
-        tasks = None if batch.tasks is None else self.list_plugin_tasks().union(*batch.tasks.values())
         request = OpenBatch(batch, services, noop, self.find_last_id())
         self.save(request)
         failpoints.hit("transaction-recorded")
         try:
-            transaction = self.nailgun.run_tasks(self.environment_id, batch.node_ids, tasks, noop=noop)
+            transaction = self.nailgun.run_tasks(self.environment_id, batch.node_ids, None, noop=noop)
         except (RunRefusedError, AccessError) as error:
             self.save(None)
             raise replace(error, message=mask_message(error.message, masker)) from None
@@ -185,7 +182,6 @@ class FuelTransactions:
             message,
             is_noop=transaction.is_dry_run,
             progress=100,
-            is_quick=batch.is_quick,
             is_stopped=was_stopped(self.find_history_id(transaction.id), all_transactions),
         )
         on_progress(result)

@@ -34,8 +34,6 @@ def format_progress(states: Collection[NodeState]) -> str:
         return "no node"
     parts[0] += f" of {len(states)}"
     deployments = Counter(node_state.deployment for node_state in states)
-    if quick_count := deployments[DeploymentState.QUICK]:
-        parts[0] += " (quick)" if quick_count == counts[State.DEPLOYED] else f" (quick on {quick_count})"
     if deployments[DeploymentState.UNKNOWN]:
         parts.append(DeploymentState.UNKNOWN)
     elif deployments[DeploymentState.RUNNING]:

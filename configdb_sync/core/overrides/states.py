@@ -48,18 +48,22 @@ class State(StrEnum):
 
 
 class DeploymentState(StrEnum):
-    """Whether a node has been deployed since a key was synced. ``quick`` means that only some of its tasks ran."""
+    """Whether a node has been deployed since a key was synced."""
 
     DEPLOYED = "deployed"
-    QUICK = "quick"
     RUNNING = "being deployed"
     WAITING = "not deployed"
     UNKNOWN = "deployment unknown"
 
+    @classmethod
+    def _missing_(cls, value: object) -> DeploymentState | None:
+        # Up to 0.1.1, this was stored after only some of a node's tasks had run. Services may have kept the old value.
+        return cls.WAITING if value == "quick" else None
+
     @property
     def is_outstanding(self) -> bool:
         """Whether the key is not known to be deployed."""
-        return self not in {DeploymentState.DEPLOYED, DeploymentState.QUICK}
+        return self is not DeploymentState.DEPLOYED
 
 
 class OriginalLines(StrEnum):
@@ -116,7 +120,7 @@ class NodeState:
     Attributes:
         cause: What shadows or blocks the override, as a noun phrase.
         winner: The more specific rule or raw override that shadows it, if any.
-        deployment: For a synced override, why it does not count as deployed. For a deployed one, ``quick`` or None.
+        deployment: For a synced override, why it does not count as deployed.
         may_be_shadowed: It seems to have an effect, but a part of the hierarchy that was not read may hide it (U33).
         equals_fuel: It changes nothing, because Fuel's own value is the same (U36).
         hides_list_change: It replaces a whole list that Fuel has changed since.
@@ -147,7 +151,6 @@ class NodeState:
 _PENDING = NodeState(State.PENDING)
 _SYNCED_STATES = {deployment: NodeState(State.SYNCED, deployment=deployment) for deployment in DeploymentState} | {
     DeploymentState.DEPLOYED: NodeState(State.DEPLOYED),
-    DeploymentState.QUICK: NodeState(State.DEPLOYED, deployment=DeploymentState.QUICK),
 }
 
 

@@ -14,7 +14,7 @@ from configdb_sync.core.readers.model import ReaderMap
 from configdb_sync.core.readers.tasks import TaskList
 
 _LOG = logging.getLogger(__name__)
-_VERSION = (3, __version__)
+_VERSION = (4, __version__)
 """Raise the number whenever the scan or the format changes. Unlike stored data, any other version is just replaced."""
 
 

@@ -69,12 +69,7 @@ class ScannedTask(msgspec.Struct, frozen=True):
         classes, missing_classes: The classes that it reaches, on disk and not.
         resource_types: The types of the resources that it declares.
         triggers: The keys of ``configuration`` that its condition names. None stands for all.
-        condition_keys: The keys whose change makes Fuel run it. None means that it runs in every deployment.
-        followers: The tasks that complete its work: each is tied to it by both ``required_for`` and ``requires``.
-        writes_hiera: It may write a Hiera file, so the keys that it reads may reach any other task.
         unscanned: The reasons why it may read more than was found.
-        is_opaque: Those reasons are serious. Most of Fuel's own tasks have harmless ones, such as a template with a
-            computed name, so they count only if no lookup was found at all.
     """
 
     id: str
@@ -84,11 +79,7 @@ class ScannedTask(msgspec.Struct, frozen=True):
     missing_classes: frozenset[str] = frozenset()
     resource_types: frozenset[str] = frozenset()
     triggers: tuple[str, ...] | None = None
-    condition_keys: frozenset[str] | None = None
-    followers: tuple[str, ...] = ()
-    writes_hiera: bool = False
     unscanned: tuple[str, ...] = ()
-    is_opaque: bool = False
 
     def is_for(self, roles: Collection[str] | None) -> bool:
         """Return whether the task runs on a node with these roles and tags. None stands for any node."""
@@ -106,14 +97,12 @@ class ReaderMap(msgspec.Struct, frozen=True):
         tasks: The tasks that can run on a node, ordered by ID.
         class_parameters: The parameters of the classes that were found on disk.
         problems: The reasons why whole tasks may be missing.
-        master_tasks: The tasks that Fuel runs in every deployment, and only on the master.
     """
 
     directory: str
     tasks: tuple[ScannedTask, ...]
     class_parameters: dict[str, frozenset[str]] = {}
     problems: tuple[str, ...] = ()
-    master_tasks: tuple[str, ...] = ()
 
     @property
     def keys(self) -> frozenset[str]:

@@ -31,7 +31,6 @@ _WORD = r"\w++(?:-\w++)*+"
 _INTERPOLATION = r'\$\{(?:[^{}"\n]|"[^"\n]{0,200}+"){0,200}+\}'
 _INTERPOLATION_PATTERN = re.compile(_INTERPOLATION)
 _VARIABLE_IN_STRING = re.compile(r"\$\{(\w+)\}|\$(\w+)")
-_HIERA_PATH = re.compile(r"/etc/hiera(?![\w.])")
 _RUBY_COMMENT = re.compile(r"^[ \t]*#.*", re.MULTILINE)
 _RUBY_CALL = re.compile(
     r"""\b(?:function_(?P<method>\w+)|call_function[\s(]++['":](?P<name>\w+)['"]?\s*+,)"""
@@ -82,7 +81,6 @@ class FileReferences:
     Attributes:
         definitions: The parameters of each class that it defines, and None for each defined type.
         problems: What could not be followed, each with its line number.
-        names_hiera_directory: A string in a manifest is a path there, as when it writes a Hiera file.
     """
 
     calls: set[HieraCall] = field(default_factory=set)
@@ -92,7 +90,6 @@ class FileReferences:
     functions: set[str] = field(default_factory=set)
     templates: set[str] = field(default_factory=set)
     problems: dict[str, int] = field(default_factory=dict)
-    names_hiera_directory: bool = False
 
     def add_problem(self, problem: str, text: str, offset: int) -> None:
         """Record the first place in the file's ``text`` that has a problem."""
@@ -172,8 +169,6 @@ class _ManifestParser:
                 self._add_problem("astute.yaml is read without Hiera", index)
             elif token.kind in String and "<%" in token.text:
                 _add_ruby_calls(self._references, self._text, token.offset, token.offset + len(token.text))
-            elif token.kind in String and _HIERA_PATH.search(token.text):
-                self._references.names_hiera_directory = True
         return self._references
 
     def _get(self, index: int) -> _PuppetToken:

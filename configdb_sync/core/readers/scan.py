@@ -9,9 +9,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from typing import TypeAlias
 
-import msgspec
-
-from configdb_sync.core.readers.files import NODE_MODULES, ManifestFiles, ManifestLocations, UnreadableFileError
+from configdb_sync.core.readers.files import ManifestFiles, ManifestLocations, UnreadableFileError
 from configdb_sync.core.readers.model import HieraCall, ReaderMap, ScannedTask
 from configdb_sync.core.readers.parsing import FileReferences, parse_manifest, parse_ruby, parse_template
 from configdb_sync.core.readers.tasks import HIERA_MENTION, TaskList, TaskSource, describe_old_style_tasks
@@ -30,7 +28,7 @@ def scan_tasks(files: ManifestFiles, locations: ManifestLocations, task_list: Ta
     scanner = _TaskScanner(files, locations)
     scanned_tasks = tuple(map(scanner.scan, task_list.tasks))
     problems = (*task_list.problems, *describe_old_style_tasks(files, locations), *files.problems)
-    return ReaderMap(locations.modules, scanned_tasks, scanner.class_parameters, problems, task_list.master_tasks)
+    return ReaderMap(locations.modules, scanned_tasks, scanner.class_parameters, problems)
 
 
 @dataclass
@@ -43,7 +41,6 @@ class _ResolvedFile:
     resource_types: set[str] = field(default_factory=set)
     used_files: set[_SourceFile] = field(default_factory=set)
     problems: set[str] = field(default_factory=set)
-    names_hiera_directory: bool = False
 
 
 class _TaskScanner:
@@ -59,19 +56,6 @@ class _TaskScanner:
         self._get_functions = functools.cache(self._list_functions)
 
     def scan(self, task: TaskSource) -> ScannedTask:
-        scanned = self._scan_contents(task)
-        paths = (task.manifest,) if task.manifest else task.scripts
-        is_from_release = any(posixpath.normpath(path).startswith(f"{NODE_MODULES}/") for path in paths)
-        # The conditions of the release's own scripts name the keys that they read.
-        is_understood = is_from_release and (bool(scanned.calls) or task.manifest is None)
-        return msgspec.structs.replace(
-            scanned,
-            condition_keys=task.condition_keys,
-            followers=task.followers,
-            is_opaque=bool(scanned.unscanned) and not is_understood,
-        )
-
-    def _scan_contents(self, task: TaskSource) -> ScannedTask:
         if task.manifest is None:
             problems = [task.problem] if task.problem else self._check_scripts(task)
             return ScannedTask(task.id, task.roles, unscanned=tuple(problems))
@@ -89,7 +73,6 @@ class _TaskScanner:
             missing_classes=frozenset().union(*(file.missing_classes for file in reached_files)),
             resource_types=frozenset().union(*(file.resource_types for file in reached_files)),
             triggers=task.triggers,
-            writes_hiera=any(file.names_hiera_directory for file in reached_files),
             unscanned=tuple(sorted({problem for file in reached_files for problem in file.problems})),
         )
 
@@ -131,9 +114,7 @@ class _TaskScanner:
         self, path: str, parser: _Parser, module_path: tuple[str, ...], site_manifest: str | None
     ) -> _ResolvedFile:
         references, problems = self._parse(path, parser)
-        resolved = _ResolvedFile(
-            references.calls, problems=set(problems), names_hiera_directory=references.names_hiera_directory
-        )
+        resolved = _ResolvedFile(references.calls, problems=set(problems))
         modules, functions = self._get_modules(module_path), self._get_functions(module_path)
         loaded_paths = [*filter(None, [site_manifest]), *([path] if references.definitions else [])]
         for names, is_class in ((references.classes, True), (references.resource_types, False)):

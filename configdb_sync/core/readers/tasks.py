@@ -9,7 +9,6 @@ from collections.abc import Iterable, Iterator
 import msgspec
 
 from configdb_sync.basics.common.yaml_input import load_yaml
-from configdb_sync.core.readers.conditions import find_condition_keys
 from configdb_sync.core.readers.files import NODE_MODULES, ManifestFiles, ManifestLocations, UnreadableFileError
 from configdb_sync.core.readers.model import ALL_ROLES, is_role_match
 from configdb_sync.fuel.nailgun.model import MASTER_UID
@@ -36,8 +35,6 @@ class TaskSource(msgspec.Struct, frozen=True):
         module_path: A Puppet task's modules directories.
         scripts: The words of a shell task's command, as paths.
         triggers: The keys of ``configuration`` that its condition names. None stands for all.
-        condition_keys: The keys whose change makes Fuel run it. None means that it runs in every deployment.
-        followers: The tasks that complete its work: each is tied to it by both ``required_for`` and ``requires``.
         problem: Why it cannot be scanned.
     """
 
@@ -47,8 +44,6 @@ class TaskSource(msgspec.Struct, frozen=True):
     module_path: tuple[str, ...] = ()
     scripts: tuple[str, ...] = ()
     triggers: tuple[str, ...] | None = None
-    condition_keys: frozenset[str] | None = None
-    followers: tuple[str, ...] = ()
     problem: str | None = None
 
 
@@ -57,7 +52,6 @@ class TaskList(msgspec.Struct, frozen=True):
 
     tasks: tuple[TaskSource, ...]
     problems: tuple[str, ...] = ()
-    master_tasks: tuple[str, ...] = ()
 
 
 class _TaskParameters(msgspec.Struct):
@@ -71,18 +65,13 @@ def build_task_list(definitions: Iterable[TaskDefinition], problems: Iterable[st
     """Return the tasks that can run on a node. Of two definitions with the same ID, the later one counts."""
     definitions_by_id = {definition.id: definition for definition in definitions}
     groups = [definition for definition in definitions_by_id.values() if definition.type == "group"]
-    requirements = {task_id: definition.requires for task_id, definition in definitions_by_id.items()}
     tasks = [
-        msgspec.structs.replace(
-            _build_task(definition, [group for group in groups if task_id in group.tasks]),
-            followers=tuple(name for name in definition.required_for if task_id in requirements.get(name, ())),
-        )
+        _build_task(definition, [group for group in groups if task_id in group.tasks])
         for task_id, definition in sorted(definitions_by_id.items())
         if definition.type not in {"group", "stage", "skipped"}
     ]
     node_tasks = tuple(task for task in tasks if set(task.roles) - {MASTER_UID})
-    master_tasks = tuple(task.id for task in tasks if task.roles == (MASTER_UID,) and task.condition_keys is None)
-    return TaskList(node_tasks, tuple(problems), master_tasks)
+    return TaskList(node_tasks, tuple(problems))
 
 
 def read_task_files(files: ManifestFiles, directory: str) -> TaskList:
@@ -128,9 +117,7 @@ def _build_task(definition: TaskDefinition, groups: list[TaskDefinition]) -> Tas
     roles = [role for owner in (definition, *groups) for role in owner.tags or owner.roles or owner.groups or ()]
     if not all(map(_is_valid_pattern, roles)):
         return TaskSource(definition.id, (ALL_ROLES,), problem="one of its roles is not a valid regular expression")
-    task = TaskSource(
-        definition.id, tuple(dict.fromkeys(roles)), condition_keys=find_condition_keys(definition.condition)
-    )
+    task = TaskSource(definition.id, tuple(dict.fromkeys(roles)))
     if definition.type not in {"puppet", "shell"}:
         return task
     try:

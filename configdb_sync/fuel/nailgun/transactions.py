@@ -39,7 +39,6 @@ class TaskDefinition:
 
     ``roles``, ``groups`` and ``tags`` select nodes by name or ``/pattern/``, and are None if the task lacks the field.
     ``tasks`` lists the members of a task of type ``group``. ``condition`` is the YAQL expression, if there is one.
-    ``requires`` and ``required_for`` name the tasks that run before and after it on the same node.
     """
 
     id: str
@@ -50,8 +49,6 @@ class TaskDefinition:
     tasks: tuple[str, ...] = ()
     condition: str | None = None
     parameters: Mapping[str, Json] = field(default_factory=dict, repr=False)
-    requires: tuple[str, ...] = ()
-    required_for: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -162,8 +159,6 @@ class _TaskBody(msgspec.Struct):
     groups: _Selector = None
     tags: _Selector = None
     tasks: _Selector = None
-    requires: Json = None
-    required_for: Json = None
     condition: Json = None
     parameters: dict[str, Json] | None = None
 
@@ -221,8 +216,6 @@ def parse_deployment_tasks(body: Json) -> tuple[TaskDefinition, ...]:
             tasks=_to_names(task.tasks) or (),
             condition=_get_expression(task.condition),
             parameters=task.parameters or {},
-            requires=_list_task_ids(task.requires),
-            required_for=_list_task_ids(task.required_for),
         )
         for task in convert_body(body, list[_TaskBody], "the task list")
     )
@@ -230,11 +223,6 @@ def parse_deployment_tasks(body: Json) -> tuple[TaskDefinition, ...]:
 
 def _to_names(selector: _Selector) -> tuple[str, ...] | None:
     return (selector,) if isinstance(selector, str) else selector
-
-
-def _list_task_ids(relation: Json) -> tuple[str, ...]:
-    """Return nothing for a relation that is a YAQL expression."""
-    return tuple(name for name in relation if isinstance(name, str)) if isinstance(relation, list) else ()
 
 
 def _get_expression(condition: Json) -> str | None:

@@ -226,9 +226,6 @@ def fuel(
         **{STAGE_TASKS[stage.value]: partial(fuel.run_stage, stage) for stage in Stage},
         "upload_configuration": lambda node_id: node_id == "master" or cloud.rewrite(int(node_id)),
     }
-    # Every release has this task. Here it is only in the task files so that `quick` knows of it.
-    upload = {"id": "upload_configuration", "type": "upload_file", "role": ["master", "/.*/"]}
-    write_files(modules, {"upload/tasks.yaml": yaml.safe_dump([upload | {"condition": {"yaql_exp": "changed($)"}}])})
     for node_id, (role,) in roles.items():
         fuel.add_node(node_id, role if node_id > 1 else "primary-controller")
     monkeypatch.setattr(type(sources.get_provider(cloud.root)), "get_services", lambda *_: fuel.bus.services)

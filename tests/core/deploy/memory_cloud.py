@@ -244,7 +244,7 @@ class MemoryCloud:
 
     def plan(self) -> RolloutPlan:
         nodes = self.finder.find(self.view, self.transactions.find_conditions())
-        return build_plan(ENVIRONMENT_ID, nodes, self.selected_ids, self.options, None)
+        return build_plan(ENVIRONMENT_ID, nodes, self.selected_ids, self.options)
 
     def find_changes(self, node_ids: Collection[str]) -> Mapping[str, NodeChanges]:
         conditions = self.transactions.find_conditions()

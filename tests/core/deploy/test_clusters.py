@@ -33,7 +33,7 @@ def build_nodes(roles: tuple[str, ...], *names: str) -> list[NodeChanges]:
 
 
 def plan(nodes: list[NodeChanges], *together: str) -> RolloutPlan:
-    return build_plan(1, nodes, None, PlanOptions(BatchSize.parse("100%"), together=parse_clusters(together)), None)
+    return build_plan(1, nodes, None, PlanOptions(BatchSize.parse("100%"), together=parse_clusters(together)))
 
 
 def format_batches(rollout: RolloutPlan) -> str:

@@ -255,7 +255,7 @@ def test_no_more_runs_than_was_confirmed(fuel: FuelCloud) -> None:
 def test_key_that_is_set_while_its_batch_runs_is_not_called_deployed(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("debug", True, node=2)
     fuel.engine.actions["upload_configuration"] = lambda _: fuel.env.overrides.set("external_ntp", "b", node=2)
-    report = fuel.env.deploy(quick=True)
+    report = fuel.env.deploy()
     assert (report.exit_code, report.undeployed) == (ExitCode.PARTIAL, {"2": (("external_ntp",),)})
 
 

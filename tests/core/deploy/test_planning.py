@@ -28,7 +28,6 @@ from configdb_sync.core.deploy.text import render_rollout_plan
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.option_values import WantedOption
 from configdb_sync.core.overrides.service_options import ServiceOption
-from configdb_sync.core.readers.model import HieraCall, LookupType, ReaderMap, ScannedTask
 from configdb_sync.errors import SettingsError
 
 
@@ -43,7 +42,7 @@ def build_nodes(*roles: str) -> list[NodeChanges]:
 )
 def test_controllers_go_singly_then_one_node_then_batches(size: int | str, expected_sizes: list[int]) -> None:
     nodes = build_nodes(*["compute"] * 11, "controller", "primary-controller", "primary-database")
-    batches = build_plan(1, nodes, None, PlanOptions(BatchSize.parse(size)), None).batches
+    batches = build_plan(1, nodes, None, PlanOptions(BatchSize.parse(size))).batches
     assert [len(batch.node_ids) for batch in batches] == [1, 1, 1, 1, *expected_sizes]
     assert [node_id for batch in batches for node_id in batch.node_ids] == list(map(str, (13, 14, 12, *range(1, 12))))
 
@@ -59,7 +58,7 @@ CEILOMETER_OPTION = build_key("b", resource_type="ceilometer_config")
 
 def plan_order(nodes: list[NodeChanges]) -> list[str]:
     """Return each batch of one-digit node IDs as a string."""
-    batches = build_plan(1, nodes, None, PlanOptions(BatchSize.parse("100%")), None).batches
+    batches = build_plan(1, nodes, None, PlanOptions(BatchSize.parse("100%"))).batches
     return ["".join(batch.node_ids) for batch in batches]
 
 
@@ -110,7 +109,7 @@ def test_only_selected_nodes_without_an_obstacle_are_deployed_and_the_others_are
         replace(build_node(3), condition=offline, is_pending=True),
         build_node(4, DEBUG),
     ]
-    plan = build_plan(1, nodes, {"1", "2", "3"}, PlanOptions(BatchSize.parse(1)), None)
+    plan = build_plan(1, nodes, {"1", "2", "3"}, PlanOptions(BatchSize.parse(1)))
     assert (list(plan.keys), list(plan.left_out), plan.postponed_ids) == (["1"], ["2", "3"], ("4",))
 
 
@@ -134,7 +133,7 @@ def test_batch_is_direct_only_if_none_of_its_nodes_needs_tasks(
         replace(build_node(number, NOVA_OPTION, role="controller"), wanted_options=wanted) for number in (1, 2)
     )
     plan_options = PlanOptions(BatchSize.parse(1), together=frozenset({CONTROL_PLANE}), **options)
-    (batch,) = build_plan(1, [first, replace(second, **node_fields)], None, plan_options, None).batches
+    (batch,) = build_plan(1, [first, replace(second, **node_fields)], None, plan_options).batches
     assert batch.is_direct is is_direct
 
 
@@ -180,26 +179,9 @@ def test_invalid_batch_size_is_refused(size: int | str) -> None:
         BatchSize.parse(size)
 
 
-def test_task_that_one_node_needs_brings_its_companions_on_the_others_of_the_batch() -> None:
-    condition = frozenset({"other"})
-    reader_map = ReaderMap(
-        "modules",
-        (
-            ScannedTask(
-                "read", ("controller",), frozenset({HieraCall("key", LookupType.FIRST)}), condition_keys=condition
-            ),
-            ScannedTask("stop", ("controller", "database"), condition_keys=condition | {"more"}),
-            ScannedTask("start", ("database",), condition_keys=condition | {"more"}),
-        ),
-    )
-    options = PlanOptions(BatchSize.parse(1), is_quick=True, together=frozenset({CONTROL_PLANE}))
-    (batch,) = build_plan(1, build_nodes("controller", "database"), None, options, reader_map).batches
-    assert batch.tasks == {"1": frozenset({"read", "stop"}), "2": frozenset({"stop", "start"}), "master": frozenset()}
-
-
 def test_plan_for_a_large_cloud_is_short_and_fits_80_columns() -> None:
     nodes = build_nodes(*["controller"] * 3, *["compute"] * 997)
-    lines = list(render_rollout_plan(build_plan(1, nodes, None, PlanOptions(BatchSize.parse(10)), None)))
+    lines = list(render_rollout_plan(build_plan(1, nodes, None, PlanOptions(BatchSize.parse(10)))))
     assert (len(lines) < 25, max(map(len, lines)) <= 80) == (True, True)
 
 

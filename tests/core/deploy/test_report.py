@@ -40,13 +40,6 @@ def test_ready_transaction_may_have_failed(run: TaskRun, expected_text: str) -> 
     assert expected_text in failure
 
 
-def test_planned_task_without_a_row_is_a_failure() -> None:
-    runs = [TaskRun(*key, status) for key, status in GOOD_RUNS.items()]
-    assert list_failures(runs, Batch({"2": ()}, {"2": frozenset({"logging"})})) == []
-    (failure,) = list_failures(runs, Batch({"2": ()}, {"2": frozenset({"logging", "nova"})}))
-    assert "without running the task nova on node 2" in failure
-
-
 def test_message_of_a_failed_transaction_is_masked() -> None:
     assert mask_message("Cannot serialize known-hunter", MASKER).startswith("Cannot serialize <masked")
 

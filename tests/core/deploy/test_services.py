@@ -9,8 +9,6 @@ from tests.core.deploy.conftest import MANAGED_OPTION, NEW_OPTION, NOVA, FuelClo
 
 pytestmark = pytest.mark.slow
 
-both_ways = pytest.mark.parametrize("quick", [False, True], ids=["complete", "quick"])
-
 
 def plant_task_that_stops_nova(fuel: FuelCloud) -> None:
     fuel.add_task("planted", ("compute",), None, "")
@@ -101,22 +99,20 @@ def test_check_that_cannot_run_is_reported(fuel: FuelCloud, monkeypatch: pytest.
     assert (report.exit_code, fuel.list_remaining()) == (ExitCode.PARTIAL, ["3"])
 
 
-@both_ways
-def test_new_option_is_read_by_the_service_and_leaves_the_file_when_it_expires(fuel: FuelCloud, *, quick: bool) -> None:
+def test_new_option_is_read_by_the_service_and_leaves_the_file_when_it_expires(fuel: FuelCloud) -> None:
     fuel.env.overrides.set(format_option_key(NEW_OPTION), 600, node=2, duration="1h")
-    assert fuel.deploy(redeploy=not quick).notes == ("restarted nova-compute to read /etc/nova/nova.conf (node 2)",)
+    assert fuel.deploy(redeploy=True).notes == ("restarted nova-compute to read /etc/nova/nova.conf (node 2)",)
     assert fuel.read_nova(2)[NEW_OPTION] == 600
     fuel.cloud.clock.advance(7200)
-    assert fuel.deploy(quick=quick).notes == ()
+    assert fuel.deploy().notes == ()
     assert NEW_OPTION not in {*fuel.read_nova(2), *fuel.get_node(2).options}
 
 
-@both_ways
-def test_option_that_fuel_manages_returns_to_fuels_value(fuel: FuelCloud, *, quick: bool) -> None:
+def test_option_that_fuel_manages_returns_to_fuels_value(fuel: FuelCloud) -> None:
     fuel.env.overrides.set(format_option_key(MANAGED_OPTION), 9, node=2)
     assert (fuel.deploy(redeploy=True).notes, fuel.read_nova(2)[MANAGED_OPTION]) == ((), 9)
     fuel.env.overrides.unset(format_option_key(MANAGED_OPTION), node=2)
-    fuel.deploy(quick=quick)
+    fuel.deploy()
     assert fuel.read_nova(2)[MANAGED_OPTION] == 2
 
 
@@ -159,7 +155,7 @@ def test_option_is_not_deployed_until_a_daemon_that_we_cannot_restart_has_read_i
     assert (report.exit_code, report.deployed_ids, list(report.undeployed)) == (ExitCode.PARTIAL, (), ["1"])
     assert "nova-api started before /etc/nova/nova.conf changed" in report.notes[0]
     node.restart("nova-api")
-    assert fuel.deploy(quick=True).deployed_ids == ("1", "2")
+    assert fuel.deploy().deployed_ids == ("1", "2")
 
 
 def test_removal_ends_once_a_daemon_that_we_cannot_restart_was_restarted(fuel: FuelCloud) -> None:
@@ -170,18 +166,18 @@ def test_removal_ends_once_a_daemon_that_we_cannot_restart_was_restarted(fuel: F
     node.unmanaged.add("nova-api")
     fuel.env.overrides.unset(format_option_key(MANAGED_OPTION), node=2)
     for _ in range(2):
-        assert list(fuel.env.deploy(quick=True).undeployed) == ["2"]
+        assert list(fuel.env.deploy().undeployed) == ["2"]
     node.restart("nova-api")
-    assert (fuel.deploy(quick=True).deployed_ids, node.options[MANAGED_OPTION]) == (("2",), 2)
+    assert (fuel.deploy().deployed_ids, node.options[MANAGED_OPTION]) == (("2",), 2)
 
 
-def test_quick_removal_runs_every_task_that_may_have_fuels_value(fuel: FuelCloud) -> None:
+def test_removal_gets_fuels_value_from_a_task_that_does_not_read_the_key(fuel: FuelCloud) -> None:
     fuel.add_task("network", ("compute",), "changed($.other)", "nova_config { 'neutron/url': value => 'fuel' }")
     fuel.engine.actions["network"] = lambda _: fuel.get_node(2).write_options({"neutron/url": "fuel"})
     fuel.env.overrides.set(format_option_key("neutron/url"), "ours", node=2)
-    fuel.deploy(quick=True)
+    fuel.deploy()
     fuel.env.overrides.unset(format_option_key("neutron/url"), node=2)
-    fuel.deploy(quick=True)
+    fuel.deploy()
     assert fuel.read_nova(2)["neutron/url"] == "fuel"
 
 

@@ -111,7 +111,7 @@ def test_new_node_is_deployed_after_its_first_deployment(fuel: FuelCloud, key: s
 @pytest.mark.slow
 def test_post_stage_of_a_batch_does_not_advise_to_deploy_its_nodes(fuel: FuelCloud) -> None:
     set_and_sync(fuel)
-    fuel.deploy(quick=True)
+    fuel.deploy()
     assert read_post_line(fuel) == "ok: all in sync; overridden keys: 0 pending, 1 synced, 0 deployed"
 
 

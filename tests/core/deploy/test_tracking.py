@@ -67,7 +67,7 @@ class World:
         self._run_tasks(ALL if has_succeeded else ALL | {"service": "skipped"})
         self.sync()
         changes = [ChangedKey(KEY, KEY, self.digest)] if has_succeeded else []
-        self.keys = tracking.apply_batch(self.keys, self.last_id, changes, (), is_quick=False)
+        self.keys = tracking.apply_batch(self.keys, self.last_id, changes, ())
 
     def refresh(self, _: object = None) -> None:
         next_id = self.last_id + 1
@@ -230,4 +230,4 @@ def test_key_that_fuel_cannot_have_deployed_keeps_waiting(entry: KeyDeployment) 
 @pytest.mark.parametrize("since", [None, 6])
 def test_batch_does_not_count_for_a_key_that_was_synced_after_its_start(since: int | None) -> None:
     keys = (replace(WAITING, since=since),)
-    assert tracking.apply_batch(keys, 5, [ChangedKey(KEY, KEY, "1")], (), is_quick=False) == keys
+    assert tracking.apply_batch(keys, 5, [ChangedKey(KEY, KEY, "1")], ()) == keys

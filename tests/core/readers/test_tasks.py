@@ -143,70 +143,21 @@ def test_configuration_concerns_few_of_its_readers_from_fuel_9_2(
     assert list_readers(scan(modules), key) == sorted(tasks.split())
 
 
-def test_every_kind_of_task_has_the_keys_of_its_condition(scan: Scan, modules: Path) -> None:
-    condition = {"yaql_exp": "changedAny($.debug, $.nova)"}
-    write_tasks(
-        modules,
-        build_puppet_task("puppet", condition=condition),
-        {"id": "shell", "type": "shell", "role": "*", "condition": condition, "parameters": {"cmd": "true"}},
-        {"id": "upload", "type": "upload_file", "role": "*", "condition": condition},
-        build_puppet_task("always"),
-        build_puppet_task("old-style", condition="settings:common.debug.value == true"),
-    )
-    expected = dict.fromkeys(("puppet", "shell", "upload"), frozenset({"debug", "nova"}))
-    for _ in ("scanned", "cached"):
-        keys = {task.id: task.condition_keys for task in scan(modules).tasks}
-        assert keys == {**expected, "always": None, "old-style": None}
-
-
-def test_master_tasks_are_those_that_always_run_and_only_there(scan: Scan, modules: Path) -> None:
-    write_tasks(
-        modules,
-        {"id": "always", "type": "shell", "role": ["master"]},
-        {"id": "any-change", "type": "shell", "role": "master", "condition": {"yaql_exp": "changed($)"}},
-        {"id": "one-change", "type": "shell", "role": ["master"], "condition": {"yaql_exp": "changed($.public_ssl)"}},
-        {"id": "everywhere", "type": "upload_file", "role": ["master", "/.*/"]},
-        {"id": "disabled", "type": "skipped", "role": ["master"]},
-    )
-    reader_map = scan(modules)
-    assert reader_map.master_tasks == ("always", "any-change")
-    assert [task.id for task in reader_map.tasks] == ["everywhere"]
-
-
 @pytest.mark.parametrize(
-    ("manifest", "is_writer"),
+    ("name", "text", "has_gap"),
     [
-        ("file { '/etc/hiera/plugins/a.yaml': }", True),
-        ('file { "/etc/hiera/plugins/${name}.yaml": }', True),
-        ("$directory = '/etc/hiera'", True),
-        ("include writer", True),
-        ("file { '/etc/hiera.yaml': } file { '/etc/hierarchy': }", False),
-        ("# see /etc/hiera/astute.yaml\n$x = hiera('a')", False),
+        ("a.pp", "$x = hiera('debug')", False),
+        ("a.pp", "notice(1)", False),
+        ("a.pp", "$x = hiera('debug') $y = hiera($key)", True),
+        ("a.pp", "$y = hiera($key)", True),
+        ("a.sh", "echo the source of it\n./other.sh\n# source ./common", False),
+        ("a.sh", "hiera debug", True),
+        ("a.sh", "set -e\nsource ./common\nconfigure", True),
+        ("a.sh", 'if true; then\n\t. "$(dirname "$0")/common"\nfi', True),
     ],
 )
-def test_task_that_names_the_hiera_directory_may_write_there(
-    scan: Scan, modules: Path, manifest: str, is_writer: bool
-) -> None:
-    files = {"writer/manifests/init.pp": "class writer { file { '/etc/hiera/override/plugins.yaml': } }"}
-    (task,) = scan(write_modules(modules, {"task": manifest}, files=files)).tasks
-    assert task.writes_hiera == is_writer
-
-
-@pytest.mark.parametrize(
-    ("name", "text", "has_gap", "opaque_tasks"),
-    [
-        ("a.pp", "$x = hiera('debug')", False, ""),
-        ("a.pp", "notice(1)", False, ""),
-        ("a.pp", "$x = hiera('debug') $y = hiera($key)", True, "plugin"),
-        ("a.pp", "$y = hiera($key)", True, "plugin release"),
-        ("a.sh", "echo the source of it\n./other.sh\n# source ./common", False, ""),
-        ("a.sh", "hiera debug", True, "plugin"),
-        ("a.sh", "set -e\nsource ./common\nconfigure", True, "plugin"),
-        ("a.sh", 'if true; then\n\t. "$(dirname "$0")/common"\nfi', True, "plugin"),
-    ],
-)
-def test_any_gap_makes_a_plugins_task_opaque_but_few_a_task_of_the_release(
-    tmp_path: Path, name: str, text: str, has_gap: bool, opaque_tasks: str
+def test_gap_is_found_in_a_task_of_a_plugin_and_of_the_release(
+    tmp_path: Path, name: str, text: str, has_gap: bool
 ) -> None:
     write_files(tmp_path, {f"modules/m/{name}": text, f"plugin/{name}": text})
     paths = {"release": f"/etc/puppet/modules/m/{name}", "plugin": f"/etc/fuel/plugins/p-1.0/{name}"}
@@ -218,10 +169,9 @@ def test_any_gap_makes_a_plugins_task_opaque_but_few_a_task_of_the_release(
     locations = ManifestLocations(str(tmp_path / "modules"), {"/etc/fuel/plugins/p-1.0": str(tmp_path / "plugin")})
     tasks = scan_tasks(ManifestFiles(), locations, build_task_list(parse_deployment_tasks(definitions))).tasks
     assert [bool(task.unscanned) for task in tasks] == [has_gap] * 2
-    assert [task.id for task in tasks if task.is_opaque] == opaque_tasks.split()
 
 
-def test_task_whose_manifest_is_unknown_is_opaque(scan: Scan, modules: Path) -> None:
+def test_task_whose_manifest_is_unknown_has_a_gap(scan: Scan, modules: Path) -> None:
     computed = build_puppet_task("computed", parameters={"puppet_manifest": {"yaql_exp": "$.a"}})
     write_tasks(modules, computed, build_puppet_task("missing"))
-    assert [task.is_opaque for task in scan(modules).tasks] == [True, True]
+    assert [bool(task.unscanned) for task in scan(modules).tasks] == [True, True]

@@ -118,8 +118,7 @@ def test_files_of_a_missing_node_are_not_current(cloud: WatchedCloud) -> None:
     assert cloud.list_unfinished_files().get("3/globals") == "unknown"
 
 
-@pytest.mark.parametrize("deployed_state", [DeploymentState.DEPLOYED, DeploymentState.QUICK])
-def test_file_is_current_once_its_node_is_deployed(cloud: WatchedCloud, deployed_state: DeploymentState) -> None:
+def test_file_is_current_once_its_node_is_deployed(cloud: WatchedCloud) -> None:
     cloud.run("override", "set", "max_overflow=40", "--role", "compute")
     cloud.run("sync")
     assert cloud.list_unfinished_files() == {"2/globals": "synced", "3/globals": "synced"}
@@ -127,7 +126,7 @@ def test_file_is_current_once_its_node_is_deployed(cloud: WatchedCloud, deployed
     def store_verdicts(bodies: Mapping[str, bytes]) -> dict[str, TrackedRow | None]:
         nodes = _decode_nodes(bodies)
         rows = {}
-        for node_id, state in (("2", deployed_state), ("3", DeploymentState.WAITING)):
+        for node_id, state in (("2", DeploymentState.DEPLOYED), ("3", DeploymentState.WAITING)):
             verdict = structs.replace(nodes[node_id].keys[0], state=state, since=1)
             rows[node_id] = _encode_node(structs.replace(nodes[node_id], keys=(verdict,)))
         return rows
