@@ -50,6 +50,8 @@ class ServiceNode:
         crashing: The services that the init system keeps starting again.
         items: The health items apart from the init system's. Each is healthy while its program runs.
         bad_values: What each of these option values breaks: an item, or a daemon, which then does not start.
+        fatal_values: The daemon that starts with each of these option values, but keeps crashing and being restarted.
+        is_respawning: Says whether such a daemon is between two starts, and so absent, when it is sampled.
         quorum_policy: Pacemaker's setting, or None if the node has no Pacemaker.
     """
 
@@ -62,6 +64,8 @@ class ServiceNode:
     crashing: set[str] = field(default_factory=set)
     items: set[str] = field(default_factory=set)
     bad_values: dict[str, str] = field(default_factory=dict)
+    fatal_values: dict[str, str] = field(default_factory=dict)
+    is_respawning: Callable[[], bool] = lambda: False
     quorum_policy: str | None = None
     init_system: str = "upstart"
     is_reachable: bool = True
@@ -89,13 +93,17 @@ class ServiceNode:
         """Return a sample. As on a real node, a stopped service or a lost connection is merely absent from it."""
         if self.init_system == "none":
             return HealthSample(unchecked={"services": "neither Upstart nor systemd was found"})
-        for name in self.crashing & self.processes.keys():
+        crashed = {name for name in self.processes if name in self.crashing or self._has_fatal_value(name)}
+        for name in crashed:
             self.restart(name)
+        absent = crashed if crashed and self.is_respawning() else set()
         outside_init = {get_program(item) for item in self.items if item.startswith(("pacemaker:", "apache:"))}
         healthy = {
             item: str(process.pid)
             for item in self.items | (self.processes.keys() - outside_init - self.unmanaged)
-            if (process := self.processes.get(get_program(item))) and item not in self._list_broken(process.options)
+            if (process := self.processes.get(get_program(item)))
+            and get_program(item) not in absent
+            and item not in self._list_broken(process.options)
         }
         if self.quorum_policy == "stop":
             healthy[QUORUM_ITEM] = ""
@@ -108,6 +116,10 @@ class ServiceNode:
         for name in supervised:
             self.restart(name)
         return supervised
+
+    def _has_fatal_value(self, name: str) -> bool:
+        options = self.processes[name].options.values()
+        return any(value in options for value, daemon in self.fatal_values.items() if daemon == name)
 
     def _list_broken(self, options: Mapping[str, Any]) -> set[str]:
         return {item for value, item in self.bad_values.items() if value in options.values()}

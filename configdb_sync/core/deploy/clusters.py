@@ -124,7 +124,7 @@ def find_weak_items(
     What is broken on the node too does not count, because deploying the node cannot lose it. So a service that is down
     on all controllers blocks nothing, and can be repaired. If it is down on nodes 1 and 2, only node 3 is refused.
     """
-    weak_items = set(peer.unhealthy - own.unhealthy)
+    weak_items = set(peer.unhealthy - own.unhealthy - own.unstable)
     # No two nodes share an OSD's item, but a node without a working OSD has none to lose either.
     if not any(item.startswith(OSD_PREFIX) for item in own.healthy):
         weak_items = {item for item in weak_items if not item.startswith(OSD_PREFIX)}

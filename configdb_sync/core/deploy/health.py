@@ -3,13 +3,16 @@
 Fuel calls a deployment successful if every task has ended well, even if a service is down. So the nodes are observed.
 ``fuel.nodes.health`` describes each as a set of *items*, such as ``nova-api`` or ``haproxy:keystone-1``. This module
 has the one rule for all of them: what was healthy before must be healthy after.
+
+A daemon that crashes and is started again looks healthy in most single samples. So *healthy* always means the same,
+before a batch and after it, and on its nodes as on their peers: the item has kept its mark for ``SETTLE_SECONDS``.
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 
 from configdb_sync.basics.common.clock import Clock
@@ -36,6 +39,9 @@ Pacemaker looks at it only every 20 seconds."""
 MAX_WAIT_SECONDS = 150.0
 """How long an item may take to become healthy. HAProxy takes Keystone back only after a minute of good replies."""
 
+_MAX_PERIODS_BEFORE = 2
+"""How often an item is watched for ``SETTLE_SECONDS`` before a batch. A single restart must not make it unstable."""
+
 _TRANSIENT_SERVICES = ("user@*", "*getty*", "tty[0-9]*", "systemd-*named", "systemd-localed", "systemd-timedated")
 """These start and stop with logins and requests."""
 
@@ -50,6 +56,7 @@ class HealthMonitor:
         nodes: None if the nodes are directories.
         allowed_stops: The items or programs that may stop, as names or globs.
         checked, unchecked: What it has checked after a batch, and what it could not, as pairs of node ID and text.
+        unstable: By node ID, the items that were unstable before the node's batch, and have not recovered since.
     """
 
     nodes: NodeServices | None
@@ -57,6 +64,8 @@ class HealthMonitor:
     allowed_stops: Collection[str] = ()
     checked: list[tuple[str, str]] = field(default_factory=list)
     unchecked: list[tuple[str, str]] = field(default_factory=list)
+    unstable: dict[str, frozenset[str]] = field(default_factory=dict)
+    _observed: dict[str, HealthSample] = field(default_factory=dict, init=False)
 
     def take_baseline(self, node_ids: Collection[str], down: Mapping[str, frozenset[str]]) -> dict[str, frozenset[str]]:
         """Return the items that must be healthy after a batch, by node ID. Raises ``RolloutFailedError``.
@@ -64,13 +73,14 @@ class HealthMonitor:
         They are those that are healthy now, and those that an earlier rollout has left ``down``.
         """
         baseline = {}
-        for node_id, health in unwrap_results(self._sample(node_ids), "list the services").items():
+        for node_id, health in unwrap_results(self._observe(node_ids), "list the services").items():
             if expected := self.drop_ignored({*health.healthy, *down.get(node_id, ())}):
                 baseline[node_id] = expected
             self.unchecked += [
                 (node_id, f"{title} were not checked: {reason}") for title, reason in health.unchecked.items()
             ]
-            if broken := self.drop_ignored(health.unhealthy - expected):
+            self.unstable[node_id] = self.drop_ignored(health.unstable - expected)
+            if broken := self.drop_ignored(health.unhealthy - health.unstable - expected):
                 self.unchecked.append((node_id, f"already unhealthy, so not checked: {format_names(sorted(broken))}"))
         return baseline
 
@@ -81,17 +91,39 @@ class HealthMonitor:
         """
         return {
             peer_id: items
-            for peer_id, health in self._sample(peer_ids).items()
+            for peer_id, health in self._observe(peer_ids).items()
             if isinstance(health, HealthSample)
             and (items := frozenset(filter(CONTROL_PLANE.is_replica, health.healthy)))
         }
 
     def list_healthy(self, programs: Mapping[str, Collection[str]]) -> dict[str, frozenset[str]]:
-        """Return the healthy items of some programs. Both are by node ID. Raises ``RolloutFailedError``."""
+        """Return the healthy items of some programs. Both are by node ID. Raises ``RolloutFailedError``.
+
+        One sample is enough to show that a program has been started, unless it was being restarted all along.
+        """
+        started = {node_id: set(names) - self.list_unstable_programs(node_id) for node_id, names in programs.items()}
         return {
-            node_id: frozenset(item for item in health.healthy if get_program(item) in programs[node_id])
+            node_id: frozenset(item for item in health.healthy if get_program(item) in started[node_id])
             for node_id, health in unwrap_results(self._sample(programs), "list the services").items()
         }
+
+    def list_unstable_programs(self, node_id: str) -> set[str]:
+        """Return the programs behind a node's ``unstable`` items."""
+        return set(map(get_program, self.unstable.get(node_id, ())))
+
+    def review_unstable(self, node_ids: Collection[str]) -> None:
+        """Note which of the ``unstable`` items a batch has repaired on these nodes. It is not blamed for the others."""
+        node_ids = [node_id for node_id in node_ids if self.unstable.get(node_id)]
+        for node_id in node_ids:
+            if node_id in self._observed and self._observed[node_id].unstable:
+                del self._observed[node_id]
+        for node_id, health in self._observe(node_ids).items():
+            repaired = self.unstable[node_id].intersection(() if isinstance(health, NodeError) else health.healthy)
+            self.unstable[node_id] -= repaired
+            if repaired:
+                self.checked.append((node_id, f"stable again: {format_names(sorted(repaired))}"))
+            if items := self.unstable[node_id]:
+                self.unchecked.append((node_id, f"already unstable, and still not well: {format_names(sorted(items))}"))
 
     def find_stopped(
         self, expected: Mapping[str, frozenset[str]], batch_ids: Collection[str]
@@ -106,7 +138,10 @@ class HealthMonitor:
             current = self._sample(previous)
             stopped = {}
             for node_id, health in current.items():
-                if result := _find_unstable(self.drop_ignored(expected[node_id]), previous[node_id], health):
+                observed = _combine([previous[node_id], health])
+                if isinstance(observed, HealthSample) and not self.drop_ignored(observed.unstable):
+                    self._observed[node_id] = observed
+                if result := _find_missing(self.drop_ignored(expected[node_id]), observed):
                     stopped[node_id] = result
                 elif isinstance(health, HealthSample) and node_id in batch_ids:  # A peer has passed only a part.
                     self.checked.append((node_id, ", ".join(health.checked)))
@@ -130,7 +165,7 @@ class HealthMonitor:
         if recovering_ids:
             self.clock.sleep(SETTLE_SECONDS)
         for node_id, health in self._sample(recovering_ids).items():
-            result = _find_unstable(down[node_id], first[node_id], health)
+            result = _find_missing(down[node_id], _combine([first[node_id], health]))
             if not isinstance(result, NodeError):
                 down[node_id] = result
         journal.replace_stopped(entry, {node_id: items for node_id, items in down.items() if items})
@@ -150,10 +185,7 @@ class HealthMonitor:
                 problems[peer_id] = "offline"
             elif items := self.drop_ignored(conditions[peer_id].down - conditions[node_id].down):
                 problems[peer_id] = f"unhealthy: {format_names(sorted(items))}"
-        # HAProxy shows a single slow reply for some seconds, which is no reason to refuse.
-        if not problems and self._find_weak_peers(pairs, members):
-            self.clock.sleep(SETTLE_SECONDS)
-            problems = self._find_weak_peers(pairs, members)
+        problems = problems or self._find_weak_peers(pairs, members)
         if problems:
             refused_ids = list(dict.fromkeys(node_id for node_id, peer_id in pairs if peer_id in problems))
             raise DegradedClusterError(
@@ -167,7 +199,7 @@ class HealthMonitor:
         self, pairs: Sequence[tuple[str, str]], members: Mapping[str, frozenset[str]]
     ) -> dict[str, str]:
         """Return what is wrong with each peer that cannot stand in for its node."""
-        samples = self._sample({node_id for pair in pairs for node_id in pair})
+        samples = self._observe({node_id for pair in pairs for node_id in pair})
         problems = {}
         for node_id, peer_id in pairs:
             own, peer = samples[node_id], samples[peer_id]
@@ -178,6 +210,34 @@ class HealthMonitor:
             elif items := self.drop_ignored(find_weak_items(own, members[node_id], peer, members[peer_id])):
                 problems[peer_id] = f"unhealthy: {format_names(sorted(items))}"
         return problems
+
+    def _observe(self, node_ids: Collection[str]) -> Mapping[str, HealthSample | NodeError]:
+        """Return what is stable on the nodes. There is no wait for those that are as they were last observed."""
+        results = dict(self._sample(node_ids))
+        if self.nodes is None:
+            return results
+        series = {node_id: [sample] for node_id, sample in results.items() if not self._is_unchanged(node_id, sample)}
+        results |= {node_id: self._observed[node_id] for node_id in results.keys() - series.keys()}
+        unsettled_ids = list(series)
+        for _ in range(_MAX_PERIODS_BEFORE):
+            if not unsettled_ids:
+                break
+            self.clock.sleep(SETTLE_SECONDS)
+            for node_id, sample in self._sample(unsettled_ids).items():
+                series[node_id].append(sample)
+                results[node_id] = health = _combine(series[node_id])
+                if isinstance(health, HealthSample):
+                    self._observed[node_id] = health
+                    if not self.drop_ignored(health.unstable):
+                        unsettled_ids.remove(node_id)
+        return results
+
+    def _is_unchanged(self, node_id: str, sample: HealthSample | NodeError) -> bool:
+        if node_id not in self._observed:
+            return False
+        observed = self._observed[node_id]
+        both = _combine([observed, sample])
+        return isinstance(both, HealthSample) and not self.drop_ignored(both.unstable - observed.unstable)
 
     def _sample(self, node_ids: Collection[str]) -> Mapping[str, HealthSample | NodeError]:
         if self.nodes is None:
@@ -215,15 +275,22 @@ def _pair_with_peers(
             return  # What would stop a later batch must not prevent the repair.
 
 
-def _find_unstable(
-    items: frozenset[str], previous: HealthSample | NodeError, current: HealthSample | NodeError
-) -> frozenset[str] | NodeError:
-    """Return the items that were not healthy, with the same mark, in two samples."""
+def _combine(samples: Sequence[HealthSample | NodeError]) -> HealthSample | NodeError:
+    """Return one sample for a node's series. Only an item with the same mark in the last two is healthy in it."""
+    previous, current = samples[-2:]
     if isinstance(current, NodeError):
         return current
     if isinstance(previous, NodeError):
         return previous
-    return items - {item for item, mark in current.healthy.items() if previous.healthy.get(item) == mark}
+    healthy = {item: mark for item, mark in current.healthy.items() if previous.healthy.get(item) == mark}
+    valid_samples = [sample for sample in samples if isinstance(sample, HealthSample)]
+    seen = frozenset(item for sample in valid_samples for item in (*sample.healthy, *sample.unhealthy))
+    always_unhealthy = current.unhealthy.intersection(*(sample.unhealthy for sample in valid_samples))
+    return replace(current, healthy=healthy, unstable=seen.difference(healthy, always_unhealthy))
+
+
+def _find_missing(items: frozenset[str], health: HealthSample | NodeError) -> frozenset[str] | NodeError:
+    return health if isinstance(health, NodeError) else items.difference(health.healthy)
 
 
 def describe_stopped(

@@ -68,10 +68,14 @@ def activate_options(rollout: Rollout, request: OpenBatch) -> Mapping[str, Colle
         if rollout.report.plan.batches:
             rollout.add_errors(PlanChangedError("an option's override changed during its batch", hint=RETRY_HINT))
         return None
+    down = rollout.transactions.journal.load().stopped_services
+    # A supervisor may have given up on a daemon that kept crashing.
     unrepaired = {
-        node_id: items.intersection(request.services.get(node_id, ()))
-        for node_id, items in rollout.transactions.journal.load().stopped_services.items()
-        if node_id in batch.keys
+        node_id: {
+            *request.services.get(node_id, frozenset()).intersection(down.get(node_id, ())),
+            *rollout.health.unstable.get(node_id, ()),
+        }
+        for node_id in batch.keys
     }
     if errors := rollout.services.ensure_options(batch, changes):
         rollout.add_errors(*errors.values())
@@ -125,6 +129,7 @@ def inspect_batch(
     healthy_ids = set()
     if unread is not None and not has_harmed_peer:
         healthy_ids = node_ids - {*down, *unsynced_ids}
+    rollout.health.review_unstable(sorted(healthy_ids, key=natural_sort_key))
     if healthy_ids and not run_probe(rollout, request, healthy_ids):
         down |= dict.fromkeys(healthy_ids, frozenset({PROBE_ITEM}))
         healthy_ids = set()

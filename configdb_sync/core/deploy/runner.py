@@ -14,6 +14,7 @@ from dataclasses import replace
 from configdb_sync.basics.common.names import format_names, natural_sort_key
 from configdb_sync.basics.common.wording import format_node_ids, group_by_line
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
+from configdb_sync.basics.hiera.option_files import OPTION_FILES
 from configdb_sync.core.deploy.clusters import CLUSTERS, CONTROL_PLANE
 from configdb_sync.core.deploy.direct_batches import finish_direct, restore_leftovers, resume_direct
 from configdb_sync.core.deploy.inspection import (
@@ -110,6 +111,8 @@ def _run_batches(rollout: Rollout, first_ids: set[str], unsynced_ids: Collection
         _finish(rollout, _start(rollout, batch, noop=plan.is_noop), is_resumed=False)
         if rollout.report.errors or _is_trial_unfinished(rollout, batch, plan.batches[number:]):
             return
+        if _is_canary(batch, plan.batches[number:]):
+            _check_canary_stable(rollout, batch)
 
 
 def _is_trial_unfinished(rollout: Rollout, batch: Batch, later_batches: Sequence[Batch]) -> bool:
@@ -121,8 +124,24 @@ def _is_trial_unfinished(rollout: Rollout, batch: Batch, later_batches: Sequence
     undeployed_ids = rollout.report.undeployed.keys() & batch.keys.keys()
     if undeployed_ids & rollout.report.plan.members.keys():
         return True
-    is_canary = len(batch.keys) == 1 and any(len(later.keys) > 1 for later in later_batches)
-    return is_canary and bool(undeployed_ids)
+    return _is_canary(batch, later_batches) and bool(undeployed_ids)
+
+
+def _is_canary(batch: Batch, later_batches: Sequence[Batch]) -> bool:
+    return len(batch.keys) == 1 and any(len(later.keys) > 1 for later in later_batches)
+
+
+def _check_canary_stable(rollout: Rollout, batch: Batch) -> None:
+    """Raise ``RolloutFailedError`` if a reader of a canary's options keeps crashing, as it did before the batch."""
+    ((node_id, keys),) = batch.keys.items()
+    option_types = {name for key in keys for name in key.option_types} & OPTION_FILES.keys()
+    readers = {program for name in option_types for program in OPTION_FILES[name].programs}
+    if programs := readers & rollout.health.list_unstable_programs(node_id):
+        raise RolloutFailedError(
+            f"node {node_id} could not try the change for the others, because {format_names(sorted(programs))} was"
+            " already unstable there",
+            hint=f"to have the next node try it, {RETRY_HINT}",
+        )
 
 
 def _check_safe(rollout: Rollout, plan: RolloutPlan, batches: Sequence[Batch]) -> None:

@@ -72,12 +72,14 @@ class HealthSample:
         unhealthy: The items that their supervisor says should work on this node, but that do not.
         checked: The titles of the checks that applied and ran.
         unchecked: Why a check could not run, by title. A peer that is not on the node is not listed.
+        unstable: In a sample that stands for several, the items that came, went or changed their mark meanwhile.
     """
 
     healthy: Mapping[str, str] = field(default_factory=dict)
     unhealthy: frozenset[str] = frozenset()
     checked: tuple[str, ...] = ()
     unchecked: Mapping[str, str] = field(default_factory=dict)
+    unstable: frozenset[str] = frozenset()
 
 
 @dataclass(frozen=True)

@@ -199,12 +199,6 @@ def controller_count() -> int:
 
 
 @pytest.fixture
-def lasting_lock(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Keep the lock through long health checks. They advance the test's clock, while it is renewed in real time."""
-    monkeypatch.setattr("configdb_sync.infrastructure.store.lease.LEASE_SECONDS", 3600)
-
-
-@pytest.fixture
 def fuel(
     release: str,
     node_count: int,
@@ -228,6 +222,8 @@ def fuel(
     }
     for node_id, (role,) in roles.items():
         fuel.add_node(node_id, role if node_id > 1 else "primary-controller")
+    # Health checks advance the test's clock, while the lock is renewed in real time.
+    monkeypatch.setattr("configdb_sync.infrastructure.store.lease.LEASE_SECONDS", 3600)
     monkeypatch.setattr(type(sources.get_provider(cloud.root)), "get_services", lambda *_: fuel.bus.services)
     with serve_with_login(fuel.nailgun) as url:
         cloud.settings["nailgun"] = url

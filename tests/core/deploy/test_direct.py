@@ -23,7 +23,7 @@ from tests.core.deploy.controllers import (
 )
 from tests.core.deploy.faults import break_script, interrupt_after
 
-pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("lasting_lock")]
+pytestmark = pytest.mark.slow
 
 NEW_KEY, MANAGED_KEY = map(format_option_key, (NEW_OPTION, MANAGED_OPTION))
 BAD_KEY, BAD_VALUE, _ = BAD_VALUES[0]

@@ -18,7 +18,7 @@ EDIT = f"{KEY} was changed in the service's file"
 
 
 @pytest.fixture(autouse=True)
-def _deploy_option(lasting_lock: None, fuel: FuelCloud) -> None:
+def _deploy_option(fuel: FuelCloud) -> None:
     fuel.env.overrides.set(KEY, 600, role="compute")
     fuel.deploy()
     fuel.bus.calls.clear()

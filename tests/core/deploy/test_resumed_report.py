@@ -15,7 +15,7 @@ from tests.core.deploy.conftest import NEW_OPTION, FuelCloud, format_option_key
 from tests.core.deploy.controllers import BAD_VALUES, GOOD_OPTION, list_outages, start_controllers
 from tests.core.deploy.faults import break_script, interrupt, interrupt_after
 
-pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("lasting_lock")]
+pytestmark = pytest.mark.slow
 
 NEW_KEY = format_option_key(NEW_OPTION)
 BAD_KEY, BAD_VALUE, _ = BAD_VALUES[0]
