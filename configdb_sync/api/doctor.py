@@ -13,14 +13,18 @@ from configdb_sync.api.arguments import Names
 from configdb_sync.api.readers import load_reader_map
 from configdb_sync.api.session import Session
 from configdb_sync.api.systemd import ServiceDefinition, check_services
+from configdb_sync.api.tracking import find_interrupted_batch
 from configdb_sync.api.workspace import Workspace
 from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
+from configdb_sync.basics.common.hints import add_environment
 from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.basics.common.secret_patterns import is_secret_name
 from configdb_sync.basics.common.staging import list_abandoned_directories
+from configdb_sync.basics.common.wording import format_node_ids
 from configdb_sync.basics.settings.loader import PARSERS
 from configdb_sync.basics.settings.parsers import format_setting
 from configdb_sync.configdb.client.connect import CATALOG
+from configdb_sync.core.deploy.interruption import RolloutInterruptedError
 from configdb_sync.errors import BusError, ConfigDBSyncError, NodeError, StateError
 from configdb_sync.fuel.mcollective.broker import check_broker
 from configdb_sync.fuel.nailgun.connect import get_keystone_trust, get_nailgun_trust
@@ -31,8 +35,10 @@ from configdb_sync.fuel.nodes.selection import is_awaiting_deployment
 from configdb_sync.infrastructure.http import urls
 from configdb_sync.infrastructure.keystone.login import read_login
 from configdb_sync.infrastructure.store.engine import parse_database_url, redact_database_url
+from configdb_sync.infrastructure.store.runs import RunStore
 from configdb_sync.operations.backup.state_copy import verify_secrets
 from configdb_sync.operations.backup.verification import CONFIGDB_DATABASE, STATE_DATABASE, verify_database
+from configdb_sync.operations.findings.store import FindingStore
 
 DISCOVERY_TIMEOUT_SECONDS = 5.0
 _MAX_AGENT_TIMEOUT_SECONDS = 20.0
@@ -105,7 +111,10 @@ def run_checks(
     known, else all that reply. ``services`` are the systemd services that the settings may enable.
     """
     yield _run_check("state directory", lambda: _check_state_directory(session))
-    yield _run_check("database", lambda: _check_database(session))
+    database_check = _run_check("database", lambda: _check_database(session))
+    yield database_check
+    if database_check.result == "ok":
+        yield _run_check("rollouts", lambda: _check_rollouts(session, environment_id))
     yield _run_check("Keystone", lambda: _check_keystone(session))
     yield _run_check("ConfigDB", lambda: _check_configdb(session, environment_id))
     yield _run_check("Nailgun", lambda: _check_nailgun(session, environment_id))
@@ -178,6 +187,23 @@ def _check_database(session: Session) -> str:
     with closing(session.open_database()) as database:
         encryption_note = " (encrypted)" if database.cipher.enabled else ""
     return _redact_setting("database", session.settings.database or session.state.database_url) + encryption_note
+
+
+def _check_rollouts(session: Session, environment_id: int | None) -> str:
+    """Raise ``RolloutInterruptedError`` for an open batch without a rollout, in one or all environments (U39)."""
+    with closing(session.open_database()) as database:
+        synced_ids = RunStore(database, session.clock).list_environments()
+        deleted_ids = FindingStore(database, session.clock).list_deleted()
+        for synced_id in synced_ids:
+            if synced_id in deleted_ids or environment_id not in {None, synced_id}:
+                continue
+            if request := find_interrupted_batch(session, database, synced_id):
+                raise RolloutInterruptedError(
+                    f"a rollout of environment {synced_id} was interrupted on"
+                    f" {format_node_ids(request.batch.node_ids)}: {request.describe()}",
+                    hint=add_environment("to finish it, run `configdb-sync deploy`", synced_id),
+                )
+    return "none was interrupted"
 
 
 def _check_keystone(session: Session) -> str | None:

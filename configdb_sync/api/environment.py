@@ -34,6 +34,7 @@ if TYPE_CHECKING:
     from configdb_sync.api.nodes import EnvironmentNodes
     from configdb_sync.api.overrides import Overrides
     from configdb_sync.api.runs import SyncJob
+    from configdb_sync.core.deploy.interruption import Interruption
     from configdb_sync.core.deploy.plan import RolloutPlan
     from configdb_sync.core.deploy.report import RolloutReport
     from configdb_sync.core.deploy.rollout import RolloutListener
@@ -228,6 +229,7 @@ class Environment:
         allow_agent_restart: bool = False,
         confirm: Callable[[RolloutPlan], bool] = lambda _: True,
         listener: RolloutListener | None = None,
+        interruption: Interruption | None = None,
         **removed: Never,
     ) -> RolloutReport:
         """Sync the nodes whose overrides have changed, and have Fuel redeploy them in batches (U34).
@@ -243,13 +245,15 @@ class Environment:
         - ``allow_agent_restart``: restart Neutron's L3 and DHCP agents if they lack an option. That loses traffic.
         - ``confirm``: gets the plan, and returns whether to proceed. It is called again if the sync adds to the plan.
         - ``listener``: is notified of each sync and batch, and of the transactions' progress.
+        - ``interruption``: its method ``request`` stops the rollout without leaving a batch open (U39).
 
         Raises what ``plan_rollout`` raises, ``SettingsError`` without Nailgun or if the plugin is not enabled,
         ``BusyError`` if a transaction or another rollout is running, and an ``UnsafeError`` such as
         ``UndeployedChangesError`` or ``DegradedClusterError``. Once anything has been done, failures are reported
-        instead: check ``RolloutReport.exit_code``.
+        instead: check ``RolloutReport.exit_code``. An exception has a note for each thing that is still open.
         """
         from configdb_sync.api import rollout
+        from configdb_sync.core.deploy.interruption import Interruption
         from configdb_sync.core.deploy.rollout import RolloutListener
 
         reject_removed_arguments(removed)
@@ -267,6 +271,7 @@ class Environment:
             ),
             confirm=confirm,
             listener=listener or RolloutListener(),
+            interruption=interruption or Interruption(),
         )
 
     def lookup(

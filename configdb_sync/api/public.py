@@ -9,6 +9,7 @@ from configdb_sync.api.workspace import Workspace
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.jsonvalues import ABSENT
 from configdb_sync.configdb.client.edits import NoSuchKeyError, NotOverriddenError
+from configdb_sync.core.deploy.interruption import Interruption, RolloutInterruptedError
 from configdb_sync.core.deploy.noop import PropertyChange
 from configdb_sync.core.deploy.plan import Batch, ChangedKey, RolloutPlan
 from configdb_sync.core.deploy.report import (
@@ -97,6 +98,7 @@ __all__ = [
     "Explanation",
     "ExportResult",
     "FindingKind",
+    "Interruption",
     "InvalidFileError",
     "InvalidRuleError",
     "KnownNode",
@@ -123,6 +125,7 @@ __all__ = [
     "Replacement",
     "Report",
     "RolloutFailedError",
+    "RolloutInterruptedError",
     "RolloutListener",
     "RolloutPlan",
     "RolloutReport",

@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 import socket
 from collections.abc import Callable, Collection, Iterator, Mapping
-from contextlib import AbstractContextManager, closing, contextmanager, nullcontext
+from contextlib import AbstractContextManager, closing, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
@@ -17,13 +17,14 @@ from configdb_sync.api.override_access import open_view
 from configdb_sync.api.readers import load_reader_map
 from configdb_sync.api.session import Session
 from configdb_sync.api.sources import get_provider
-from configdb_sync.api.tracking import find_running_batch
+from configdb_sync.api.tracking import check_interrupted_batch, find_running_batch
 from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.deploy.changes import ChangeFinder
 from configdb_sync.core.deploy.clusters import parse_clusters
 from configdb_sync.core.deploy.health import SETTLE_SECONDS, HealthMonitor
+from configdb_sync.core.deploy.interruption import Interruption
 from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.deploy.new_nodes import NewNodeFinisher
 from configdb_sync.core.deploy.option_check import PlanOptionCheck
@@ -46,6 +47,7 @@ from configdb_sync.fuel.mcollective.outcomes import Rpc
 from configdb_sync.fuel.nailgun.roster import FAILED_STATUSES
 from configdb_sync.fuel.nodes.services import NodeServices
 from configdb_sync.fuel.plugin.fuel_settings import build_no_nailgun_error
+from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.lease import lock_rollout
 from configdb_sync.operations.findings.lifecycle import record_deployments, record_outages
 from configdb_sync.operations.findings.store import FindingStore
@@ -105,6 +107,7 @@ def deploy(
     safeguards: Safeguards,
     confirm: Callable[[RolloutPlan], bool],
     listener: RolloutListener,
+    interruption: Interruption,
 ) -> RolloutReport:
     """See ``Environment.deploy``."""
     if session.settings.nailgun is None:
@@ -115,6 +118,7 @@ def deploy(
         raise SettingsError(f"a sync from {source} cannot change files on nodes", hint="set `source` to mcollective")
     with (
         _open_target(session, request, source, dry_run=False) as target,
+        _record_findings_at_exit(session, target.finder.tracker.database, request.environment_id),
         lock_rollout(
             target.finder.tracker.database,
             session.state.path,
@@ -147,8 +151,20 @@ def deploy(
             confirm=confirm,
             listener=listener,
             check_lock=lease.check,
+            interruption=interruption,
         )
         return run_rollout(rollout)
+
+
+@contextmanager
+def _record_findings_at_exit(session: Session, database: Database, environment_id: int) -> Iterator[None]:
+    """Have the status show what a rollout leaves behind, however it ends. The lock must be released by then."""
+    try:
+        yield
+    finally:
+        with suppress(ConfigDBSyncError):  # It must not hide the rollout's outcome, and the watch does it again.
+            check_interrupted_batch(session, database, environment_id)
+            record_outages(FindingStore(database, session.clock), RolloutJournal(database, environment_id))
 
 
 def finish_new_nodes(

@@ -9,7 +9,12 @@ from dataclasses import replace
 from configdb_sync.api.override_access import build_view
 from configdb_sync.api.service import ServiceApi
 from configdb_sync.api.session import Session
-from configdb_sync.api.tracking import is_deleted_in_fuel, log_tracking_errors, refresh_deployments
+from configdb_sync.api.tracking import (
+    check_interrupted_batch,
+    is_deleted_in_fuel,
+    log_tracking_errors,
+    refresh_deployments,
+)
 from configdb_sync.core.deploy.count_stamp import CountStamp
 from configdb_sync.core.deploy.tracker import DeploymentTracker
 from configdb_sync.core.overrides.progress import DeploymentSummary, KeyProgress
@@ -35,6 +40,9 @@ def export_status(session: Session, environment_id: int | None, *, with_html: bo
             for synced_id in run_store.list_environments()
             if environment_id in {None, synced_id} and not is_deleted_in_fuel(session, synced_id)
         }
+        for synced_id in deployments:
+            with log_tracking_errors():
+                check_interrupted_batch(session, registry.database, synced_id)
         history = StatusHistory(registry.database, session.clock, session.settings.levels)
         service_api = ServiceApi(session, lambda: client)
         export = build_export(registry, history, service_api, environment_id, with_html=with_html)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import socket
 from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass
@@ -11,7 +12,7 @@ from configdb_sync.api.session import Session
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.core.deploy.count_stamp import CountStamp
-from configdb_sync.core.deploy.journal import RolloutJournal
+from configdb_sync.core.deploy.journal import OpenBatch, RolloutJournal
 from configdb_sync.core.deploy.tracker import Deployments, DeploymentTracker, find_first_usable_id
 from configdb_sync.core.deploy.tracking import add_sync
 from configdb_sync.core.overrides.editor import WriteAccess
@@ -21,7 +22,14 @@ from configdb_sync.core.sync.observations import NodeObservation
 from configdb_sync.core.sync.run_options import Stage
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.fuel.plugin.fuel_settings import build_no_nailgun_error
-from configdb_sync.operations.findings.lifecycle import record_deletion, record_deployments, record_existence
+from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.lease import is_rollout_locked
+from configdb_sync.operations.findings.lifecycle import (
+    record_deletion,
+    record_deployments,
+    record_existence,
+    record_interrupted_batch,
+)
 from configdb_sync.operations.findings.store import FindingStore
 
 _LOG = logging.getLogger(__name__)
@@ -49,6 +57,27 @@ def find_running_batch(session: Session, environment_id: int) -> list[str] | Non
     except ConfigDBSyncError as error:
         _LOG.info("cannot tell whether this is a batch of `deploy`: %s", error)
     return None
+
+
+def find_interrupted_batch(session: Session, database: Database, environment_id: int) -> OpenBatch | None:
+    """Return the open batch of ``deploy`` if no rollout is working on it (U39). Raises ``StateError``.
+
+    A noop run is left out, because it changes nothing.
+    """
+    journal = RolloutJournal(database, environment_id)
+    request = journal.load().open_batch
+    if request is None or request.is_noop:
+        return None
+    if is_rollout_locked(database, session.state.path, environment_id, host=socket.gethostname(), clock=session.clock):
+        return None
+    # Its rollout may have closed it, and ended, since it was loaded.
+    return request if journal.load().open_batch == request else None
+
+
+def check_interrupted_batch(session: Session, database: Database, environment_id: int) -> None:
+    """Open or resolve the findings for the result of ``find_interrupted_batch``. Raises ``StateError``."""
+    request = find_interrupted_batch(session, database, environment_id)
+    record_interrupted_batch(FindingStore(database, session.clock), environment_id, request)
 
 
 def load_checks(session: Session, environment_id: int) -> Mapping[str, KeyCheck]:

@@ -17,7 +17,12 @@ from configdb_sync.api.override_access import open_view
 from configdb_sync.api.runs import build_run_options, open_run
 from configdb_sync.api.session import Session
 from configdb_sync.api.sources import MCOLLECTIVE, find_last_source, get_provider, read_environment_ids
-from configdb_sync.api.tracking import is_deleted_in_fuel, refresh_deployments
+from configdb_sync.api.tracking import (
+    check_interrupted_batch,
+    is_deleted_in_fuel,
+    log_tracking_errors,
+    refresh_deployments,
+)
 from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.core.deploy.health import HealthMonitor
@@ -33,7 +38,7 @@ from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.runs import RunStore
 from configdb_sync.operations.findings.detection import get_findings_exit_code
 from configdb_sync.operations.findings.lifecycle import record_outages
-from configdb_sync.operations.findings.model import Finding, FindingKind
+from configdb_sync.operations.findings.model import JOURNAL_KINDS, Finding
 from configdb_sync.operations.findings.notifications import update_notifications
 from configdb_sync.operations.findings.store import FORGOTTEN, SKIPPED, FindingStore, WatchRound
 from configdb_sync.operations.status.gauges import render_gauges
@@ -130,6 +135,8 @@ class Watcher:
                     if is_deleted_in_fuel(self.session, environment_id):
                         checks += replace(self, environment_ids=[environment_id]).read_stored_report().checks
                         continue
+                    with log_tracking_errors():  # The round is skipped while that batch's transaction runs.
+                        check_interrupted_batch(self.session, database, environment_id)
                     checks.append(self._check_and_sync_if_needed(watch, environment_id))
                     if self.notify:
                         self._notify_fuel(database, environment_id, len(checks[-1].result.findings))
@@ -232,7 +239,7 @@ class Watcher:
             record_outages(store, journal)
         except ConfigDBSyncError as error:
             _LOG.warning("cannot check the services of environment %s: %s", environment_id, error)
-        return [finding for finding in store.list_open(environment_id) if finding.kind is FindingKind.SERVICE_DOWN]
+        return [finding for finding in store.list_open(environment_id) if finding.kind in JOURNAL_KINDS]
 
     def _check_options(self, database: Database, environment_id: int, node_ids: Collection[str]) -> None:
         """Look for edits in the services' files. A failure is only logged, because the next round retries (U38)."""

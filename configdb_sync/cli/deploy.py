@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
-from contextlib import ExitStack
+import os
+import signal
+import threading
+from contextlib import ExitStack, suppress
 from typing import Self
 
 import click
@@ -26,10 +29,12 @@ from configdb_sync.cli.output import (
     ask_for_confirmation,
     can_show_bar,
     output_option,
+    show_error,
     show_escaped_lines,
     show_json_with_hints,
     show_notes,
 )
+from configdb_sync.core.deploy.interruption import Interruption
 from configdb_sync.core.deploy.plan import Batch, RolloutPlan
 from configdb_sync.core.deploy.report import RolloutReport, TransactionResult
 from configdb_sync.core.deploy.rollout import RolloutListener
@@ -119,6 +124,7 @@ class RolloutReportOutput(Struct, frozen=True):
     not_checked: list[str]
     problems: list[ProblemOutput]
     way_back: str | None
+    still_open: list[str]
 
     @classmethod
     def from_report(cls, report: RolloutReport) -> Self:
@@ -138,6 +144,7 @@ class RolloutReportOutput(Struct, frozen=True):
             checked=list(report.checked),
             not_checked=list(report.not_checked),
             way_back=report.way_back,
+            still_open=list(report.still_open),
         )
 
 
@@ -145,7 +152,7 @@ class _ProgressPrinter(RolloutListener):
     """Shows progress on standard error: a bar on a terminal, and otherwise a line for each quarter."""
 
     def __init__(self) -> None:
-        self.running_id: int | None = None
+        self._running_id: int | None = None
         self._last_step: tuple[int, str, int] | None = None
         self._bar: BarProgress | None = None
         self._exit_stack = ExitStack()
@@ -161,9 +168,9 @@ class _ProgressPrinter(RolloutListener):
         show_notes([f"Putting the old lines back on {format_node_ids(batch.node_ids)}"])
 
     def on_progress(self, transaction: TransactionResult) -> None:
-        if transaction.is_resumed and self.running_id != transaction.id:
+        if transaction.is_resumed and self._running_id != transaction.id:
             show_notes([f"Following transaction {transaction.id}, which an earlier call started"])
-        self.running_id = transaction.id if transaction.is_running else None
+        self._running_id = transaction.id if transaction.is_running else None
         if not transaction.is_running:
             self.close()
         elif can_show_bar():
@@ -179,6 +186,47 @@ class _ProgressPrinter(RolloutListener):
         """Remove the bar, so that other output and questions are not drawn over."""
         self._exit_stack.close()
         self._bar = None
+
+
+class _SignalHandler:
+    """Turns signals into an ``Interruption`` (U39).
+
+    Only a second Ctrl-C ends the process, because a closing terminal and ``timeout`` send their signals twice. After a
+    hangup, nobody would read that a value is unchecked, so the batch goes on to its verdict.
+    """
+
+    def __init__(self) -> None:
+        self.interruption = Interruption()
+        self._has_had_ctrl_c = False
+        # A signal stays ignored under nohup, and only the main thread can handle any.
+        is_main_thread = threading.current_thread() is threading.main_thread()
+        self._previous_handlers = {
+            number: handler
+            for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
+            if is_main_thread and (handler := signal.getsignal(number)) not in {signal.SIG_IGN, None}
+        }
+
+    def install(self) -> None:
+        """Begin to handle the signals."""
+        for number in self._previous_handlers:
+            signal.signal(number, self._handle)
+
+    def uninstall(self) -> None:
+        """Give the signals their previous effect."""
+        for number, handler in self._previous_handlers.items():
+            signal.signal(number, handler)
+
+    def _handle(self, number: int, _frame: object) -> None:
+        is_ctrl_c = number == signal.SIGINT
+        if is_ctrl_c and self._has_had_ctrl_c:
+            raise KeyboardInterrupt
+        self._has_had_ctrl_c |= is_ctrl_c
+        cause = "Ctrl-C" if is_ctrl_c else signal.Signals(number).name
+        self.interruption.request(cause, roll_back=number != signal.SIGHUP)
+        advice = " Press Ctrl-C again to leave it unchecked." if is_ctrl_c else ""
+        # The signal may have come in the middle of a write to sys.stderr, which is not reentrant.
+        with suppress(OSError):
+            os.write(2, f"\nStopping. A batch that has begun is finished or rolled back first.{advice}\n".encode())
 
 
 @command(
@@ -236,7 +284,7 @@ def deploy(
     batches. Service options need no task of Fuel. Services may restart. Stops if a task or a health check
     fails.
 
-    After an interruption, run it again. Exits with 3 if a key stays undeployed.
+    Ctrl-C rolls back or finishes the present batch. Exits with 3 if a key stays undeployed.
     """
     if yes and dry_run:
         raise SettingsError("--yes cannot be combined with --dry-run", hint="give only one of them")
@@ -252,14 +300,20 @@ def deploy(
     def confirm(plan: RolloutPlan) -> bool:
         # The question must not appear without the plan, even if standard output is redirected.
         show_escaped_lines(render_rollout_plan(plan), err=not (is_text and yes))
+        if yes:
+            return True
+        signals.uninstall()  # No batch is open, and a question cannot notice a request to stop.
         try:
-            return ask_for_confirmation("Sync and run Puppet in noop mode?" if noop else "Deploy?", yes=yes)
+            return ask_for_confirmation("Sync and run Puppet in noop mode?" if noop else "Deploy?", yes=False)
         except click.Abort:
             # Ctrl-C and Ctrl-D mean no. An interrupted batch may just have been finished, which the report must show.
             click.echo(err=True)
             return False
+        finally:
+            signals.install()
 
-    printer = _ProgressPrinter()
+    printer, signals = _ProgressPrinter(), _SignalHandler()
+    signals.install()
     try:
         report = env.deploy(
             node=node,
@@ -274,13 +328,20 @@ def deploy(
             allow_agent_restart=allow_agent_restart,
             confirm=confirm,
             listener=printer,
+            interruption=signals.interruption,
         )
+    except BaseException as error:
+        printer.close()
+        show_escaped_lines(getattr(error, "__notes__", ()), err=True)
+        if not isinstance(error, KeyboardInterrupt):
+            raise
+        show_error("interrupted")
+        return ExitCode.INTERNAL
     finally:
         printer.close()
-        if printer.running_id is not None:
-            show_notes([f"Transaction {printer.running_id} continues in Fuel. `configdb-sync deploy` follows it."])
-    for error in report.problems:
-        replace_parameter_names_in_error(error)
+        signals.uninstall()
+    for problem in report.problems:
+        replace_parameter_names_in_error(problem)
     if is_text:
         show_escaped_lines(render_rollout_report(report))
     else:

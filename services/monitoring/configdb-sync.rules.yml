@@ -117,6 +117,13 @@ groups:
         annotations:
           summary: A rollout has left services down in environment {{ $labels.environment }}
           description: Run `configdb-sync watch --last` to see the nodes and the services.
+      - alert: ConfigDBSyncRolloutInterrupted
+        expr: max by (environment, tenant) (configdb_sync_findings{kind="rollout-interrupted"}) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: A rollout has left a batch unchecked in environment {{ $labels.environment }}
+          description: Run `configdb-sync deploy` to finish it or roll it back.
       - alert: ConfigDBSyncNotDeployed
         # The finding stays open while Nailgun is down, whereas configdb_sync_keys_undeployed disappears.
         expr: max by (environment, tenant) (configdb_sync_findings{kind="not-deployed"}) > 0

@@ -33,6 +33,7 @@ def test_default_settings_pass_all_checks(cli: CommandLine) -> None:
     assert {name: result for name, (result, _) in checks.items()} == {
         "state directory": "ok",
         "database": "ok",
+        "rollouts": "ok",
         "Keystone": "skipped",
         "ConfigDB": "ok",
         "Nailgun": "skipped",

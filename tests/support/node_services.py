@@ -177,12 +177,14 @@ class ServiceNode:
 class ServiceBus(Rpc):
     """The nodes by ID. ``calls`` has the script and the node IDs of each request.
 
-    ``installed`` gets the questions about options. Without it, every option passes.
+    ``installed`` gets the questions about options. Without it, every option passes. ``on_call`` runs when a request
+    has been added to ``calls``, before any node gets it.
     """
 
     nodes: dict[str, ServiceNode] = field(default_factory=lambda: defaultdict(ServiceNode))
     calls: list[tuple[str, list[str]]] = field(default_factory=list)
     installed: NodeServices | None = None
+    on_call: Callable[[], object] = lambda: None
 
     @property
     def services(self) -> NodeServices:
@@ -197,6 +199,7 @@ class ServiceBus(Rpc):
             script, *arguments = shlex.split(inputs["cmd"])[7:]  # timeout -k 5 60 sh -c TEXT
             if index == 0:
                 self.calls.append((script, sorted(requests)))
+                self.on_call()
             if not self.nodes[node_id].is_reachable:
                 yield NoReply(node_id, "the node is down")
                 continue
@@ -233,6 +236,7 @@ class _SimulatedServices(NodeServices):
     def _call(self, script: str, node_ids: Collection[str], action: Callable[[str], Any]) -> dict[str, Any]:
         if node_ids:
             self.bus.calls.append((script, sorted(node_ids)))
+            self.bus.on_call()
         return {
             node_id: action(node_id) if self.bus.nodes[node_id].is_reachable else NodeError("the node is down")
             for node_id in node_ids

@@ -28,6 +28,7 @@ from configdb_sync.core.deploy.inspection import (
     report_outcome,
     run_probe,
 )
+from configdb_sync.core.deploy.interruption import RolloutInterruptedError
 from configdb_sync.core.deploy.journal import OpenBatch
 from configdb_sync.core.deploy.plan import Batch
 from configdb_sync.core.deploy.probe import MISSING_PROBE_HINT, PROBE_ITEM, describe_missing_probe
@@ -42,8 +43,19 @@ from configdb_sync.errors import NodeError, UnsafeError
 
 def finish_direct(rollout: Rollout, request: OpenBatch) -> None:
     """Write a batch's options, restart their readers, check the nodes, and roll back those that have failed."""
-    batch = request.batch
-    verdict = inspect_batch(rollout, request, activate_options(rollout, request))
+    batch, check_interruption = request.batch, rollout.interruption.check_rollback
+    try:
+        check_interruption()
+        unread = activate_options(rollout, request)
+        verdict = inspect_batch(rollout, request, unread, check_interruption=check_interruption)
+        if verdict.healthy_ids == batch.keys.keys():  # A failure is worth recording, and is rolled back anyway.
+            check_interruption()
+    except RolloutInterruptedError as error:
+        rollout.add_errors(error)
+        interrupted = replace(request, is_rolling_back=True)
+        rollout.transactions.save(interrupted)
+        _roll_back(rollout, interrupted)
+        return
     passed_ids = verdict.healthy_ids
     # Controllers share a batch only if they must agree, so they also go back together.
     if batch.is_control_plane and passed_ids != batch.keys.keys():
@@ -87,7 +99,7 @@ def resume_direct(rollout: Rollout, request: OpenBatch) -> None:
         rollout.health.check_peers([batch], rollout.target.plan().members, conditions)
     rollout.has_started = True
     if request.is_rolling_back:
-        rollout.add_errors(RolloutFailedError("an interrupted rollout had failed, and had begun to roll back"))
+        rollout.add_errors(RolloutFailedError("an interrupted rollout had begun to roll back"))
         _roll_back(rollout, request)
     else:
         finish_direct(rollout, request)
@@ -139,12 +151,12 @@ def _roll_back(rollout: Rollout, request: OpenBatch) -> None:
     """Put the old lines back, restart their readers, and check again. One node's failure stops no other."""
     rollout.listener.on_rollback(request.batch)
     failures = _restore_lines(rollout, request.batch)
-    down_before = rollout.transactions.journal.load().stopped_services
     restored_ids = set()
     for node_id in request.batch.select(request.batch.keys.keys() - failures.keys()).node_ids:
         batch = request.batch.select([node_id])
         try:
-            rollout.services.revive(batch, {node_id: down_before.get(node_id, ())})
+            # After an interruption, it is unknown which of the daemons have died.
+            rollout.services.revive(batch, {node_id: rollout.health.drop_ignored(request.services.get(node_id, ()))})
             if not rollout.services.reload_options(batch):
                 restored_ids.add(node_id)
         except RolloutFailedError as error:

@@ -10,8 +10,9 @@ before a batch and after it, and on its nodes as on their peers: the item has ke
 
 from __future__ import annotations
 
+import math
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 
@@ -19,6 +20,7 @@ from configdb_sync.basics.common.clock import Clock
 from configdb_sync.basics.common.names import format_names
 from configdb_sync.basics.common.wording import format_node_ids, group_by_line
 from configdb_sync.core.deploy.clusters import CONTROL_PLANE, find_weak_items, list_peers
+from configdb_sync.core.deploy.interruption import POLL_SECONDS
 from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.deploy.plan import Batch, NodeCondition
 from configdb_sync.core.deploy.report import (
@@ -126,15 +128,21 @@ class HealthMonitor:
                 self.unchecked.append((node_id, f"already unstable, and still not well: {format_names(sorted(items))}"))
 
     def find_stopped(
-        self, expected: Mapping[str, frozenset[str]], batch_ids: Collection[str]
+        self,
+        expected: Mapping[str, frozenset[str]],
+        batch_ids: Collection[str],
+        check_interruption: Callable[[], None] | None = None,
     ) -> dict[str, frozenset[str] | NodeError]:
-        """Wait for the expected items to be healthy. Return, by node ID, those that are not, or why that is unknown."""
+        """Wait for the expected items to be healthy. Return, by node ID, those that are not, or why that is unknown.
+
+        ``check_interruption`` is called throughout the wait, and may end it with an exception.
+        """
         if self.nodes is None or not expected:
             return dict.fromkeys(expected, NodeError("that needs MCollective"))
         deadline = self.clock.monotonic() + MAX_WAIT_SECONDS
         previous = self._sample(expected)
         while True:
-            self.clock.sleep(SETTLE_SECONDS)
+            self._settle(check_interruption)
             current = self._sample(previous)
             stopped = {}
             for node_id, health in current.items():
@@ -148,6 +156,14 @@ class HealthMonitor:
             if not stopped or self.clock.monotonic() >= deadline:
                 return stopped
             previous = {node_id: current[node_id] for node_id in stopped}
+
+    def _settle(self, check_interruption: Callable[[], None] | None) -> None:
+        if check_interruption is None:
+            self.clock.sleep(SETTLE_SECONDS)
+            return
+        for _ in range(math.ceil(SETTLE_SECONDS / POLL_SECONDS)):
+            check_interruption()
+            self.clock.sleep(POLL_SECONDS)
 
     def recheck_outages(self, journal: RolloutJournal, is_online: Mapping[str, bool]) -> None:
         """Take the items that are healthy again out of the journal. An empty one costs no request.

@@ -7,7 +7,7 @@ has the result, so a rollout that is killed at any earlier point repeats these s
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -107,8 +107,12 @@ def inspect_batch(
     request: OpenBatch,
     unread: Mapping[str, Collection[str]] | None,
     unsynced_ids: Collection[str] = (),
+    *,
+    check_interruption: Callable[[], None] | None = None,
 ) -> Verdict:
     """Check the nodes after a batch. ``unread`` is the result of ``activate_options``, or None after any failure.
+
+    ``check_interruption`` is called during the waits. If it raises, there is no verdict.
 
     The health check also follows a failure, because that is the likeliest time for a service to be down. For a
     batch of the nodes 4 and 5:
@@ -124,13 +128,13 @@ def inspect_batch(
     ====================================  ===========
     """
     node_ids = set(request.batch.keys)
-    down = check_health(rollout, request)
+    down = check_health(rollout, request, check_interruption)
     has_harmed_peer = not down.keys() <= node_ids
     healthy_ids = set()
     if unread is not None and not has_harmed_peer:
         healthy_ids = node_ids - {*down, *unsynced_ids}
     rollout.health.review_unstable(sorted(healthy_ids, key=natural_sort_key))
-    if healthy_ids and not run_probe(rollout, request, healthy_ids):
+    if healthy_ids and not run_probe(rollout, request, healthy_ids, check_interruption):
         down |= dict.fromkeys(healthy_ids, frozenset({PROBE_ITEM}))
         healthy_ids = set()
     # A retry that fails before the operator's command has run must not erase that command's earlier verdict.
@@ -141,24 +145,35 @@ def inspect_batch(
     return Verdict(healthy_ids, down, unread or {})
 
 
-def check_health(rollout: Rollout, request: OpenBatch, *, is_rollback: bool = False) -> dict[str, frozenset[str]]:
+def check_health(
+    rollout: Rollout,
+    request: OpenBatch,
+    check_interruption: Callable[[], None] | None = None,
+    *,
+    is_rollback: bool = False,
+) -> dict[str, frozenset[str]]:
     """Report the items that are no longer healthy, and return them by node ID. On a silent node, that is all."""
     baseline = {node_id: items for node_id in request.services if (items := request.services[node_id] - {PROBE_ITEM})}
-    stopped = rollout.health.find_stopped(baseline, request.batch.keys)
+    stopped = rollout.health.find_stopped(baseline, request.batch.keys, check_interruption)
     # What is down is more urgent than why the tasks ended, so it comes first.
     errors = (*describe_stopped(stopped, is_rollback=is_rollback), *rollout.report.errors)
     rollout.report = replace(rollout.report, errors=errors)
     return {node_id: baseline[node_id] if isinstance(items, NodeError) else items for node_id, items in stopped.items()}
 
 
-def run_probe(rollout: Rollout, request: OpenBatch, node_ids: Collection[str]) -> bool:
+def run_probe(
+    rollout: Rollout,
+    request: OpenBatch,
+    node_ids: Collection[str],
+    check_interruption: Callable[[], None] | None = None,
+) -> bool:
     """Return whether the operator's command succeeds, or none was asked for."""
     if rollout.lacks_probe(request):
         rollout.add_errors(RolloutFailedError(describe_missing_probe(node_ids), hint=MISSING_PROBE_HINT))
         return False
     if rollout.probe is None:
         return True
-    if error := rollout.probe.run(node_ids):
+    if error := rollout.probe.run(node_ids, check_interruption):
         rollout.add_errors(error)
         return False
     rollout.health.checked += [(node_id, "your command") for node_id in sorted(node_ids, key=natural_sort_key)]

@@ -25,7 +25,7 @@ class OpenBatch:
         services: The health items that must be healthy afterward, by ID of the nodes that can be checked.
         previous_id: The newest transaction before the request, or 0.
         id: The transaction. None until Nailgun has responded, and for a direct batch.
-        is_rolling_back: It is direct and has failed. ``batch`` has the nodes that must get their old lines back.
+        is_rolling_back: It is direct, and has not passed. ``batch`` has the nodes that must get their old lines back.
     """
 
     batch: Batch
@@ -34,6 +34,16 @@ class OpenBatch:
     previous_id: int
     id: int | None = None
     is_rolling_back: bool = False
+
+    def describe(self) -> str:
+        """Return what is wrong with its nodes if no rollout is working on it (U39)."""
+        if self.is_rolling_back:
+            return "the rollback of a batch was not finished, so services may be down"
+        if self.batch.is_direct:
+            return "a batch of options was neither checked nor rolled back, so services may be down"
+        name = "a transaction" if self.id is None else f"transaction {self.id}"
+        risk = "" if self.is_noop else ", so services may be down"
+        return f"{name} may continue in Fuel, and its outcome has not been checked{risk}"
 
     def select(self, node_ids: Collection[str]) -> OpenBatch:
         """Return it with only those of its nodes and their peers that are in ``node_ids``."""

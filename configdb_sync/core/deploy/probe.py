@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import math
 import os
 import signal
 import subprocess
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from contextlib import suppress
 from dataclasses import dataclass, field
 
@@ -17,6 +18,8 @@ PROBE_ITEM = "check:command"
 """Stands for the command among a node's health items. Only a rollout can check it, because it is not stored."""
 
 _STANDARD_ERROR = 2
+_POLL_SECONDS = 0.05
+_MAX_READ_BYTES = 2**20
 
 MISSING_PROBE_HINT = f"give `check` again, or go on without it with `allow_stop={PROBE_ITEM}`"
 
@@ -29,12 +32,17 @@ class CommandProbe:
     environment_id: int
     timeout_seconds: float = 600
 
-    def run(self, node_ids: Collection[str]) -> RolloutFailedError | None:
-        """Run the command for the nodes of a batch, and return an error unless it succeeds."""
+    def run(
+        self, node_ids: Collection[str], check_interruption: Callable[[], None] | None = None
+    ) -> RolloutFailedError | None:
+        """Run the command for the nodes of a batch, and return an error unless it succeeds.
+
+        ``check_interruption`` is called while it runs. If that raises, the command is killed.
+        """
         sorted_ids = sorted(node_ids, key=natural_sort_key)
         variables = {"ROLLOUT_ENV": str(self.environment_id), "ROLLOUT_NODES": " ".join(sorted_ids)}
         try:
-            exit_code = self._execute(variables)
+            exit_code = self._execute(variables, check_interruption or (lambda: None))
         except subprocess.TimeoutExpired:
             problem = f"did not end within {self.timeout_seconds:.0f} seconds"
         except OSError as error:
@@ -48,22 +56,46 @@ class CommandProbe:
             hint="its output is on standard error",
         )
 
-    def _execute(self, variables: dict[str, str]) -> int:
-        # Standard output is reserved for the report, which may be JSON.
+    def _execute(self, variables: dict[str, str], check_interruption: Callable[[], None]) -> int:
+        # The command has its own session and pipe. So it gets no signal from the terminal, and cannot fail for the loss
+        # of that terminal, either of which would be taken for its verdict.
         with subprocess.Popen(  # noqa: S602  # running the operator's shell command is the purpose
             self.command,
             shell=True,
             env=os.environ | variables,
             stdin=subprocess.DEVNULL,
-            stdout=_STANDARD_ERROR,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
             start_new_session=True,
         ) as process:
             try:
-                return process.wait(self.timeout_seconds)
+                return self._wait(process, check_interruption)
             except BaseException:
                 with suppress(ProcessLookupError):
                     os.killpg(process.pid, signal.SIGKILL)
                 raise
+
+    def _wait(self, process: subprocess.Popen[bytes], check_interruption: Callable[[], None]) -> int:
+        assert process.stdout is not None
+        descriptor = process.stdout.fileno()
+        os.set_blocking(descriptor, False)
+        for _ in range(math.ceil(self.timeout_seconds / _POLL_SECONDS)):
+            check_interruption()
+            # The end of the output says nothing, because a process in the background may keep the pipe open.
+            with suppress(subprocess.TimeoutExpired):
+                process.wait(_POLL_SECONDS)
+            _forward_output(descriptor)
+            if process.returncode is not None:
+                return process.returncode
+        raise subprocess.TimeoutExpired("check", self.timeout_seconds)
+
+
+def _forward_output(descriptor: int) -> None:
+    """Copy what is in a pipe to standard error, if that still works. Standard output is reserved for the report."""
+    with suppress(OSError):
+        output = os.read(descriptor, _MAX_READ_BYTES)
+        while output:
+            output = output[os.write(_STANDARD_ERROR, output) :]
 
 
 def describe_missing_probe(node_ids: Collection[str]) -> str:

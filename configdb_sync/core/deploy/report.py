@@ -211,6 +211,7 @@ class RolloutReport:
         not_checked: What is beyond those checks.
         way_back: How to revert it, if it has stopped halfway.
         rolled_back_ids: The nodes of a failed direct batch that have their old lines, and are healthy again (U38).
+        still_open: The batch that it leaves unfinished, and what it or an earlier one has left down (U39).
         has_started: It has worked on some nodes, if only to finish an earlier rollout.
     """
 
@@ -228,6 +229,7 @@ class RolloutReport:
     way_back: str | None = None
     rolled_back_ids: tuple[str, ...] = ()
     has_started: bool = False
+    still_open: tuple[str, ...] = ()
 
     @property
     def problems(self) -> tuple[ConfigDBSyncError, ...]:

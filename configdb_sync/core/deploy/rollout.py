@@ -10,6 +10,7 @@ from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.deploy.health import HealthMonitor
+from configdb_sync.core.deploy.interruption import Interruption
 from configdb_sync.core.deploy.journal import OpenBatch
 from configdb_sync.core.deploy.plan import Batch, ChangedKey, NodeChanges, RolloutPlan
 from configdb_sync.core.deploy.probe import PROBE_ITEM, CommandProbe
@@ -66,6 +67,7 @@ class Rollout:
         sync: Syncs the nodes with these IDs.
         confirm: Asks the operator whether to carry a plan out.
         check_lock: Raises ``BusyError`` if the caller has lost the environment's rollout lock.
+        interruption: The request to stop, which may come at any time.
         report: What to tell the operator if the rollout ends now. A batch is undeployed in it until it has passed.
         begun_keys: The keys of the batches that have begun, by node ID. The way back starts from these.
         has_started: Something has changed, so an error must be reported together with that instead of being raised.
@@ -83,6 +85,7 @@ class Rollout:
     confirm: Callable[[RolloutPlan], bool]
     listener: RolloutListener
     check_lock: Callable[[], None]
+    interruption: Interruption = field(default_factory=Interruption)
     report: RolloutReport = field(init=False)
     begun_keys: dict[str, tuple[ChangedKey, ...]] = field(default_factory=dict, init=False)
     has_started: bool = field(default=False, init=False)

@@ -12,7 +12,7 @@ from contextlib import suppress
 from dataclasses import replace
 
 from configdb_sync.basics.common.names import format_names, natural_sort_key
-from configdb_sync.basics.common.wording import format_node_ids, group_by_line
+from configdb_sync.basics.common.wording import describe_outage, format_node_ids, group_by_line
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.basics.hiera.option_files import OPTION_FILES
 from configdb_sync.core.deploy.clusters import CLUSTERS, CONTROL_PLANE
@@ -31,6 +31,7 @@ from configdb_sync.core.deploy.report import (
 )
 from configdb_sync.core.deploy.rollout import Rollout
 from configdb_sync.core.deploy.task_batches import finish_transaction
+from configdb_sync.core.deploy.text import format_still_open
 from configdb_sync.core.deploy.way_back import describe_way_back
 from configdb_sync.core.overrides.rules import Change
 from configdb_sync.core.overrides.states import OriginalLines
@@ -38,11 +39,16 @@ from configdb_sync.errors import ConfigDBSyncError, PlanChangedError, RunOutcome
 
 
 def run_rollout(rollout: Rollout) -> RolloutReport:
-    """Deploy until the first failure. An error is raised if nothing has been done yet, and reported otherwise."""
+    """Deploy until the first failure. An error is raised if nothing has been done yet, and reported otherwise.
+
+    Any exception, ``KeyboardInterrupt`` included, gets a note for each thing that is still open (U39).
+    """
     try:
         _deploy(rollout)
-    except ConfigDBSyncError as error:
-        if not rollout.has_started:
+    except BaseException as error:
+        if not (isinstance(error, ConfigDBSyncError) and rollout.has_started):
+            for line in _list_still_open(rollout):
+                error.add_note(format_still_open(line))
             raise
         rollout.add_errors(error.detach())
     unchecked = [*rollout.health.unchecked, *rollout.services.unchecked]
@@ -51,6 +57,7 @@ def run_rollout(rollout: Rollout) -> RolloutReport:
         notes=tuple(group_by_line(dict.fromkeys([*rollout.services.notes, *unchecked]))),
         has_unchecked=bool(unchecked),
         has_started=rollout.has_started,
+        still_open=tuple(_list_still_open(rollout)),
         checked=tuple(
             group_by_line(sorted(set(rollout.health.checked), key=lambda pair: (pair[1], natural_sort_key(pair[0]))))
         ),
@@ -66,6 +73,7 @@ def _deploy(rollout: Rollout) -> None:
     rollout.report = replace(rollout.report, plan=plan)
     if rollout.report.errors or not (plan.batches or plan.pending_ids):
         return
+    rollout.interruption.check()
     rollout.transactions.check_plugin_enabled()
     rollout.transactions.check_idle(runs_tasks=plan.runs_tasks)
     _check_safe(rollout, plan, plan.batches)
@@ -99,7 +107,9 @@ def _run_batches(rollout: Rollout, first_ids: set[str], unsynced_ids: Collection
     """Run the confirmed batches until one fails. The first sync covered ``first_ids``, except ``unsynced_ids``."""
     plan = rollout.report.plan
     for number, batch in enumerate(plan.batches, start=1):
+        rollout.interruption.check()
         _check_safe(rollout, plan, [batch])
+        rollout.interruption.check()
         rollout.listener.on_batch_start(batch, number, len(plan.batches))
         if number > 1 or not first_ids.issuperset(batch.keys):
             unsynced_ids = rollout.sync_nodes(batch.node_ids)
@@ -175,6 +185,7 @@ def _check_not_suspect(rollout: Rollout, batch: Batch) -> None:
 
 
 def _ask(rollout: Rollout, plan: RolloutPlan) -> bool:
+    rollout.interruption.check()
     is_confirmed = rollout.confirm(plan)
     rollout.report = replace(rollout.report, plan=plan, is_declined=not is_confirmed)
     return is_confirmed
@@ -186,9 +197,10 @@ def _start(rollout: Rollout, batch: Batch, *, noop: bool) -> OpenBatch:
     rollout.transactions.check_idle(runs_tasks=not batch.is_direct)
     rollout.target.refresh()  # If the sync could not reach Nailgun, the transaction would not count as later than it.
     _check_unchanged(rollout, batch)
+    expected = {} if noop else take_baseline(rollout, batch)
+    rollout.interruption.check()
     if noop:
-        return rollout.transactions.start(batch, {}, rollout.masker, noop=True)
-    expected = take_baseline(rollout, batch)
+        return rollout.transactions.start(batch, expected, rollout.masker, noop=True)
     restore_leftovers(rollout, batch)
     if batch.is_direct:
         # A resumed batch must not take its own lines for the old ones, so they are kept before it is opened.
@@ -235,6 +247,19 @@ def _finish(rollout: Rollout, request: OpenBatch, *, is_resumed: bool) -> None:
         resume_direct(rollout, request)
     else:
         finish_direct(rollout, request)
+
+
+def _list_still_open(rollout: Rollout) -> Iterator[str]:
+    try:
+        entry = rollout.transactions.journal.load()
+    except ConfigDBSyncError:
+        if rollout.begun_keys:
+            yield f"possibly a batch, but the journal cannot be read; {RETRY_HINT}"
+        return
+    if request := entry.open_batch:
+        nodes = format_node_ids(request.batch.node_ids)
+        yield f"on {nodes}, {request.describe()}. To finish it, {RETRY_HINT} with the same options"
+    yield from group_by_line((node_id, describe_outage(items)) for node_id, items in entry.stopped_services.items())
 
 
 def _list_blind_spots(rollout: Rollout) -> Iterator[str]:

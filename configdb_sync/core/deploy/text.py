@@ -118,6 +118,11 @@ def format_progress(transaction: TransactionResult) -> str:
     return f"Transaction {transaction.id}: {transaction.status}, {transaction.progress} %"
 
 
+def format_still_open(line: str) -> str:
+    """Return one of ``RolloutReport.still_open`` with its label."""
+    return f"Still open: {line}"
+
+
 def render_rollout_report(report: RolloutReport) -> Iterator[str]:
     """Yield the lines of a report, ending with the outcome."""
     has_begun = (
@@ -134,6 +139,7 @@ def render_rollout_report(report: RolloutReport) -> Iterator[str]:
     yield from (f"Problem: {problem}" for problem in format_problems(report.problems))
     if report.rolled_back_ids:
         yield f"Rolled back to the old lines, and healthy again: {format_node_ids(report.rolled_back_ids)}"
+    yield from map(format_still_open, report.still_open)
     if report.way_back:
         yield report.way_back
     if not report.is_declined:

@@ -216,10 +216,11 @@ def lock_rollout(
     """
     with ExitStack() as stack:
         try:
+            # `is_rollout_locked` holds the file for a moment.
             finished_holders = stack.enter_context(
-                acquire_file_lock(directory, environment_id, 0.0, clock, holder, prefix="rollout")
+                acquire_file_lock(directory, environment_id, _LOCK_POLL_SECONDS, clock, holder, prefix="rollout")
             )
-            name = f"the rollout of {format_lease_name(environment_id)}"
+            name = _format_rollout_lease_name(environment_id)
             lease = Lease(database, name, holder, host, clock, finished_holders.__contains__, trust_expiry=True)
             lease.acquire(0.0)
         except BusyError:
@@ -228,6 +229,31 @@ def lock_rollout(
             ) from None
         with lease.keep_alive():
             yield lease
+
+
+def is_rollout_locked(database: Database, directory: Path, environment_id: int, *, host: str, clock: Clock) -> bool:
+    """Return whether a living process is inside ``lock_rollout``. Raises ``StateError``.
+
+    The death of one on this machine shows at once, and that of another master's within ``LEASE_SECONDS``.
+    """
+    query = sa.select(LEASES.c.holder, LEASES.c.host, LEASES.c.until)
+    query = query.where(LEASES.c.name == _format_rollout_lease_name(environment_id))
+    try:
+        # Another caller of this function holds the file for a moment too.
+        with acquire_file_lock(directory, environment_id, _LOCK_POLL_SECONDS, clock, prefix="rollout") as holders:
+            finished_holders = holders
+    except BusyError:
+        return True
+    row, now = database.read(
+        lambda connection: (connection.execute(query).first(), read_shared_time(connection, clock))
+    )
+    if row is None or (row.host == host and row.holder in finished_holders):
+        return False
+    return bool(now < row.until <= now + LEASE_SECONDS)
+
+
+def _format_rollout_lease_name(environment_id: int) -> str:
+    return f"the rollout of {format_lease_name(environment_id)}"
 
 
 @contextmanager

@@ -29,7 +29,7 @@ from configdb_sync.errors import (
     UnsafeError,
 )
 from configdb_sync.infrastructure.store.runs import RUNNING, Problem, StoredRun
-from configdb_sync.operations.findings.model import Finding, FindingKind
+from configdb_sync.operations.findings.model import JOURNAL_KINDS, Finding, FindingKind
 
 FIXED_BY_SYNC_KINDS = frozenset({FindingKind.PENDING, FindingKind.OVERRIDE_EXPIRED})
 """The findings that ``apply`` syncs for. An idle sync would only hide a failed run, and drift needs a decision."""
@@ -137,7 +137,7 @@ def get_findings_exit_code(findings: Iterable[Finding], failure: ConfigDBSyncErr
     kinds = {finding.kind for finding in findings}
     if failure is not None:
         return get_exit_code(failure)
-    if kinds & {FindingKind.NODE_FAILED, FindingKind.SERVICE_DOWN}:
+    if kinds & {FindingKind.NODE_FAILED, *JOURNAL_KINDS}:
         return ExitCode.PARTIAL
     if FindingKind.WITHHELD in kinds:
         return ExitCode.UNSAFE

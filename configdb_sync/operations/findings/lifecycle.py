@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.hiera.keys import format_key
-from configdb_sync.core.deploy.journal import RolloutJournal
+from configdb_sync.core.deploy.journal import OpenBatch, RolloutJournal
 from configdb_sync.core.overrides.progress import DeploymentSummary
 from configdb_sync.core.sync.plan import Plan
 from configdb_sync.core.sync.report import NodeReport, Report
@@ -27,7 +27,13 @@ from configdb_sync.operations.findings.detection import (
     find_uploaded_edits,
     is_unreadable,
 )
-from configdb_sync.operations.findings.model import DIFFERING_FILE_KINDS, FILE_KINDS, Finding, FindingKind
+from configdb_sync.operations.findings.model import (
+    DIFFERING_FILE_KINDS,
+    FILE_KINDS,
+    JOURNAL_KINDS,
+    Finding,
+    FindingKind,
+)
 from configdb_sync.operations.findings.overrides import OverrideFindings
 from configdb_sync.operations.findings.store import DELETED, FORGOTTEN, FindingStore, WatchRound
 
@@ -139,6 +145,17 @@ def record_outages(store: FindingStore, journal: RolloutJournal) -> None:
     store.save(journal.environment_id, findings, lambda finding: finding.kind is FindingKind.SERVICE_DOWN)
 
 
+def record_interrupted_batch(store: FindingStore, environment_id: int, request: OpenBatch | None) -> None:
+    """Open a finding for each node of a batch that no rollout is working on, and resolve the others (U39)."""
+    kind = FindingKind.ROLLOUT_INTERRUPTED
+    if request is None:
+        store.resolve(environment_id, lambda finding: finding.kind is kind)
+        return
+    text = f"a rollout was interrupted: {request.describe()}"
+    findings = [Finding(environment_id, kind, text, node=node_id) for node_id in request.batch.node_ids]
+    store.save(environment_id, findings, lambda finding: finding.kind is kind)
+
+
 def record_forgotten_nodes(store: FindingStore, environment_id: int, node_ids: Collection[str]) -> None:
     """Resolve the findings of nodes whose data was deleted."""
     store.resolve(environment_id, lambda finding: finding.node in node_ids)
@@ -177,7 +194,7 @@ def build_recheck_filter(plan: Plan | None) -> Callable[[Finding], bool]:
         if finding.kind in _PLAN_FAILURE_KINDS or finding.kind in _RUN_KINDS:
             return True
         # A plan says nothing about deployments. Their findings follow Nailgun's history and the rollouts' journal.
-        if plan is None or finding.kind in {FindingKind.NOT_DEPLOYED, FindingKind.SERVICE_DOWN}:
+        if plan is None or finding.kind in {FindingKind.NOT_DEPLOYED, *JOURNAL_KINDS}:
             return False
         # ConfigDB shows which overridden keys are pending, even for a node that cannot be read.
         if finding.kind in DIFFERING_FILE_KINDS or finding.is_pending_without_keys:

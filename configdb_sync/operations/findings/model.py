@@ -28,6 +28,7 @@ class FindingKind(StrEnum):
     ROLE_MISMATCH = "role-mismatch"
     NOT_DEPLOYED = "not-deployed"
     SERVICE_DOWN = "service-down"
+    ROLLOUT_INTERRUPTED = "rollout-interrupted"
     RUN_FAILED = "run-failed"
     RUN_MISSING = "run-missing"
     CONFIGDB_UNAVAILABLE = "configdb-unavailable"
@@ -40,6 +41,8 @@ FILE_KINDS = frozenset({FindingKind.PENDING, FindingKind.DRIFT, FindingKind.WITH
 """The kinds that concern one file of a node. Such a finding stays open until that file has been examined again."""
 DIFFERING_FILE_KINDS = FILE_KINDS - {FindingKind.PENDING}
 """The kinds that say that a file has values which ConfigDB does not know."""
+JOURNAL_KINDS = frozenset({FindingKind.SERVICE_DOWN, FindingKind.ROLLOUT_INTERRUPTED})
+"""The kinds that follow the journal of rollouts. They make an environment's status ``ERROR``."""
 EVENT_KINDS = frozenset({FindingKind.EDIT_UPLOADED})
 """The kinds that only record what has happened. They are stored as resolved, so they raise no alert."""
 HEADLINES = {
@@ -57,6 +60,7 @@ HEADLINES = {
     FindingKind.ROLE_MISMATCH: "nodes have other roles in their files than in Fuel",
     FindingKind.NOT_DEPLOYED: "changes are synced but not deployed",
     FindingKind.SERVICE_DOWN: "a rollout has left services down",
+    FindingKind.ROLLOUT_INTERRUPTED: "a rollout was interrupted",
     FindingKind.RUN_FAILED: "the last run failed",
     FindingKind.RUN_MISSING: "there has been no recent run",
     FindingKind.CONFIGDB_UNAVAILABLE: "ConfigDB is unavailable",
@@ -74,6 +78,7 @@ NEXT_COMMANDS = {
     FindingKind.GLOBALS_STALE: "deploy",
     FindingKind.NOT_DEPLOYED: "deploy",
     FindingKind.SERVICE_DOWN: "deploy",
+    FindingKind.ROLLOUT_INTERRUPTED: "deploy",
 }
 """The command to run next, for the kinds that have one."""
 

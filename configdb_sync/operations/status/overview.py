@@ -14,7 +14,7 @@ from configdb_sync.basics.common.hints import shorten_message
 from configdb_sync.basics.common.wording import format_count
 from configdb_sync.core.overrides.states import State
 from configdb_sync.infrastructure.store.sync_states import NodeRow, SyncMatrix
-from configdb_sync.operations.findings.model import Finding, FindingKind, StoredFinding
+from configdb_sync.operations.findings.model import JOURNAL_KINDS, Finding, FindingKind, StoredFinding
 from configdb_sync.operations.findings.store import FindingStore
 from configdb_sync.operations.status.file_states import FILE_STATES, compute_file_states
 from configdb_sync.operations.status.representations import FileStates, NodeSummary
@@ -56,8 +56,8 @@ def summarize_nodes(matrix: SyncMatrix, findings: Sequence[Finding], edits: Iter
 
 
 def describe_failures(matrix: SyncMatrix, findings: Iterable[Finding]) -> str | None:
-    """Return one line about the first failed node, or None. A service that is down precedes a failed sync (U37)."""
-    messages = {finding.node: finding.text for finding in findings if finding.kind is FindingKind.SERVICE_DOWN}
+    """Return one line about the first failed node, or None. What a rollout has left precedes a failed sync (U37)."""
+    messages = {finding.node: finding.text for finding in findings if finding.kind in JOURNAL_KINDS}
     for row in matrix.rows:
         if row.problems:
             messages.setdefault(row.node, row.problems[0].message)

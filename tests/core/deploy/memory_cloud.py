@@ -22,6 +22,7 @@ from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.deploy.changes import ChangeFinder
 from configdb_sync.core.deploy.clusters import parse_clusters
 from configdb_sync.core.deploy.health import HealthMonitor
+from configdb_sync.core.deploy.interruption import Interruption
 from configdb_sync.core.deploy.journal import JournalEntry, RolloutJournal
 from configdb_sync.core.deploy.plan import Batch, BatchSize, NodeChanges, PlanOptions, RolloutPlan
 from configdb_sync.core.deploy.planning import build_plan
@@ -222,6 +223,17 @@ class MemoryCloud:
         """Run a rollout that is killed when it is about to call a method."""
         with mock.patch.object(owner, method, side_effect=KeyboardInterrupt), pytest.raises(KeyboardInterrupt):
             self.deploy(**options)
+
+    def interrupt_at_call(self, count: int, *, roll_back: bool = True) -> Interruption:
+        """Return an argument for ``deploy`` that is requested during the ``count``-th call to the nodes from now."""
+        interruption, due_count = Interruption(), len(self.bus.calls) + count
+
+        def note_call() -> None:
+            if len(self.bus.calls) == due_count:
+                interruption.request("a test", roll_back=roll_back)
+
+        self.bus.on_call = note_call
+        return interruption
 
     def set_offline(self, node_id: str) -> None:
         self.nailgun.get_node(node_id)["online"] = self.nodes[node_id].is_reachable = False

@@ -5,6 +5,9 @@ from __future__ import annotations
 from collections.abc import Collection
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
+from functools import partial
+from pathlib import Path
+from unittest import mock
 
 import pytest
 
@@ -13,7 +16,13 @@ from configdb_sync.errors import BusyError
 from configdb_sync.infrastructure.store import lease as lease_module
 from configdb_sync.infrastructure.store.bootstrap import open_store
 from configdb_sync.infrastructure.store.database import Database
-from configdb_sync.infrastructure.store.lease import LEASE_SECONDS, Lease, format_lease_name
+from configdb_sync.infrastructure.store.lease import (
+    LEASE_SECONDS,
+    Lease,
+    format_lease_name,
+    is_rollout_locked,
+    lock_rollout,
+)
 from configdb_sync.infrastructure.store.schema import LEASES
 from tests.support.clocks import ManualClock
 
@@ -145,3 +154,25 @@ def test_trust_expiry_takes_over_an_expired_lease(
     clock_offset = days * 86400.0
     assert lease.try_acquire() is None
     lease.check()
+
+
+def test_rollout_is_locked_only_while_its_process_holds_the_lock(
+    database: Database, clock: ManualClock, tmp_path: Path
+) -> None:
+    is_locked = partial(is_rollout_locked, database, tmp_path, 5, host="one", clock=clock)
+    # A process that is killed leaves its lease behind.
+    with mock.patch.object(Lease, "release", lambda lease: lease._released.set()):
+        with lock_rollout(database, tmp_path, 5, holder="req-1", host="one", clock=clock):
+            assert is_locked()
+        assert not is_locked()
+
+
+def test_rollout_of_another_master_is_locked_until_its_lease_expires(
+    database: Database, clock: ManualClock, tmp_path: Path
+) -> None:
+    (tmp_path / "two").mkdir()
+    is_locked = partial(is_rollout_locked, database, tmp_path / "two", 5, host="two", clock=clock)
+    with lock_rollout(database, tmp_path, 5, holder="req-1", host="one", clock=clock):
+        assert is_locked()
+        clock.advance(LEASE_SECONDS)
+        assert not is_locked()

@@ -131,6 +131,14 @@ tests:
       - expr: count(ALERTS{alertname="ConfigDBSyncServiceDown",alertstate="firing"})
         eval_time: 15m
         exp_samples: [{labels: "{}", value: 1}]
+  - name: a rollout that was interrupted
+    interval: 5m
+    input_series:
+      - {series: 'configdb_sync_findings{environment="1",kind="rollout-interrupted"}', values: "1x10"}
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="ConfigDBSyncRolloutInterrupted",alertstate="firing"})
+        eval_time: 15m
+        exp_samples: [{labels: "{}", value: 1}]
   - name: changes that are not deployed, and an environment where that is unknown
     interval: 5m
     input_series:
