@@ -187,6 +187,7 @@ class Environment:
         node: Names | None = None,
         role: Names | None = None,
         redeploy: bool = False,
+        retry: bool = False,
         batch: int | str = DEFAULT_BATCH_SIZE,
         together: Names | None = None,
         noop: bool = False,
@@ -200,6 +201,7 @@ class Environment:
         Args:
             node, role: Deploy only these nodes. The default is all.
             redeploy: Run all tasks even on a node that only gets service options, and so needs none (U38).
+            retry: Also deploy the values that have failed a check. Otherwise no further node gets them (U39).
             batch: How many nodes to deploy at once after the clusters and the canaries: ``5`` or ``"20%"``.
             together: The clusters, such as ``"controller"``, whose members go at once instead of one at a time (U37).
             noop: Run Puppet in noop mode, which changes nothing and deploys nothing.
@@ -210,7 +212,7 @@ class Environment:
         from configdb_sync.api import rollout
 
         reject_removed_arguments(removed)
-        options = rollout.parse_options(batch=batch, noop=noop, together=together, redeploy=redeploy)
+        options = rollout.parse_options(batch=batch, noop=noop, together=together, redeploy=redeploy, retry=retry)
         request = rollout.RolloutRequest(self.id, parse_selection(node, role), options)
         return rollout.plan_rollout(self.session, request, self.source)
 
@@ -220,6 +222,7 @@ class Environment:
         node: Names | None = None,
         role: Names | None = None,
         redeploy: bool = False,
+        retry: bool = False,
         batch: int | str = DEFAULT_BATCH_SIZE,
         together: Names | None = None,
         noop: bool = False,
@@ -257,7 +260,7 @@ class Environment:
         from configdb_sync.core.deploy.rollout import RolloutListener
 
         reject_removed_arguments(removed)
-        options = rollout.parse_options(batch=batch, noop=noop, together=together, redeploy=redeploy)
+        options = rollout.parse_options(batch=batch, noop=noop, together=together, redeploy=redeploy, retry=retry)
         return rollout.deploy(
             self.session,
             rollout.RolloutRequest(self.id, parse_selection(node, role), options),

@@ -98,7 +98,7 @@ def export_overrides_file(view: OverrideView, name: str | None) -> ExportResult:
     rules = rule_set.rules
     nodes = list(view.read_nodes(view.inventory.nodes, {rule.key[0] for rule in rules}))
     # A value's label may be in another rule, or on any node.
-    documents = (document for data in nodes for document in render(data, rules, view.now).effective.values())
+    documents = (document for data in nodes for document in render(data, rule_set, view.now).effective.values())
     variables_by_rule = export.assign_secret_variables(rules, view.load_masker(rule_set).with_secrets_in(documents))
     proposals = [export.build_proposal_to_recreate(rule, rules, nodes, view.now) for rule in rules]
     entries = tuple(export.build_entry(proposal, variables_by_rule.get(proposal.rule)) for proposal in proposals)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import logging
 import socket
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, closing, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -13,11 +13,11 @@ from pathlib import Path
 from configdb_sync.api.arguments import Names, Selection, parse_names
 from configdb_sync.api.option_check import OptionChecker
 from configdb_sync.api.option_edits import check_option_edits
-from configdb_sync.api.override_access import open_view
+from configdb_sync.api.override_access import open_editor, open_view
 from configdb_sync.api.readers import load_reader_map
 from configdb_sync.api.session import Session
 from configdb_sync.api.sources import get_provider
-from configdb_sync.api.tracking import check_interrupted_batch, find_running_batch
+from configdb_sync.api.tracking import check_interrupted_batch, find_running_batch, notify_fuel
 from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.hiera.keys import KeyPath
@@ -39,7 +39,8 @@ from configdb_sync.core.deploy.tracker import DeploymentTracker
 from configdb_sync.core.deploy.transactions import FuelTransactions
 from configdb_sync.core.deploy.way_back import find_causes
 from configdb_sync.core.inventory.nodes import select_nodes
-from configdb_sync.core.overrides.rules import Change
+from configdb_sync.core.overrides.editor import ChangeRequest
+from configdb_sync.core.overrides.rules import Change, Failure
 from configdb_sync.core.sync.limits import Deadline
 from configdb_sync.core.sync.report import Report
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
@@ -50,6 +51,7 @@ from configdb_sync.fuel.plugin.fuel_settings import build_no_nailgun_error
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.lease import lock_rollout
 from configdb_sync.operations.findings.lifecycle import record_deployments, record_outages
+from configdb_sync.operations.findings.model import FindingKind
 from configdb_sync.operations.findings.store import FindingStore
 
 SyncNodes = Callable[[Collection[str]], Report]
@@ -82,10 +84,12 @@ class Safeguards:
             raise SettingsError("`check` is empty", hint="give a shell command that exits with 0 if the cloud is well")
 
 
-def parse_options(*, batch: int | str, noop: bool, together: Names | None, redeploy: bool) -> PlanOptions:
+def parse_options(*, batch: int | str, noop: bool, together: Names | None, redeploy: bool, retry: bool) -> PlanOptions:
     """Validate the arguments of ``Environment.plan_rollout``. Raises ``SettingsError``."""
+    if retry and noop:
+        raise SettingsError("a `noop` run checks no service, so it cannot be a `retry`", hint="give only one of them")
     clusters = parse_clusters(parse_names(together, "together"))
-    return PlanOptions(BatchSize.parse(batch), noop, clusters, redeploy)
+    return PlanOptions(BatchSize.parse(batch), noop, clusters, redeploy, retry)
 
 
 def plan_rollout(session: Session, request: RolloutRequest, source: str | Path | None) -> RolloutPlan:
@@ -153,7 +157,10 @@ def deploy(
             check_lock=lease.check,
             interruption=interruption,
         )
-        return run_rollout(rollout)
+        report = run_rollout(rollout)
+    if report.failures:
+        notify_fuel(session, request.environment_id, {FindingKind.VALUE_FAILED})
+    return report
 
 
 @contextmanager
@@ -189,7 +196,13 @@ def finish_new_nodes(
             services = _limit_time(services, deadline)
             health = HealthMonitor(services, session.clock)
             try:
-                finisher = NewNodeFinisher(tracker, journal, ServiceSupervisor(services), health)
+                finisher = NewNodeFinisher(
+                    tracker,
+                    journal,
+                    ServiceSupervisor(services),
+                    health,
+                    partial(_change_failures, session, environment_id),
+                )
                 finisher.finish({changes.node.id: changes for changes in nodes})
             finally:
                 record_outages(FindingStore(database, session.clock), journal)
@@ -224,7 +237,7 @@ class _Target:
     checker: OptionChecker
 
     def plan(self) -> RolloutPlan:
-        nodes = dict(self.find_changes(None))
+        nodes = dict(self.find_changes(None, is_retry=self.request.options.is_retry))
         plan = self._build_plan(nodes)
         option_keys = {node_id: keys for node_id, keys in plan.keys.items() if nodes[node_id].wanted_options}
         if unread := ServiceSupervisor(self.checker.services).find_unread_types(Batch(option_keys)):
@@ -237,7 +250,7 @@ class _Target:
         request = self.request
         return build_plan(request.environment_id, list(nodes.values()), self.node_ids, request.options)
 
-    def find_changes(self, node_ids: Collection[str] | None) -> Mapping[str, NodeChanges]:
+    def find_changes(self, node_ids: Collection[str] | None, *, is_retry: bool = False) -> Mapping[str, NodeChanges]:
         with open_view(self.session, self.request.environment_id) as view:
             if self.transactions is None:
                 inventory = view.inventory
@@ -247,13 +260,16 @@ class _Target:
                 conditions = self.transactions.find_conditions()
             if node_ids is not None:
                 conditions = {node_id: conditions[node_id] for node_id in node_ids if node_id in conditions}
-            return {changes.node.id: changes for changes in self.finder.find(view, conditions)}
+            return {changes.node.id: changes for changes in self.finder.find(view, conditions, is_retry=is_retry)}
 
     def find_causes(self, keys: Collection[tuple[str, KeyPath]]) -> list[Change]:
         with open_view(self.session, self.request.environment_id) as view:
             nodes = {node.id: node for node in view.inventory.nodes}
             node_keys = [(nodes[node_id], key) for node_id, key in keys if node_id in nodes]
             return find_causes(view.read_rules().history, node_keys, view.now)
+
+    def change_failures(self, request: ChangeRequest) -> Sequence[Failure]:
+        return _change_failures(self.session, self.request.environment_id, request)
 
     def refresh(self) -> None:
         tracker, nailgun = self.finder.tracker, self.finder.nailgun
@@ -291,6 +307,14 @@ def _open_target(
         load_masker = partial(_load_masker, session, environment_id)
         option_check = PlanOptionCheck(checker.survey, load_masker, checker.cache_file, dry_run)
         yield _Target(session, request, node_ids, finder, transactions, option_check, checker)
+
+
+def _change_failures(session: Session, environment_id: int, request: ChangeRequest) -> Sequence[Failure]:
+    with open_editor(session, environment_id) as editor:
+        result = editor.change(request)
+    for error in result.errors:
+        _LOG.warning("the effective data in ConfigDB is outdated until the next sync: %s", error)
+    return result.failures
 
 
 def _load_masker(session: Session, environment_id: int) -> Masker:

@@ -56,7 +56,10 @@ def export_status(session: Session, environment_id: int | None, *, with_html: bo
             for synced_id, summary in deployments.items()
         }
         return replace(
-            export, deployments=deployments, progress={key: counts for key, counts in progress.items() if counts}
+            export,
+            deployments=deployments,
+            progress={key: counts for key, counts in progress.items() if counts},
+            findings=FindingStore(registry.database, session.clock).list_open(environment_id),
         )
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import logging
 import socket
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass
 
@@ -17,6 +17,7 @@ from configdb_sync.core.deploy.tracker import Deployments, DeploymentTracker, fi
 from configdb_sync.core.deploy.tracking import add_sync
 from configdb_sync.core.overrides.editor import WriteAccess
 from configdb_sync.core.overrides.progress import DeploymentSummary, KeyCheck
+from configdb_sync.core.overrides.rules import Failure
 from configdb_sync.core.overrides.storage import OverrideStorage
 from configdb_sync.core.sync.observations import NodeObservation
 from configdb_sync.core.sync.run_options import Stage
@@ -28,8 +29,11 @@ from configdb_sync.operations.findings.lifecycle import (
     record_deletion,
     record_deployments,
     record_existence,
+    record_failed_values,
     record_interrupted_batch,
 )
+from configdb_sync.operations.findings.model import FindingKind
+from configdb_sync.operations.findings.notifications import update_notifications
 from configdb_sync.operations.findings.store import FindingStore
 
 _LOG = logging.getLogger(__name__)
@@ -99,6 +103,10 @@ def track_changes(
             tracker.record_pending(pending_by_node, keys)
             has_recorded = True
 
+    def record_failures(failures: Sequence[Failure], keys: Collection[str]) -> None:
+        with log_tracking_errors():
+            record_failed_values(FindingStore(database, session.clock), storage.environment_id, failures, keys)
+
     def mark_incomplete() -> None:
         nonlocal is_complete
         is_complete = False
@@ -107,7 +115,7 @@ def track_changes(
         tracker = DeploymentTracker(database, storage.environment_id)
         stamp = CountStamp(tracker.store, storage.client)
         stamp.discard_if_behind()
-        yield WriteAccess(check_writable, record_pending, on_untracked_change=mark_incomplete)
+        yield WriteAccess(check_writable, record_pending, mark_incomplete, record_failures)
         if has_recorded and is_complete:
             with log_tracking_errors():
                 stamp.advance(session.run_id)
@@ -135,6 +143,16 @@ def refresh_deployments(session: Session, environment_id: int) -> DeploymentSumm
         summary = tracker.summarize()
         record_deployments(FindingStore(database, session.clock), environment_id, summary)
         return summary
+
+
+def notify_fuel(session: Session, environment_id: int, kinds: Collection[FindingKind]) -> None:
+    """Post the findings that cannot wait for the next round of the watch. A failure is only logged."""
+    try:
+        if nailgun := session.connect_nailgun(fail_fast=True):
+            with nailgun, closing(session.open_database()) as database:
+                update_notifications(FindingStore(database, session.clock), nailgun, environment_id, kinds)
+    except ConfigDBSyncError as error:
+        _LOG.warning("cannot notify the Fuel UI: %s", error)
 
 
 def is_deleted_in_fuel(session: Session, environment_id: int) -> bool:

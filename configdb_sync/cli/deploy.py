@@ -6,6 +6,7 @@ import os
 import signal
 import threading
 from contextlib import ExitStack, suppress
+from datetime import datetime
 from typing import Self
 
 import click
@@ -44,6 +45,7 @@ from configdb_sync.core.deploy.text import (
     render_rollout_plan,
     render_rollout_report,
 )
+from configdb_sync.core.overrides.rules import Failure
 from configdb_sync.core.sync.render.outputs import ProblemOutput
 from configdb_sync.core.sync.report import Report
 from configdb_sync.errors import SettingsError
@@ -66,6 +68,21 @@ class BatchOutput(Struct, frozen=True):
     direct: bool
 
 
+class FailedValueOutput(KeyedOutput, frozen=True):
+    """A value that has failed a check: where, why and when. ``label`` has the key and the masked value."""
+
+    key: list[str]
+    label: str
+    nodes: list[str]
+    reason: str
+    time: datetime
+
+    @classmethod
+    def from_failure(cls, failure: Failure) -> Self:
+        """Convert a record."""
+        return cls(list(failure.key), failure.label, list(failure.node_ids), failure.reason, failure.time)
+
+
 class RolloutPlanOutput(Struct, frozen=True):
     """What ``deploy`` would do. The fields from ``together`` to ``left_out`` have reasons by node ID."""
 
@@ -78,6 +95,8 @@ class RolloutPlanOutput(Struct, frozen=True):
     needs_tasks: dict[str, str]
     left_out: dict[str, str]
     postponed: list[str]
+    retry: bool
+    failed_values: list[FailedValueOutput]
     warnings: list[str]
     errors: list[str]
 
@@ -98,6 +117,8 @@ class RolloutPlanOutput(Struct, frozen=True):
             needs_tasks=dict(plan.task_reasons),
             left_out=dict(plan.left_out),
             postponed=list(plan.postponed_ids),
+            retry=plan.is_retry,
+            failed_values=list(map(FailedValueOutput.from_failure, plan.failures)),
             warnings=list(plan.warnings),
             errors=list(plan.errors),
         )
@@ -119,6 +140,7 @@ class RolloutReportOutput(Struct, frozen=True):
     undeployed: dict[str, list[list[str]]]
     rolled_back: list[str]
     not_started: list[str]
+    failed_values: list[FailedValueOutput]
     notes: list[str]
     checked: list[str]
     not_checked: list[str]
@@ -139,6 +161,7 @@ class RolloutReportOutput(Struct, frozen=True):
             undeployed={node_id: list(map(list, keys)) for node_id, keys in report.undeployed.items()},
             rolled_back=list(report.rolled_back_ids),
             not_started=report.unstarted_ids,
+            failed_values=list(map(FailedValueOutput.from_failure, report.stopped_values)),
             notes=list(report.notes),
             problems=list(map(ProblemOutput.from_error, report.problems)),
             checked=list(report.checked),
@@ -237,6 +260,7 @@ class _SignalHandler:
 @with_environment(*PLAN_SETTINGS, "wait", "keep_runs", "manifests", source=True)
 @selection_options
 @click.option("--redeploy", is_flag=True, help="Run all tasks, even to set a service option.")
+@click.option("--retry", is_flag=True, help="Try the values again that have failed a check.")
 @click.option(
     "--batch",
     metavar="SIZE",
@@ -267,6 +291,7 @@ def deploy(
     node: tuple[str, ...] | None,
     role: tuple[str, ...] | None,
     redeploy: bool,
+    retry: bool,
     batch: str,
     together: tuple[str, ...] | None,
     check: str | None,
@@ -282,7 +307,7 @@ def deploy(
 
     Shows the plan and asks. Then deploys one controller at a time, a canary of each other role, and the rest in
     batches. Service options need no task of Fuel. Services may restart. Stops if a task or a health check
-    fails.
+    fails. A value that has failed a check reaches no further node, even through Fuel, until a --retry passes.
 
     Ctrl-C rolls back or finishes the present batch. Exits with 3 if a key stays undeployed.
     """
@@ -290,7 +315,9 @@ def deploy(
         raise SettingsError("--yes cannot be combined with --dry-run", hint="give only one of them")
     is_text = output_format == "text"
     if dry_run:
-        plan = env.plan_rollout(node=node, role=role, redeploy=redeploy, batch=batch, together=together, noop=noop)
+        plan = env.plan_rollout(
+            node=node, role=role, redeploy=redeploy, retry=retry, batch=batch, together=together, noop=noop
+        )
         if is_text:
             show_escaped_lines(render_rollout_plan(plan))
         else:
@@ -319,6 +346,7 @@ def deploy(
             node=node,
             role=role,
             redeploy=redeploy,
+            retry=retry,
             batch=batch,
             noop=noop,
             together=together,

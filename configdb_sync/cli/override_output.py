@@ -25,7 +25,13 @@ from configdb_sync.core.overrides.states import NodeState, State
 from configdb_sync.core.overrides.warnings import WarningKind
 
 _MAX_VALUE_CHANGES = 20
-_WARNINGS_OF_SYNC = (WarningKind.BLOCKED, WarningKind.SHADOWED, WarningKind.MAYBE_SHADOWED, WarningKind.GLOBALS_INPUT)
+_WARNINGS_OF_SYNC = (
+    WarningKind.BLOCKED,
+    WarningKind.FAILED,
+    WarningKind.SHADOWED,
+    WarningKind.MAYBE_SHADOWED,
+    WarningKind.GLOBALS_INPUT,
+)
 
 
 def show_rule_change(result: ChangeResult, *, dry_run: bool = False) -> ExitCode:

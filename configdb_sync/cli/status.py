@@ -19,6 +19,8 @@ from configdb_sync.cli.help import command
 from configdb_sync.cli.options import CONNECTION_SETTINGS, READER_SETTINGS, env_option, file_option, with_session
 from configdb_sync.cli.output import SHORT_RUN_ID_LENGTH, show_note, show_notes, write_output_file
 from configdb_sync.cli.tables import Table, TableOutput, table_options
+from configdb_sync.core.overrides.stopping import FAILURE_HINT
+from configdb_sync.operations.findings.model import FindingKind
 from configdb_sync.operations.status.export import StatusExport
 from configdb_sync.operations.status.representations import EnvironmentStatus, EnvironmentSummary
 
@@ -92,6 +94,7 @@ def status(
     for summary in export.environments:
         notes = (f"Environment {summary.environment}: {note}" for note in _explain_nodes(summary))
         show_notes(add_environment(note, summary.environment) for note in notes)
+    show_notes(_explain_failed_values(export))
     _explain_missing_status(export)
     _explain_undeployed_keys(export)
     if html_file is not None and export.html is not None:
@@ -115,6 +118,13 @@ def _explain_nodes(environment: EnvironmentStatus) -> Iterator[str]:
             f"in the last seven days, a sync uploaded edits from {format_node_ids(node_ids)}."
             " `configdb-sync node restore --dry-run` shows those that can be undone."
         )
+
+
+def _explain_failed_values(export: StatusExport) -> Iterator[str]:
+    for finding in export.findings:
+        if finding.kind is FindingKind.VALUE_FAILED:
+            note = f"Environment {finding.environment}: {finding.text}. No further node gets it; {FAILURE_HINT}."
+            yield add_environment(note, finding.environment)
 
 
 def _explain_undeployed_keys(export: StatusExport) -> None:

@@ -124,6 +124,15 @@ groups:
         annotations:
           summary: A rollout has left a batch unchecked in environment {{ $labels.environment }}
           description: Run `configdb-sync deploy` to finish it or roll it back.
+      - alert: ConfigDBSyncValueFailed
+        expr: max by (environment, tenant, key, details) (configdb_sync_failed_value_info) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: In environment {{ $labels.environment }}, {{ $labels.details }}
+          description: >-
+            No further node gets this value. Set another one, or try it again with
+            `configdb-sync deploy --retry --env {{ $labels.environment }}`.
       - alert: ConfigDBSyncNotDeployed
         # The finding stays open while Nailgun is down, whereas configdb_sync_keys_undeployed disappears.
         expr: max by (environment, tenant) (configdb_sync_findings{kind="not-deployed"}) > 0

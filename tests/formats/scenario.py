@@ -136,7 +136,6 @@ def _add_interrupted_rollout(run: Master) -> None:
     entry = JournalEntry(
         OpenBatch(batch, {"2": services}, is_noop=False, previous_id=7, id=8),
         {"1": services},
-        {"1": frozenset({(("debug",), "0" * 16)})},
     )
     with closing(open_store(f"sqlite:///{run.cli.state}/configdb-sync.sqlite")) as database:
         RolloutJournal(database, 1).save(entry)

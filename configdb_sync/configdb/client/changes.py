@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import TypeAlias
 
 from configdb_sync.basics.common import formats
-from configdb_sync.basics.common.jsonvalues import Json, is_json_equal
+from configdb_sync.basics.common.jsonvalues import Document, Json, is_json_equal
 from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, LevelPath, suggest_names
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.model import (
@@ -189,3 +189,12 @@ def parse_levels(texts: Sequence[str]) -> LevelPath:
             raise SettingsError(f"level {name!r} is given twice", hint="give each level only once")
         values_by_level[name] = value
     return tuple(values_by_level.items())
+
+
+def iter_version_contents(client: ConfigDBClient, address: DocumentAddress, kind: str) -> Iterator[Document]:
+    """Yield what a document has held, the newest first. A server without versions has only the present content."""
+    if not client.keeps_versions:
+        yield read_document(client, address, kind)
+        return
+    for version in list_versions(client, address, kind):
+        yield read_version(client, address, kind, version.number)

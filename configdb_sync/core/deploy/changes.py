@@ -15,16 +15,22 @@ from configdb_sync.core.deploy import direct
 from configdb_sync.core.deploy.plan import ChangedKey, NodeChanges, NodeCondition, SecretDigests
 from configdb_sync.core.deploy.tracker import DeploymentTracker
 from configdb_sync.core.deploy.tracking import NodeKeys, add_sync
-from configdb_sync.core.inventory.keys import get_value
+from configdb_sync.core.inventory.keys import get_value, is_overlapping
 from configdb_sync.core.inventory.nodes import Inventory, Node
 from configdb_sync.core.overrides.derived_values import GLOBALS
 from configdb_sync.core.overrides.ledger import compute_digest
 from configdb_sync.core.overrides.node_data import Documents
-from configdb_sync.core.overrides.option_values import OptionTexts, format_option_texts, list_wanted_options
+from configdb_sync.core.overrides.option_values import list_wanted_options
 from configdb_sync.core.overrides.rendering import Rendering, render
 from configdb_sync.core.overrides.rule_readers import list_reading_tasks
 from configdb_sync.core.overrides.rules import RuleSet, select_active_rules
-from configdb_sync.core.overrides.service_options import ServiceOption, is_file_option, list_options
+from configdb_sync.core.overrides.service_options import (
+    OptionTexts,
+    ServiceOption,
+    format_option_texts,
+    is_file_option,
+    list_options,
+)
 from configdb_sync.core.overrides.states import list_pending_keys
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.core.overrides.warnings import find_state_warnings
@@ -55,10 +61,13 @@ class ChangeFinder:
             if node.uid not in known_ids
         ]
 
-    def find(self, view: OverrideView, conditions: Mapping[str, NodeCondition]) -> list[NodeChanges]:
+    def find(
+        self, view: OverrideView, conditions: Mapping[str, NodeCondition], *, is_retry: bool = False
+    ) -> list[NodeChanges]:
         """Return the changes of the nodes in ``conditions``. Raises ``ConfigDBSyncError``.
 
         A node that ConfigDB has no values for is pending: only a sync can tell which overrides it needs, or still has.
+        With ``is_retry``, the changes include the failed values (U39).
         """
         nodes = [node for node in view.inventory.nodes if node.id in conditions]
         rule_set = view.read_rules()
@@ -68,8 +77,11 @@ class ChangeFinder:
         # A node without values has no rendering, and so keeps this entry.
         changes = {node.id: NodeChanges(node, (), condition=conditions[node.id], is_pending=True) for node in nodes}
         secret_keys: set[KeyPath] = set()
-        for rendering in _render(view, rule_set, nodes):
-            node = rendering.data.node
+        wanted_rules = replace(rule_set, failures=()) if is_retry else rule_set
+        for present in _render(view, rule_set, nodes):
+            node = present.data.node
+            rendering = render(present.data, wanted_rules, view.now) if is_retry and present.failures else present
+            pending_keys = list_pending_keys(rendering)
             keys = tuple(self._find_changed_keys(rendering, tracked.get(node.id, ()), masker))
             secret_keys.update(
                 path for path in {key.path for key in keys} - secret_keys if _holds_secret(rendering, path, masker)
@@ -77,7 +89,12 @@ class ChangeFinder:
             node_changes = replace(
                 changes[node.id],
                 keys=keys,
-                is_pending=bool(list_pending_keys(rendering)) or any(key.is_pending for key in keys),
+                condition=_refuse_unstoppable_values(conditions[node.id], rendering, keys),
+                failures=tuple(present.failures),
+                has_failed_value_in_files=any(
+                    is_overlapping(key, failure.key) for failure in rendering.stopped.values() for key in pending_keys
+                ),
+                is_pending=bool(pending_keys) or any(key.is_pending for key in keys),
                 warnings=tuple(warning.message for warning in find_state_warnings(rendering)),
                 changed_names=tuple(name for key in keys for name in _name_changes(rendering, key, masker)),
             )
@@ -86,7 +103,7 @@ class ChangeFinder:
         # The plan must know who else has a secret that has changed on any node. Those secrets are known only now, and
         # nodes are too large to keep in memory, so they are read again.
         if secret_keys:
-            for rendering in _render(view, rule_set, nodes, {key[0] for key in secret_keys}):
+            for rendering in _render(view, wanted_rules, nodes, {key[0] for key in secret_keys}):
                 node_id = rendering.data.node.id
                 secrets = self._digest_secrets(rendering, secret_keys, masker)
                 changes[node_id] = replace(changes[node_id], secrets=secrets)
@@ -172,6 +189,18 @@ class ChangeFinder:
         }
 
 
+def _refuse_unstoppable_values(
+    condition: NodeCondition, rendering: Rendering, keys: Collection[ChangedKey]
+) -> NodeCondition:
+    """Return a node's condition with an obstacle if deploying it would use a failed value of a raw override (U39)."""
+    for address in rendering.unstoppable:
+        if not condition.obstacle and any(key.path == (address.key,) for key in keys):
+            return condition._replace(
+                obstacle=f"the raw override {address.location} has a failed value; correct it, or use --retry"
+            )
+    return condition
+
+
 def _iter_own_texts(
     rendering: Rendering, options: Collection[ServiceOption]
 ) -> Iterator[tuple[ServiceOption, OptionTexts]]:
@@ -219,4 +248,4 @@ def _digest_values(documents: Documents, key: KeyPath) -> frozenset[str]:
 def _render(
     view: OverrideView, rule_set: RuleSet, nodes: Sequence[Node], keys: Collection[str] | None = None
 ) -> Iterator[Rendering]:
-    return (render(data, rule_set.rules, view.now) for data in view.read_nodes(nodes, keys))
+    return (render(data, rule_set, view.now) for data in view.read_nodes(nodes, keys))

@@ -19,6 +19,7 @@ from dataclasses import replace
 
 from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.core.deploy.failed_values import stop_values
 from configdb_sync.core.deploy.inspection import (
     activate_options,
     check_health,
@@ -67,6 +68,7 @@ def finish_direct(rollout: Rollout, request: OpenBatch) -> None:
 
     rollout.tracker.record_lines(batch.select(passed_ids), None)
     rollout.tracker.record_options(batch.select(passed_ids), verdict.unread)
+    stop_values(rollout, batch, verdict.failed)
     close_batch(rollout, batch, verdict.down, rollback)
     if rollback:
         _roll_back(rollout, rollback)

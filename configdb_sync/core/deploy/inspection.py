@@ -34,11 +34,13 @@ class Verdict(NamedTuple):
         healthy_ids: The nodes on which every step has succeeded.
         down: The health items that are no longer healthy, by ID of the batch's nodes and their peers.
         unread: The resource types whose options a program may still lack, by node ID.
+        failed: The part of ``down`` that the checks of this batch have found.
     """
 
     healthy_ids: set[str]
     down: Mapping[str, frozenset[str]]
     unread: Mapping[str, Collection[str]]
+    failed: Mapping[str, frozenset[str]]
 
 
 def take_baseline(rollout: Rollout, batch: Batch) -> dict[str, frozenset[str]]:
@@ -137,12 +139,14 @@ def inspect_batch(
     if healthy_ids and not run_probe(rollout, request, healthy_ids, check_interruption):
         down |= dict.fromkeys(healthy_ids, frozenset({PROBE_ITEM}))
         healthy_ids = set()
+    # A command that was not given has said nothing about the values.
+    failed = {node_id: items for node_id, items in down.items() if rollout.probe or items != {PROBE_ITEM}}
     # A retry that fails before the operator's command has run must not erase that command's earlier verdict.
     down_before = rollout.transactions.journal.load().stopped_services
     for node_id in node_ids - healthy_ids:
         if PROBE_ITEM in down_before.get(node_id, ()):
             down[node_id] = down.get(node_id, frozenset()) | {PROBE_ITEM}
-    return Verdict(healthy_ids, down, unread or {})
+    return Verdict(healthy_ids, down, unread or {}, failed)
 
 
 def check_health(

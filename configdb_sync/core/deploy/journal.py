@@ -9,7 +9,6 @@ from typing import Any
 import msgspec
 import sqlalchemy as sa
 
-from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.deploy.plan import Batch
 from configdb_sync.core.overrides.service_options import ServiceOption
 from configdb_sync.errors import DamagedStateError
@@ -58,15 +57,11 @@ class JournalEntry:
     ``stopped_services`` has, by node ID, the health items that were healthy before a batch, and not since.
     Without it, a second attempt would take a service that the first one stopped for one that never ran.
 
-    ``suspects`` has, for those of these nodes that another node's batch has harmed, that batch's keys and digests.
-    Without it, a second attempt would "repair" such a node by giving it the same values.
-
     ``unrestored`` has, by node ID, the options whose old lines a rollback could not put back. The node still has them.
     """
 
     open_batch: OpenBatch | None = None
     stopped_services: Mapping[str, frozenset[str]] = field(default_factory=dict)
-    suspects: Mapping[str, frozenset[tuple[KeyPath, str]]] = field(default_factory=dict)
     unrestored: Mapping[str, frozenset[ServiceOption]] = field(default_factory=dict)
 
     @property
@@ -76,22 +71,13 @@ class JournalEntry:
             return None
         return self.open_batch
 
-    def replace_stopped(self, stopped_services: Mapping[str, frozenset[str]]) -> JournalEntry:
-        """Return the entry with other ``stopped_services``. A node that is well again has no suspects."""
-        suspects = {node_id: keys for node_id, keys in self.suspects.items() if node_id in stopped_services}
-        return replace(self, stopped_services=stopped_services, suspects=suspects)
-
     def close_batch(self, batch: Batch, down: Mapping[str, frozenset[str]]) -> JournalEntry:
         """Return the entry after a batch, given the items that were found ``down`` on its nodes and on their peers."""
         stopped = {node_id: items for node_id, items in self.stopped_services.items() if node_id not in batch.keys}
-        suspects = dict(self.suspects)
-        batch_keys = frozenset((key.path, key.digest) for keys in batch.keys.values() for key in keys)
         for node_id, items in down.items():
             stopped[node_id] = items.union(stopped.get(node_id, ()))
-            if node_id not in batch.keys:
-                suspects[node_id] = batch_keys.union(suspects.get(node_id, ()))
         unrestored = {node_id: names for node_id, names in self.unrestored.items() if node_id not in batch.keys}
-        return JournalEntry(suspects=suspects, unrestored=unrestored).replace_stopped(stopped)
+        return JournalEntry(stopped_services=stopped, unrestored=unrestored)
 
     def close_rollback(
         self, request: OpenBatch, down: Mapping[str, frozenset[str]], unrestored_ids: Collection[str]
@@ -102,7 +88,7 @@ class JournalEntry:
             for node_id, items in self.stopped_services.items()
             if (rest := items.difference(request.services.get(node_id, ())))
         }
-        entry = self.replace_stopped(unchecked).close_batch(request.batch, down)
+        entry = replace(self, stopped_services=unchecked).close_batch(request.batch, down)
         return entry.add_unrestored(request.batch.select(unrestored_ids))
 
     def add_unrestored(self, batch: Batch) -> JournalEntry:
@@ -131,7 +117,7 @@ class RolloutJournal:
 
         def compare_and_store(connection: sa.Connection) -> None:
             if self._decode(connection.scalar(self._query.with_for_update())) == entry:
-                self._store(connection, entry.replace_stopped(stopped_services))
+                self._store(connection, replace(entry, stopped_services=stopped_services))
 
         if stopped_services != entry.stopped_services:
             self.database.write(compare_and_store)

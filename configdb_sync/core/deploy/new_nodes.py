@@ -8,30 +8,33 @@ already serves requests, so it waits for ``deploy``, which checks its peers firs
 from __future__ import annotations
 
 import logging
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
 from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.core.deploy.clusters import CONTROL_PLANE
 from configdb_sync.core.deploy.direct import find_key_obstacle
+from configdb_sync.core.deploy.failed_values import build_failure_request
 from configdb_sync.core.deploy.health import HealthMonitor, describe_stopped
 from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.deploy.plan import Batch, NodeChanges
 from configdb_sync.core.deploy.report import RolloutFailedError
 from configdb_sync.core.deploy.services import ServiceSupervisor
 from configdb_sync.core.deploy.tracker import DeploymentTracker
+from configdb_sync.core.overrides.editor import ChangeRequest
 
 _LOG = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True)
 class NewNodeFinisher:
-    """Restarts the services of new nodes, and records the result."""
+    """Restarts the services of new nodes, and records the result. ``change_failures`` is as in ``RolloutTarget``."""
 
     tracker: DeploymentTracker
     journal: RolloutJournal
     services: ServiceSupervisor
     health: HealthMonitor
+    change_failures: Callable[[ChangeRequest], object]
 
     def finish(self, nodes: Mapping[str, NodeChanges]) -> None:
         """Take one node, and then the others. Raises ``RolloutFailedError`` and ``BusError``."""
@@ -62,5 +65,7 @@ class NewNodeFinisher:
         self.journal.replace_stopped(entry, {**entry.stopped_services, **down})
         if not errors:
             self.tracker.record_options(batch.select(batch.keys.keys() - stopped.keys()), unread)
+        if request := build_failure_request(batch, down):
+            self.change_failures(request)
         if errors := [*describe_stopped(stopped), *errors]:
             raise errors[0]

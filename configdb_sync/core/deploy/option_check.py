@@ -12,8 +12,7 @@ from configdb_sync.basics.common.wording import group_by_line
 from configdb_sync.core.deploy.plan import NodeChanges, RolloutPlan
 from configdb_sync.core.overrides.option_cache import update_name_problems
 from configdb_sync.core.overrides.option_check import collect_warnings, describe_rejection
-from configdb_sync.core.overrides.option_values import is_same_option
-from configdb_sync.core.overrides.service_options import ServiceOption
+from configdb_sync.core.overrides.service_options import ServiceOption, is_same_option
 from configdb_sync.fuel.nodes.option_descriptions import OptionQuestion
 from configdb_sync.fuel.nodes.option_survey import OptionFacts, OptionQuestions, Survey
 

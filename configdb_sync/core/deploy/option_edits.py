@@ -19,9 +19,9 @@ from configdb_sync.core.deploy.tracker import Deployments
 from configdb_sync.core.deploy.tracking import NodeKeys
 from configdb_sync.core.deploy.transactions import FuelTransactions
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.option_values import WantedOption, is_same_option, list_wanted_options
+from configdb_sync.core.overrides.option_values import WantedOption, list_wanted_options
 from configdb_sync.core.overrides.rendering import Rendering, render
-from configdb_sync.core.overrides.service_options import ServiceOption, is_file_option
+from configdb_sync.core.overrides.service_options import ServiceOption, is_file_option, is_same_option
 from configdb_sync.core.overrides.states import KeyDeployment
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.errors import NodeError
@@ -124,8 +124,8 @@ class OptionEditFinder:
             yield OptionEdit(node_id, entries[wanted[option].key], option)
 
     def _render(self, nodes: Iterable[Node], keys: Collection[str] | None = None) -> Iterator[Rendering]:
-        rules = self.view.read_rules().rules
-        return (render(data, rules, self.view.now) for data in self.view.read_nodes(nodes, keys))
+        rule_set = self.view.read_rules()
+        return (render(data, rule_set, self.view.now) for data in self.view.read_nodes(nodes, keys))
 
 
 def _list_settled_options(rendering: Rendering, keys: NodeKeys) -> dict[ServiceOption, WantedOption]:

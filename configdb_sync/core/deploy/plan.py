@@ -11,8 +11,9 @@ from typing import TYPE_CHECKING, NamedTuple
 from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.option_values import OptionTexts, WantedOption
-from configdb_sync.core.overrides.service_options import ServiceOption, is_file_option
+from configdb_sync.core.overrides.option_values import WantedOption
+from configdb_sync.core.overrides.rules import Failure
+from configdb_sync.core.overrides.service_options import OptionTexts, ServiceOption, is_file_option
 from configdb_sync.errors import SettingsError
 
 if TYPE_CHECKING:
@@ -48,6 +49,7 @@ class PlanOptions:
     is_noop: bool = False
     together: frozenset[ClusterKind] = frozenset()
     is_redeployment: bool = False
+    is_retry: bool = False
 
     @property
     def allows_direct(self) -> bool:
@@ -127,6 +129,8 @@ class NodeChanges:
         direct_obstacle: Why writing those options would not replace Fuel's tasks. See ``direct``.
         data_obstacle: Why those tasks may not write them either.
         unread_types: The resource types of those options whose file the node has, but of whose readers none runs.
+        failures: The failed values that its overrides have, unless it runs them. Only a retry has them in ``keys``.
+        has_failed_value_in_files: It needs a sync to lose one of them.
     """
 
     node: Node
@@ -141,6 +145,8 @@ class NodeChanges:
     direct_obstacle: str | None = None
     data_obstacle: str | None = None
     unread_types: frozenset[str] = frozenset()
+    failures: tuple[Failure, ...] = ()
+    has_failed_value_in_files: bool = False
 
     @property
     def file_options(self) -> dict[ServiceOption, OptionTexts]:
@@ -156,11 +162,13 @@ class Batch:
         keys: The changed keys by node ID.
         is_control_plane: The nodes are controllers, or have one of their tags.
         is_direct: It runs no task. Its options are written to the services' files directly (U38).
+        is_retry: Its nodes were allowed to have failed values, for a retry (U39).
     """
 
     keys: Mapping[str, tuple[ChangedKey, ...]]
     is_control_plane: bool = False
     is_direct: bool = False
+    is_retry: bool = False
 
     def select(self, node_ids: Collection[str]) -> Batch:
         """Return the batch with only those of its nodes that are in ``node_ids``."""
@@ -192,6 +200,7 @@ class RolloutPlan:
         errors: Why the plan must not be carried out.
         task_reasons: By node ID, why a node on which an option is set runs Fuel's tasks.
         listed_options: The options that get several values, each with one of its nodes.
+        failures: The failed values that the selected nodes lack (U39). They are deployed only if ``is_retry``.
     """
 
     environment: int
@@ -207,6 +216,8 @@ class RolloutPlan:
     errors: tuple[str, ...] = ()
     task_reasons: Mapping[str, str] = field(default_factory=dict)
     listed_options: Mapping[ServiceOption, str] = field(default_factory=dict)
+    failures: tuple[Failure, ...] = ()
+    is_retry: bool = False
 
     @property
     def runs_tasks(self) -> bool:

@@ -92,6 +92,8 @@ def build_plan(
         together_reasons={changes.node.id: group.reason for group in groups if group.reason for changes in group.nodes},
         errors=tuple(group.error for group in groups if group.error),
         listed_options=dict(_iter_listed_options(scope.planned)),
+        failures=tuple(dict.fromkeys(failure for changes in scope.selected for failure in changes.failures)),
+        is_retry=options.is_retry,
     )
     return replace(plan, warnings=tuple(list_warnings(plan, nodes, scope.selected)))
 

@@ -15,6 +15,7 @@ from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.deploy.noop import PropertyChange, extract_changes
 from configdb_sync.core.deploy.plan import Batch, RolloutPlan
 from configdb_sync.core.overrides.derived_values import GLOBALS_TASK
+from configdb_sync.core.overrides.rules import Failure
 from configdb_sync.core.sync.report import Report
 from configdb_sync.core.sync.run_options import STAGE_TASKS, Stage
 from configdb_sync.errors import ConfigDBSyncError, NodeError, UnsafeError
@@ -213,6 +214,7 @@ class RolloutReport:
         rolled_back_ids: The nodes of a failed direct batch that have their old lines, and are healthy again (U38).
         still_open: The batch that it leaves unfinished, and what it or an earlier one has left down (U39).
         has_started: It has worked on some nodes, if only to finish an earlier rollout.
+        failures: The failed values that it has stopped, or has retried without success (U39).
     """
 
     plan: RolloutPlan
@@ -230,11 +232,18 @@ class RolloutReport:
     rolled_back_ids: tuple[str, ...] = ()
     has_started: bool = False
     still_open: tuple[str, ...] = ()
+    failures: tuple[Failure, ...] = ()
 
     @property
     def problems(self) -> tuple[ConfigDBSyncError, ...]:
         """The distinct failures of the syncs, and then the ``errors``."""
         return (*{str(problem): problem for sync in self.syncs for problem in sync.failures}.values(), *self.errors)
+
+    @property
+    def stopped_values(self) -> list[Failure]:
+        """The failed values that are kept from some node now, including those of earlier rollouts."""
+        earlier = () if self.plan.is_retry else self.plan.failures
+        return list({failure.leaves: failure for failure in (*earlier, *self.failures)}.values())
 
     @property
     def unstarted_ids(self) -> list[str]:
@@ -248,4 +257,6 @@ class RolloutReport:
         failure_codes = [*(sync.outcome for sync in self.syncs if sync.failures), *map(get_exit_code, self.errors)]
         if failure_codes:
             return failure_codes[0]
-        return ExitCode.PARTIAL if self.is_declined or self.undeployed or self.plan.left_out else ExitCode.OK
+        has_skipped_values = self.plan.failures and not self.plan.is_retry
+        is_partial = self.is_declined or self.undeployed or self.plan.left_out or has_skipped_values
+        return ExitCode.PARTIAL if is_partial else ExitCode.OK

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Protocol
 
@@ -21,7 +21,8 @@ from configdb_sync.core.deploy.report import (
 from configdb_sync.core.deploy.services import ServiceSupervisor
 from configdb_sync.core.deploy.tracker import DeploymentTracker
 from configdb_sync.core.deploy.transactions import FuelTransactions
-from configdb_sync.core.overrides.rules import Change
+from configdb_sync.core.overrides.editor import ChangeRequest
+from configdb_sync.core.overrides.rules import Change, Failure
 from configdb_sync.core.sync.report import Report
 from configdb_sync.errors import ConfigDBSyncError
 
@@ -53,6 +54,9 @@ class RolloutTarget(Protocol):
 
     def find_causes(self, keys: Collection[tuple[str, KeyPath]]) -> list[Change]:
         """Return the changes of the overrides behind some pairs of node ID and key. See ``way_back``."""
+
+    def change_failures(self, request: ChangeRequest) -> Sequence[Failure]:
+        """Change the records of failed values, and return ``ChangeResult.failures``."""
 
     def refresh(self) -> None:
         """Bring the keys' status and the findings up to date."""

@@ -13,10 +13,11 @@ from dataclasses import replace
 
 from configdb_sync.basics.common.names import format_names, natural_sort_key
 from configdb_sync.basics.common.wording import describe_outage, format_node_ids, group_by_line
-from configdb_sync.basics.hiera.keys import KeyPath, format_key
+from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.option_files import OPTION_FILES
 from configdb_sync.core.deploy.clusters import CLUSTERS, CONTROL_PLANE
 from configdb_sync.core.deploy.direct_batches import finish_direct, restore_leftovers, resume_direct
+from configdb_sync.core.deploy.failed_values import begin_retry, check_retry, ending_retry, remove_from_files
 from configdb_sync.core.deploy.inspection import (
     take_baseline,
 )
@@ -45,6 +46,7 @@ def run_rollout(rollout: Rollout) -> RolloutReport:
     """
     try:
         _deploy(rollout)
+        remove_from_files(rollout)
     except BaseException as error:
         if not (isinstance(error, ConfigDBSyncError) and rollout.has_started):
             for line in _list_still_open(rollout):
@@ -76,6 +78,7 @@ def _deploy(rollout: Rollout) -> None:
     rollout.interruption.check()
     rollout.transactions.check_plugin_enabled()
     rollout.transactions.check_idle(runs_tasks=plan.runs_tasks)
+    check_retry(rollout)
     _check_safe(rollout, plan, plan.batches)
     rollout.services.check_lists(plan.listed_options)
     if not _ask(rollout, plan):
@@ -96,7 +99,8 @@ def _finish_earlier_rollout(rollout: Rollout) -> None:
     """Finish an interrupted batch, and forget the outages that have ended, so that the plan starts from the truth."""
     entry = rollout.transactions.journal.load()
     if entry.open_batch is not None:
-        _finish(rollout, entry.open_batch, is_resumed=True)
+        with ending_retry(rollout, entry.open_batch.batch):
+            _finish(rollout, entry.open_batch, is_resumed=True)
     if entry.stopped_services:
         is_online = {node_id: node.is_online for node_id, node in rollout.transactions.find_conditions().items()}
         rollout.health.recheck_outages(rollout.transactions.journal, is_online)
@@ -106,19 +110,21 @@ def _finish_earlier_rollout(rollout: Rollout) -> None:
 def _run_batches(rollout: Rollout, first_ids: set[str], unsynced_ids: Collection[str]) -> None:
     """Run the confirmed batches until one fails. The first sync covered ``first_ids``, except ``unsynced_ids``."""
     plan = rollout.report.plan
-    for number, batch in enumerate(plan.batches, start=1):
+    for number, planned_batch in enumerate(plan.batches, start=1):
         rollout.interruption.check()
-        _check_safe(rollout, plan, [batch])
+        _check_safe(rollout, plan, [planned_batch])
         rollout.interruption.check()
-        rollout.listener.on_batch_start(batch, number, len(plan.batches))
-        if number > 1 or not first_ids.issuperset(batch.keys):
-            unsynced_ids = rollout.sync_nodes(batch.node_ids)
-        if failed_ids := [node_id for node_id in unsynced_ids if node_id in batch.keys]:
-            raise RolloutFailedError(
-                f"{format_node_ids(failed_ids)} could not be synced, so the batch was not started",
-                hint="see `configdb-sync plan` for the cause, or leave the nodes out with `node`",
-            )
-        _finish(rollout, _start(rollout, batch, noop=plan.is_noop), is_resumed=False)
+        rollout.listener.on_batch_start(planned_batch, number, len(plan.batches))
+        batch = begin_retry(rollout, planned_batch)
+        with ending_retry(rollout, batch):
+            if number > 1 or batch.is_retry or not first_ids.issuperset(batch.keys):
+                unsynced_ids = rollout.sync_nodes(batch.node_ids)
+            if failed_ids := [node_id for node_id in unsynced_ids if node_id in batch.keys]:
+                raise RolloutFailedError(
+                    f"{format_node_ids(failed_ids)} could not be synced, so the batch was not started",
+                    hint="see `configdb-sync plan` for the cause, or leave the nodes out with `node`",
+                )
+            _finish(rollout, _start(rollout, batch, noop=plan.is_noop), is_resumed=False)
         if rollout.report.errors or _is_trial_unfinished(rollout, batch, plan.batches[number:]):
             return
         if _is_canary(batch, plan.batches[number:]):
@@ -167,21 +173,7 @@ def _check_safe(rollout: Rollout, plan: RolloutPlan, batches: Sequence[Batch]) -
             rollout.services.check_restartable(batch)
     has_member = any(node_id in plan.members for batch in batches for node_id in batch.keys)
     if has_member and not plan.is_noop and not rollout.allow_degraded:
-        _check_not_suspect(rollout, batches[0])
         rollout.health.check_peers(batches, plan.members, rollout.transactions.find_conditions())
-
-
-def _check_not_suspect(rollout: Rollout, batch: Batch) -> None:
-    """Raise ``DegradedClusterError`` if a node would get the very change that has harmed it from another node."""
-    suspects = rollout.transactions.journal.load().suspects
-    for node_id, keys in batch.keys.items():
-        if names := [format_key(key.key) for key in keys if (key.path, key.digest) in suspects.get(node_id, ())]:
-            raise DegradedClusterError(
-                f"a service went down on node {node_id} when another member got the change of"
-                f" {format_names(names)}, so the same change would be no repair",
-                hint="correct the override, or start the service. If the change was not the cause, or all members"
-                " need it, give `allow_degraded`",
-            )
 
 
 def _ask(rollout: Rollout, plan: RolloutPlan) -> bool:
@@ -282,7 +274,8 @@ def _describe_way_back(rollout: Rollout) -> str:
         causes = rollout.target.find_causes(_list_suspect_keys(rollout))
     report = rollout.report
     is_rolled_back = bool(report.rolled_back_ids) and not (down or report.undeployed or report.deployed_ids)
-    return describe_way_back(causes, list(_iter_way_back_arguments(rollout, down)), is_rolled_back=is_rolled_back)
+    arguments = list(_iter_way_back_arguments(rollout, down))
+    return describe_way_back(causes, arguments, is_rolled_back=is_rolled_back, is_stopped=bool(report.failures))
 
 
 def _list_suspect_keys(rollout: Rollout) -> list[tuple[str, KeyPath]]:
@@ -294,13 +287,13 @@ def _list_suspect_keys(rollout: Rollout) -> list[tuple[str, KeyPath]]:
     planned_keys = rollout.report.plan.keys
     begun_effects = {key.effect for keys in (rollout.begun_keys or planned_keys).values() for key in keys}
     keys_by_node = planned_keys | rollout.begun_keys
-    undeployed_digests = {
-        (node_id, key.path): key.digest
-        for node_id, changes in rollout.target.find_changes(keys_by_node).items()
-        for key in changes.keys
-    }
+    nodes = rollout.target.find_changes(keys_by_node)
+    undeployed_digests = {(node_id, key.path): key.digest for node_id, changes in nodes.items() for key in changes.keys}
+    stopped_keys = {(node_id, failure.key) for node_id, changes in nodes.items() for failure in changes.failures}
 
     def is_still_set(node_id: str, key: ChangedKey) -> bool:
+        if (node_id, key.path) in stopped_keys:
+            return True
         if (node_id, key.path) in undeployed_digests:
             return undeployed_digests[node_id, key.path] == key.digest
         # Nothing is left to deploy: either the node has passed with this value, or the former one has been set again.

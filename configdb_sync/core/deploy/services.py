@@ -16,8 +16,7 @@ from configdb_sync.basics.hiera.option_files import OPTION_FILES
 from configdb_sync.core.deploy.hazards import ROUTING_AGENTS
 from configdb_sync.core.deploy.plan import Batch, NodeChanges
 from configdb_sync.core.deploy.report import RETRY_HINT, RolloutFailedError, build_node_error, unwrap_results
-from configdb_sync.core.overrides.option_values import OptionTexts, is_same_option
-from configdb_sync.core.overrides.service_options import ServiceOption, is_file_option
+from configdb_sync.core.overrides.service_options import OptionTexts, ServiceOption, is_file_option, is_same_option
 from configdb_sync.errors import BusError, NodeError, SettingsError, UnsafeError
 from configdb_sync.fuel.nodes.health import QUORUM_ITEM, get_program
 from configdb_sync.fuel.nodes.option_lines import FileOptions

@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from configdb_sync.basics.common.wording import format_node_ids
 from configdb_sync.basics.hiera.option_files import OPTION_FILES
+from configdb_sync.core.deploy.failed_values import stop_values
 from configdb_sync.core.deploy.inspection import (
     activate_options,
     close_batch,
@@ -68,6 +69,7 @@ def finish_transaction(rollout: Rollout, request: OpenBatch, *, is_resumed: bool
     if result is not None:
         history_id = rollout.transactions.find_history_id(result.id)
         rollout.tracker.record_batch(remaining.batch, history_id, verdict.healthy_ids, verdict.unread)
+    stop_values(rollout, remaining.batch, verdict.failed)
     leftover_ids = rollout.transactions.journal.load().unrestored.keys() & remaining.batch.keys.keys()
     close_batch(rollout, request.batch, verdict.down)
     rollout.services.discard_saved_options(leftover_ids)

@@ -17,7 +17,9 @@ from configdb_sync.basics.common.wording import (
 from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.core.deploy.plan import Batch, ChangedKey, RolloutPlan
 from configdb_sync.core.deploy.report import RolloutReport, TaskResult, TransactionResult
+from configdb_sync.core.overrides.rules import Failure
 from configdb_sync.core.overrides.service_options import is_file_option
+from configdb_sync.core.overrides.warnings import describe_failure
 from configdb_sync.fuel.nailgun.model import MASTER_UID
 from configdb_sync.fuel.nailgun.transactions import TaskStatus
 
@@ -44,13 +46,17 @@ def _iter_plan_lines(plan: RolloutPlan) -> Iterator[str]:
         yield from _describe_batches(plan.batches)
     elif plan.pending_ids:
         yield f"Plan for environment {plan.environment}: only a sync, because no task has to run"
-    elif plan.left_out:
+    elif plan.left_out or plan.failures:
         yield f"Nothing can be deployed in environment {plan.environment}."
     else:
         yield f"Nothing to deploy in environment {plan.environment}."
     yield from (f"Together: {line}" for line in group_by_line(plan.together_reasons.items()))
     yield from (f"Needs tasks: {line}" for line in group_by_line(plan.task_reasons.items()))
     yield from _render_omissions(plan)
+    if plan.is_retry:
+        yield from (f"Retry: {failure.label}, which failed {failure.circumstances}" for failure in plan.failures)
+    else:
+        yield from _render_stopped_values(plan.failures)
     yield from (f"Warning: {warning}" for warning in plan.warnings)
     yield from (f"Refused: {error}" for error in plan.errors)
     if not plan.is_deployed_known:
@@ -113,6 +119,10 @@ def _render_omissions(plan: RolloutPlan) -> Iterator[str]:
         yield f"Not selected: {format_node_ids(plan.postponed_ids)}"
 
 
+def _render_stopped_values(failures: Iterable[Failure]) -> Iterator[str]:
+    return (f"Blocked: {describe_failure(failure, failure.label)}" for failure in failures)
+
+
 def format_progress(transaction: TransactionResult) -> str:
     """Return a line such as ``Transaction 36: running, 40 %``."""
     return f"Transaction {transaction.id}: {transaction.status}, {transaction.progress} %"
@@ -140,6 +150,7 @@ def render_rollout_report(report: RolloutReport) -> Iterator[str]:
     if report.rolled_back_ids:
         yield f"Rolled back to the old lines, and healthy again: {format_node_ids(report.rolled_back_ids)}"
     yield from map(format_still_open, report.still_open)
+    yield from _render_stopped_values(report.stopped_values)
     if report.way_back:
         yield report.way_back
     if not report.is_declined:
@@ -213,7 +224,7 @@ def _summarize(report: RolloutReport) -> str:
         return "Stopped." if report.errors else "Not everything was deployed."
     if report.plan.is_noop and report.transactions and report.transactions[-1].is_noop:
         return "This was a noop run, so the keys are not deployed."
-    if report.undeployed or report.plan.left_out:
+    if report.exit_code is not ExitCode.OK:
         return "Not everything was deployed."
     if not report.deployed_ids:
         return "No task had to run."

@@ -56,7 +56,12 @@ def add_sync(keys: NodeKeys, observation: NodeObservation, stage: Stage | None, 
             new_keys.append(reset_key(old, min(since, old.since or since)))
         else:
             new_keys.append(old)
-    return tuple(new_keys)
+    return tuple(map(_note_reading, new_keys) if stage is Stage.MAIN else new_keys)
+
+
+def _note_reading(entry: KeyDeployment) -> KeyDeployment:
+    """Return a key that Fuel's tasks are about to read. They may use its value without deploying it completely."""
+    return replace(entry, read_digests=entry.read_digests | {entry.digest}) if entry.state.is_outstanding else entry
 
 
 def _build_entry(old: KeyDeployment | None, observed: KeyObservation, *, is_new_node: bool) -> KeyDeployment:
@@ -67,7 +72,7 @@ def _build_entry(old: KeyDeployment | None, observed: KeyObservation, *, is_new_
         former_options |= old.options | old.dropped_options
         # Fuel rewrites files throughout a first deployment, so the same override may be written several times.
         is_initial |= old.is_initial and old.digest in {observed.digest, NOT_WRITTEN}
-    return KeyDeployment(
+    entry = KeyDeployment(
         observed.key,
         observed.digest,
         observed.is_removed,
@@ -75,6 +80,12 @@ def _build_entry(old: KeyDeployment | None, observed: KeyObservation, *, is_new_
         dropped_options=former_options - observed.options,
         is_initial=is_initial and bool(observed.options),
     )
+    return entry if old is None or is_new_node else _remember_values_in_use(entry, old)
+
+
+def _remember_values_in_use(entry: KeyDeployment, old: KeyDeployment) -> KeyDeployment:
+    """Return ``entry`` with what the node runs according to ``old``. A failed value falls back to that (U39)."""
+    return replace(entry, former_digest=old.deployed_digest, read_digests=old.used_digests - {old.deployed_digest})
 
 
 def _follow_original_lines(old: KeyDeployment | None, entry: KeyDeployment, observed: KeyObservation) -> KeyDeployment:
@@ -107,7 +118,8 @@ def _was_lost(observed: KeyObservation, stage: Stage | None) -> bool:
 
 def reset_key(entry: KeyDeployment, since: int | None) -> KeyDeployment:
     """Return a key as undeployed, until the transaction ``since`` or a later one deploys it."""
-    return replace(entry, state=DeploymentState.UNKNOWN if since is None else DeploymentState.WAITING, since=since)
+    state = DeploymentState.UNKNOWN if since is None else DeploymentState.WAITING
+    return _remember_values_in_use(replace(entry, state=state, since=since), entry)
 
 
 def apply_history(keys: NodeKeys, history: NodeHistory) -> NodeKeys:

@@ -43,10 +43,13 @@ def _concerns(change: Change, node: Node, key: KeyPath) -> bool:
     )
 
 
-def describe_way_back(causes: Sequence[Change], deploy_arguments: Sequence[str], *, is_rolled_back: bool) -> str:
+def describe_way_back(
+    causes: Sequence[Change], deploy_arguments: Sequence[str], *, is_rolled_back: bool, is_stopped: bool = False
+) -> str:
     """Return the advice, given the result of ``find_causes`` and the arguments that ``deploy`` will need.
 
-    ``is_rolled_back`` means that the nodes that failed are well again, so that only the override is urgent.
+    ``is_rolled_back`` means that the nodes that failed are well again, so that only the override is left.
+    ``is_stopped`` means that the values are recorded as failed, so that Fuel cannot spread them.
     """
     deploy = f"`{shlex.join(['configdb-sync', 'deploy', *deploy_arguments])}`"
     settings = [change for change in causes if change.added or change.blocks]
@@ -66,7 +69,8 @@ def describe_way_back(causes: Sequence[Change], deploy_arguments: Sequence[str],
         sentences.append("An undo restores the previous value; if that never worked either, unset the override.")
     if not causes:
         sentences.append("`configdb-sync history list` shows whether you have already restored them.")
-    sentences.append("While a bad override is set, any deployment in Fuel may spread it.")
+    if not is_stopped:
+        sentences.append("While a bad override is set, any deployment in Fuel may spread it.")
     return " ".join(sentences)
 
 

@@ -3,17 +3,18 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from functools import partial
 
-from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent
-from configdb_sync.configdb.client.changes import list_versions, read_document, read_version
+from configdb_sync.basics.common.jsonvalues import ABSENT, Json, JsonOrAbsent
+from configdb_sync.configdb.client.changes import iter_version_contents
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.model import DocumentAddress
 from configdb_sync.core.inventory.keys import replace_value
 from configdb_sync.core.overrides.editor import ChangeRequest
 from configdb_sync.core.overrides.expiry import format_time
+from configdb_sync.core.overrides.failures import ROLLOUT_ACTIONS
 from configdb_sync.core.overrides.ledger import compute_digest
 from configdb_sync.core.overrides.raw_documents import RawDocuments, RawEdit, RawEditor, RawResult
 from configdb_sync.core.overrides.rules import BlockChange, Change, Rule, RuleSet
@@ -42,6 +43,20 @@ def find_change(rule_set: RuleSet, revision: int | None) -> Change:
     raise NoSuchEntryError(f"change {revision} {problem}", hint=_LIST_HINT)
 
 
+def _find_change_to_undo(rule_set: RuleSet, revision: int | None) -> Change:
+    """Like ``find_change``, but pass over what a rollout has recorded, which only a retry may lift (U39)."""
+    if revision is None:
+        changes = tuple(change for change in rule_set.history if change.action not in ROLLOUT_ACTIONS)
+        return find_change(replace(rule_set, history=changes), None)
+    change = find_change(rule_set, revision)
+    if change.action in ROLLOUT_ACTIONS:
+        raise SettingsError(
+            f"change {revision} records the outcome of a rollout, and cannot be undone",
+            hint="undo the change that set the value, or try the value again with `configdb-sync deploy --retry`",
+        )
+    return change
+
+
 def undo_change(documents: RawEditor, revision: int | None, *, reason: str | None) -> RawResult:
     """Reverse change number ``revision``, or the last change if ``revision`` is None.
 
@@ -50,7 +65,7 @@ def undo_change(documents: RawEditor, revision: int | None, *, reason: str | Non
     """
     editor = documents.editor
     rule_set = editor.read_rules()
-    change = find_change(rule_set, revision)
+    change = _find_change_to_undo(rule_set, revision)
     request = ChangeRequest(f"undo {change.revision}", partial(_reverse_rules, change), reason)
     if change.blocks:
         edits = _build_undo_edits(documents, rule_set, change)
@@ -87,7 +102,7 @@ def find_blocks_by_digest(
     values_by_key: dict[str, JsonOrAbsent] = {
         key: ABSENT for key, digest in digests_by_key.items() if digest == _ABSENT_DIGEST
     }
-    versions = _iter_version_contents(client, address, kind)
+    versions = iter_version_contents(client, address, kind)
     while missing_keys := digests_by_key.keys() - values_by_key.keys():
         document = next(versions, None)
         if document is None:
@@ -115,14 +130,6 @@ def _restore_blocks(
             raise build_conflict_error(block)
         document = replace_value(document, (block.key,), original_values[block.key])
     return document
-
-
-def _iter_version_contents(client: ConfigDBClient, address: DocumentAddress, kind: str) -> Iterator[Document]:
-    if not client.keeps_versions:
-        yield read_document(client, address, kind)
-        return
-    for version in list_versions(client, address, kind):
-        yield read_version(client, address, kind, version.number)
 
 
 def _reverse_rules(change: Change, rule_set: RuleSet) -> list[Rule]:

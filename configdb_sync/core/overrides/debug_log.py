@@ -21,6 +21,7 @@ def log_rule_outcomes(rendering: Rendering, rule_set: RuleSet) -> None:
     if not _LOG.isEnabledFor(logging.DEBUG):
         return
     names = {rule: f"rule {number} for {rule.scope}" for number, rule in enumerate(rule_set.rules, 1)}
+    names = {rule: f"a former rule for {rule.scope}" for rule in rule_set.fallbacks} | names
     for rule in rendering.rules:
         _LOG.debug("node %s: %s is %s", rendering.data.node.id, names[rule], _describe_outcome(rendering, rule, names))
 
@@ -37,6 +38,8 @@ def _describe_outcome(rendering: Rendering, rule: Rule, names: Mapping[Rule, str
 
 
 def _describe_obstacle(rendering: Rendering, rule: Rule, names: Mapping[Rule, str]) -> str:
+    if rule in rendering.stopped:
+        return "the failure of its value"
     for raw in rendering.data.raw:
         if raw.address.key == rule.key[0] and raw.address.levels == rendering.data.node.levels:
             return f"a raw override {raw.address.location}"

@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import cache, partial
 from itertools import chain, islice
 from typing import NamedTuple, TypeAlias
@@ -16,6 +16,7 @@ from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides import validation
 from configdb_sync.core.overrides.debug_log import log_rule_outcomes
+from configdb_sync.core.overrides.failures import FailureEditor, Failures
 from configdb_sync.core.overrides.node_data import NodeData, RawAddress, RawOverride
 from configdb_sync.core.overrides.preview import ValueChanges, find_covered_rules, iter_node_warnings
 from configdb_sync.core.overrides.progress import is_tracked
@@ -27,6 +28,7 @@ from configdb_sync.core.overrides.rules import (
     BlockChange,
     Change,
     DamagedRulesError,
+    Failure,
     Rule,
     RuleSet,
     Scope,
@@ -64,6 +66,8 @@ class ChangeRequest:
         check: Called with the validated change before it is stored. It may raise to reject the change.
         replace_damaged: Start from no rules if the rules document is unreadable or missing.
         blocks: Changes of raw documents to record for undo. ``RawEditor.write`` makes and records such changes.
+        edit_failures: Returns the failed values to store (U39).
+        failed_keys: The top-level keys whose failed values it changes, even if no rule changes.
     """
 
     action: str
@@ -72,15 +76,21 @@ class ChangeRequest:
     check: Callable[[Change], None] = lambda _: None
     replace_damaged: bool = False
     blocks: tuple[BlockChange, ...] = ()
+    edit_failures: Callable[[FailureEditor], Failures] = field(default_factory=lambda: FailureEditor.update)
+    failed_keys: frozenset[str] = frozenset()
 
 
 class _PlannedChange(NamedTuple):
-    """The rules to store, the nodes and top-level keys to render them for (None for all keys), and the preview."""
+    """The rules to store, the nodes and top-level keys to render them for (None for all keys), and the preview.
+
+    ``failed_keys`` are the top-level keys whose failed values were examined.
+    """
 
     rule_set: RuleSet
     node_data: Sequence[NodeData]
     keys: Collection[str] | None
     result: ChangeResult
+    failed_keys: Collection[str]
 
 
 class WriteAccess(NamedTuple):
@@ -92,11 +102,13 @@ class WriteAccess(NamedTuple):
         record_pending: Receives the pending keys of each rendered node, and the top-level keys that were rendered,
             or None for all.
         on_untracked_change: Is called if a change may have done more to the keys' states than ``record_pending`` shows.
+        record_failures: Receives the failed values that are in force, and the top-level keys that were examined.
     """
 
     check_writable: Callable[[str], None]
     record_pending: Callable[[Mapping[str, frozenset[KeyPath]], Collection[str] | None], None]
     on_untracked_change: Callable[[], None]
+    record_failures: Callable[[Sequence[Failure], Collection[str]], None]
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -156,6 +168,8 @@ class OverrideEditor(OverrideView):
                 _LOG.debug("someone else has changed the rules; starting again")
                 continue
             failpoints.hit("rules-written")
+            if plan.failed_keys:
+                self._require_access().record_failures(plan.result.failures, plan.failed_keys)
             # From here on the change stands. A node that cannot be rendered is reported, and the next sync repairs it.
             errors = self._render_and_store_nodes(plan.node_data, plan.rule_set, plan.keys)
             return replace(plan.result, errors=errors)
@@ -179,25 +193,46 @@ class OverrideEditor(OverrideView):
         rules_with_new_value = self._validate_and_select_new_values(entries, current)
 
         nodes, keys = self._find_affected_nodes_and_keys(entries, current)
+        node_ids = frozenset(node.id for node in nodes)
+        edited_keys = keys.union(block.key for block in request.blocks)
+        failed_keys = request.failed_keys | edited_keys.intersection(failure.key[0] for failure in current.failures)
+        if failed_keys:
+            # Whether a value is stopped, and what stands in for it, depends on all nodes.
+            nodes, keys = self.inventory.nodes, keys | failed_keys
         if is_damaged:
             # The lost rules may have been rendered into any key of any node.
-            nodes, keys = self.inventory.nodes, None
-        node_data = list(self.read_nodes(nodes, keys))
+            nodes, node_ids = self.inventory.nodes, frozenset(node.id for node in self.inventory.nodes)
+        rendered_keys = None if is_damaged else keys
+        node_data = list(self.read_nodes(nodes, rendered_keys))
 
         rules = [self._build_rule_to_store(entry, rules_with_new_value, node_data, current) for entry in entries]
         change = self._build_validated_change(request, current, rules)
-        if change.added or change.removed or change.blocks or is_damaged:
-            rule_set, history_entry = current.apply(change), change
-        else:
-            rule_set, history_entry = current, None
+        rule_set = current.apply(change)
+        failures_in_force: Failures = ()
+        if failed_keys:
+            failure_editor = self._build_failure_editor(current, rule_set, failed_keys, node_data)
+            rule_set = replace(rule_set, failures=request.edit_failures(failure_editor))
+            failures_in_force = failure_editor.select_in_force(rule_set.failures)
+        has_new_failures = bool(request.failed_keys) and rule_set.failures != current.failures
+        is_changed = bool(change.added or change.removed or change.blocks or is_damaged or has_new_failures)
+        rule_set, history_entry = (rule_set, change) if is_changed else (current, None)
 
         # A rule that was asked for is reported even if it exists already.
         requested_rules = {rule for rule, entry in zip(rules, entries, strict=True) if isinstance(entry, Proposal)}
         result = self.preview(rule_set, requested_rules.union(change.added), ((data, data) for data in node_data))
-        node_ids = frozenset(node.id for node in nodes)
-        result = replace(result, change=history_entry, replaced_damaged=is_damaged, node_ids=node_ids)
+        result = replace(
+            result, change=history_entry, replaced_damaged=is_damaged, node_ids=node_ids, failures=failures_in_force
+        )
         result = self._add_readers(result, [data.node for data in node_data])
-        return _PlannedChange(rule_set, node_data, keys, result)
+        return _PlannedChange(rule_set, node_data, rendered_keys, result, failed_keys)
+
+    def _build_failure_editor(
+        self, before: RuleSet, after: RuleSet, keys: Collection[str], node_data: Sequence[NodeData]
+    ) -> FailureEditor:
+        nodes = [data for data in node_data if data.node.id not in self._removed_ids]
+        read_versions = cache(lambda address: list(self.storage.iter_raw_versions(address)))
+        masker = self.load_masker(after)
+        return FailureEditor(before, after, keys, nodes, self._deployments, self.now, masker, read_versions)
 
     def _validate_and_select_new_values(
         self, rules_and_proposals: Sequence[Rule | Proposal], current: RuleSet
@@ -226,7 +261,7 @@ class OverrideEditor(OverrideView):
 
     def _find_affected_nodes_and_keys(
         self, rules_and_proposals: Sequence[Rule | Proposal], current: RuleSet
-    ) -> tuple[Sequence[Node], set[str] | None]:
+    ) -> tuple[Sequence[Node], set[str]]:
         """Return the nodes and top-level keys to render. Repeating a request repairs an interrupted rendering."""
         rules = {*current.rules} ^ {entry for entry in rules_and_proposals if isinstance(entry, Rule)}
         rules |= {entry.rule for entry in rules_and_proposals if isinstance(entry, Proposal)}
@@ -345,7 +380,7 @@ class OverrideEditor(OverrideView):
 
     def _render_as_if_stored(self, data: NodeData, rule_set: RuleSet) -> Rendering:
         """Return a node's rendering as it will be after the change and before the next sync."""
-        rendering = render(data, rule_set.rules, self.now)
+        rendering = render(data, rule_set, self.now)
         log_rule_outcomes(rendering, rule_set)
         if not self.is_dry_run:
             # Once the rules are stored, it is too late to refuse the change as a whole.
@@ -401,7 +436,7 @@ class OverrideEditor(OverrideView):
                 for data in node_data:
                     nodes.append(data.node)
                     check_rules_exist(rule_set, data.ledger)
-                    rendering = render(data, rule_set.rules, self.now)
+                    rendering = render(data, rule_set, self.now)
                     self._check_changed_sources_writable(rendering)
                     try:
                         if not any(map(rendering.is_changed, data.values)):

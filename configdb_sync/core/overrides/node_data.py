@@ -54,6 +54,11 @@ class RawOverride:
         """The top-level key, as a path like a rule's."""
         return (self.address.key,)
 
+    @property
+    def target(self) -> Json:
+        """The value, under the name that a rule has for it."""
+        return self.value
+
 
 @dataclass(frozen=True)
 class NodeData:
@@ -122,6 +127,11 @@ class NodeData:
                 synced=frozenset(entry for entry in ledger.synced if entry.key[0] in keys),
             )
         return cls(node, tuple(hierarchy), values, rendered, tuple(raw_overrides), ledger, keys, gaps)
+
+    @property
+    def visible_raw(self) -> list[RawOverride]:
+        """The raw overrides that no deeper level hides."""
+        return [override for override in self.raw if override.hidden_by is None]
 
     @cached_property
     def inherited(self) -> Documents:

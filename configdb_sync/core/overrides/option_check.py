@@ -13,9 +13,14 @@ from configdb_sync.basics.common.names import CONFIGURATION_KEY, format_names, s
 from configdb_sync.basics.common.value_format import format_value
 from configdb_sync.basics.hiera.keys import KeyPath, get_option_title
 from configdb_sync.basics.hiera.option_files import FILE_NAMES, OPTION_FILES
-from configdb_sync.core.overrides.option_values import format_option_texts
 from configdb_sync.core.overrides.results import ValueChange
-from configdb_sync.core.overrides.service_options import ServiceOption, is_file_option, iter_option_leaves, parse_option
+from configdb_sync.core.overrides.service_options import (
+    ServiceOption,
+    format_option_texts,
+    is_file_option,
+    iter_option_leaves,
+    parse_option,
+)
 from configdb_sync.core.overrides.warnings import OverrideWarning, WarningKind
 from configdb_sync.fuel.nodes.option_descriptions import OptionQuestion
 from configdb_sync.fuel.nodes.option_survey import OptionFacts, Survey

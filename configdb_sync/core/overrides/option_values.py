@@ -6,8 +6,7 @@ say ``ensure: absent`` for the very option that a rule sets.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json, JsonOrAbsent, is_json_equal
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
@@ -17,17 +16,12 @@ from configdb_sync.core.inventory.keys import get_value
 from configdb_sync.core.overrides.node_data import Documents
 from configdb_sync.core.overrides.rendering import Rendering
 from configdb_sync.core.overrides.service_options import (
+    OptionTexts,
     ServiceOption,
-    format_scalar,
+    format_option_texts,
     iter_option_parameters,
     parse_option,
 )
-
-OptionTexts: TypeAlias = tuple[str, ...]
-"""The text after the ``=`` in each of an option's lines. It is empty if the file has no such line."""
-
-_SERVICE_DEFAULT = "<SERVICE DEFAULT>"
-"""OpenStack's Puppet providers remove an option that has this value."""
 
 _PLAIN_SETTINGS = ("mysql", "rabbitmq", "haproxy")
 """Fuel's manifests read these entries of ``configuration`` themselves. They are not resource types."""
@@ -38,24 +32,6 @@ class WantedOption(NamedTuple):
 
     key: KeyPath
     texts: OptionTexts
-
-
-def format_option_texts(value: Json) -> OptionTexts:
-    """Return the lines that Puppet should write for a value: ``("True",)`` for true, and one per item of a list."""
-    if value is None or value == _SERVICE_DEFAULT:
-        return ()
-    items = value if isinstance(value, list) else [value]
-    return tuple(_normalize(format_scalar(item)) for item in items)
-
-
-def is_same_option(texts: Sequence[str], wanted: OptionTexts) -> bool:
-    """Return whether a file's lines are the wanted ones. A line that is merely repeated changes nothing."""
-    return list(dict.fromkeys(map(_normalize, texts))) == list(dict.fromkeys(wanted))
-
-
-def _normalize(text: str) -> str:
-    text = text.strip()
-    return text.capitalize() if text.lower() in {"true", "false"} else text
 
 
 def list_wanted_options(rendering: Rendering) -> dict[ServiceOption, WantedOption]:

@@ -88,8 +88,7 @@ def is_tracked(rendering: Rendering, deployments: Sequence[KeyDeployment], pendi
 
 def _find_former_sources(data: NodeData, rule_set: RuleSet, key: KeyPath) -> list[str]:
     """Return the data sources that a key's last rule changed or, for a raw override, all that may have had it."""
-    past_rules = (rule for change in reversed(rule_set.history) for rule in change.removed)
-    for rule in (*rule_set.rules, *past_rules):
+    for rule in (*rule_set.rules, *rule_set.former_rules):
         if rule.key == key and rule.scope.matches(data.node):
             return find_target_sources(data, rule)
     return list(get_blocks(data.values, key[0])) or [NEW_KEY_SOURCE]

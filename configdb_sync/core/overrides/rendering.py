@@ -23,9 +23,10 @@ from configdb_sync.basics.hiera.layers import BASE_SOURCES
 from configdb_sync.core.inventory.keys import NotAMappingError, get_value, is_prefix, replace_value
 from configdb_sync.core.overrides.derived_values import DERIVED_KEYS, OPTIONAL_INPUTS
 from configdb_sync.core.overrides.ledger import Ledger, compute_digest
-from configdb_sync.core.overrides.node_data import Documents, NodeData
-from configdb_sync.core.overrides.rules import Rule, select_active_rules
+from configdb_sync.core.overrides.node_data import Documents, NodeData, RawAddress
+from configdb_sync.core.overrides.rules import Failure, Rule, RuleSet, select_active_rules
 from configdb_sync.core.overrides.service_options import PRESENT, strip_ensure_present
+from configdb_sync.core.overrides.stopping import find_covering_block, stop_failed_values
 from configdb_sync.errors import ConcurrentChangeError
 
 NEW_KEY_SOURCE = "override/node"
@@ -40,11 +41,12 @@ class Rendering:
     """The result of rendering one node.
 
     Attributes:
-        rules: The rules in force on the node, in the order of application.
+        rules: The rules in force on the node in the order of application, followed by the stopped ones.
         overrides: The blocks to store at the node's level. A block that would change nothing is omitted.
         blocked: The rules that could not be applied, each with the reason.
         implied: The data source and key of each ``ensure: present`` that was added to an option, with the rule that
             gives the option its value.
+        stopped, unstoppable: The overrides that have a failed value (U39). See ``Stops``. A stopped rule is blocked.
     """
 
     data: NodeData
@@ -52,6 +54,13 @@ class Rendering:
     overrides: Documents = field(repr=False)
     blocked: Mapping[Rule, str]
     implied: Mapping[tuple[str, KeyPath], Rule] = field(default_factory=dict)
+    stopped: Mapping[Rule | RawAddress, Failure] = field(default_factory=dict)
+    unstoppable: Mapping[RawAddress, Failure] = field(default_factory=dict)
+
+    @property
+    def failures(self) -> list[Failure]:
+        """The failed values that the overrides would give the node."""
+        return list(dict.fromkeys([*self.stopped.values(), *self.unstoppable.values()]))
 
     @cached_property
     def effective(self) -> Documents:
@@ -85,12 +94,12 @@ class Rendering:
     def _parts(self) -> Mapping[KeyPath, set[tuple[str, str]]]:
         """The data sources in which each key is overridden, each with a text that identifies the override."""
         parts: dict[KeyPath, set[tuple[str, str]]] = defaultdict(set)
-        for override in self.data.raw:
-            if override.hidden_by is None:
+        for override in self.data.visible_raw:
+            if override.address not in self.stopped:
                 source = override.address.data_source
                 parts[override.key].add((source, f"{source}:{compute_digest(override.value)}"))
         for rule in self.rules:
-            for source in find_target_sources(self.data, rule):
+            for source in () if rule in self.stopped else find_target_sources(self.data, rule):
                 value = self._get_declared_value(source, rule.key)
                 # Of the blocked rules, only one that a conflict has left in place is in the files.
                 is_rendered = rule.key[0] in self.overrides.get(source, {})
@@ -148,26 +157,49 @@ class Rendering:
         }
 
 
-def render(data: NodeData, rules: Iterable[Rule], now: datetime) -> Rendering:
+def render(data: NodeData, rule_set: RuleSet, now: datetime) -> Rendering:
     """Apply the rules that are in force at ``now`` to a node's own values and inherited overrides.
 
     Rules on different top-level keys never affect each other. Those on the same one are applied from the widest scope
-    to the narrowest, so the most specific rule wins. A rule that cannot be applied is reported as blocked; it raises
-    no error. For example::
+    to the narrowest, so the most specific rule wins. A rule that cannot be applied, or whose value has failed, is
+    reported as blocked; it raises no error. For example::
 
         astute has          nova: {state_path: /var/lib/nova, db_password: x}
         for all nodes       nova.state_path = /srv
         for this node       nova.state_path = /ssd
         block for astute    nova: {state_path: /ssd, db_password: x}
     """
-    relevant_rules = (rule for rule in rules if data.keys is None or rule.key[0] in data.keys)
+    relevant_rules = (rule for rule in rule_set.rules if data.keys is None or rule.key[0] in data.keys)
     active_rules = select_active_rules(relevant_rules, data.node, now)
+    rules, stopped, unstoppable = stop_failed_values(data, active_rules, rule_set.failures, now)
+    stopped_rules = {rule: describe_stop(failure) for rule, failure in stopped.items() if isinstance(rule, Rule)}
+
+    stopped_raw = [override for override in data.raw if override.address in stopped]
+    covering_blocks = {
+        (raw.address.data_source, raw.address.key): find_covering_block(data, raw) for raw in stopped_raw
+    }
+    usable_data = replace(data, raw=tuple(raw for raw in data.raw if raw not in stopped_raw)) if stopped_raw else data
+
+    new_blocks, blocked, implied = _build_blocks(usable_data, rules)
+    overrides = _omit_needless_blocks(data, covering_blocks | new_blocks)
+    return Rendering(data, (*rules, *stopped_rules), overrides, blocked | stopped_rules, implied, stopped, unstoppable)
+
+
+def describe_stop(failure: Failure) -> str:
+    """Return what blocks an override that has a failed value, as a noun phrase."""
+    return f"its failure {failure.circumstances}"
+
+
+def _build_blocks(
+    data: NodeData, rules: Sequence[Rule]
+) -> tuple[dict[tuple[str, str], Json], dict[Rule, str], dict[tuple[str, KeyPath], Rule]]:
+    """Return the blocks by data source and top-level key, and ``Rendering.blocked`` and ``Rendering.implied``."""
     raw_addresses = {raw.address.key: raw.address for raw in data.raw if raw.address.levels == data.node.levels}
     # An inherited override needs a block even if no rule touches it.
     new_blocks = {(source, key): block for source, blocks in data.inherited.items() for key, block in blocks.items()}
     blocked: dict[Rule, str] = {}
     implied: dict[tuple[str, KeyPath], Rule] = {}
-    for key, key_rules in _group_by_top_level_key(active_rules).items():
+    for key, key_rules in _group_by_top_level_key(rules).items():
         if address := raw_addresses.get(key):
             # The node's raw overrides share their documents with the rendered blocks, and must not be overwritten.
             blocked |= dict.fromkeys(key_rules, f"the raw override of {format_key([key])} {address.location}")
@@ -180,7 +212,7 @@ def render(data: NodeData, rules: Iterable[Rule], now: datetime) -> Rendering:
                 blocks[source] = replace_value(blocks[source], path[1:], PRESENT)
         blocked |= conflicts | failures
         new_blocks |= {(source, key): block for source, block in blocks.items()}
-    return Rendering(data, tuple(active_rules), _omit_needless_blocks(data, new_blocks), blocked, implied)
+    return new_blocks, blocked, implied
 
 
 def _suspend_conflicting_rules(data: NodeData, rules: Sequence[Rule]) -> tuple[list[Rule], dict[Rule, str]]:

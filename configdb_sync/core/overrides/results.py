@@ -18,7 +18,7 @@ from configdb_sync.basics.hiera.option_files import OptionOrigin
 from configdb_sync.configdb.client.model import DocumentVersion
 from configdb_sync.core.overrides.node_data import RawAddress, RawOverride
 from configdb_sync.core.overrides.progress import format_progress
-from configdb_sync.core.overrides.rules import Change, Rule, Scope
+from configdb_sync.core.overrides.rules import Change, Failure, Rule, Scope
 from configdb_sync.core.overrides.states import DeploymentState, NodeState, State
 from configdb_sync.core.overrides.warnings import OverrideWarning
 from configdb_sync.errors import ConfigDBSyncError
@@ -34,6 +34,7 @@ class NodeStateOutput(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     may_be_shadowed: bool = False
     equals_fuel: bool = False
     hides_list_change: bool = False
+    failed: bool = False
 
 
 class OverrideOutput(KeyedOutput, frozen=True, forbid_unknown_fields=True):
@@ -136,6 +137,7 @@ class OverrideStatus:
                     state.may_be_shadowed,
                     state.equals_fuel,
                     state.hides_list_change,
+                    state.has_failed,
                 )
                 for state, node_ids in groups.items()
             ],
@@ -188,6 +190,7 @@ class ChangeResult:
             affects (U33). Empty without manifests.
         can_deploy: Whether the change affects any node, and there is a Nailgun that can deploy it.
         node_ids: The known nodes that the change applies to.
+        failures: The failed values of the changed top-level keys that keep an override from some node (U39).
     """
 
     change: Change | None
@@ -201,6 +204,7 @@ class ChangeResult:
     readers: Mapping[Rule, Mapping[str, tuple[str, ...]]] = field(default_factory=dict)
     can_deploy: bool = False
     node_ids: frozenset[str] = frozenset()
+    failures: tuple[Failure, ...] = ()
 
     @property
     def concerned_ids(self) -> frozenset[str] | None:

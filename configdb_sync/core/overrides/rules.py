@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, fields, replace
 from datetime import datetime
 from functools import cached_property
-from typing import Annotated, Literal, TypeAlias, get_args
+from typing import Annotated, Literal, NamedTuple, TypeAlias, get_args
 
 import msgspec
 
@@ -15,6 +15,7 @@ from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonO
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import LevelPath, format_level_path, natural_sort_key
 from configdb_sync.basics.common.redaction import describe_validation_error
+from configdb_sync.basics.common.wording import format_node_ids
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.keys import iter_leaves
 from configdb_sync.core.inventory.nodes import Node
@@ -240,6 +241,43 @@ class Change:
     blocks: tuple[BlockChange, ...] = ()
 
 
+class FailedLeaf(NamedTuple):
+    """One leaf of a failed value. ``digest`` is from ``stopping.digest_leaf``."""
+
+    key: KeyPath
+    digest: str
+
+
+@dataclass(frozen=True, kw_only=True)
+class Failure:
+    """A value that has failed a rollout's check. It outlives its rule, because the value may come back (U39).
+
+    Attributes:
+        key: The key of the override that had the value.
+        leaves: What the value changed. A mapping has several, and counts as the same value only if it has them all.
+        label: The key and the value for display, with secrets masked.
+        node_ids, reason, time: Where, why and when it failed.
+        has_failed_command: It was the operator's own command that failed.
+        allowed_ids: The nodes that still get the value, because they run it, or because a retry is trying it there.
+        fallbacks: The earlier rules that the other nodes get instead.
+    """
+
+    key: Annotated[KeyPath, msgspec.Meta(min_length=1)]
+    leaves: tuple[FailedLeaf, ...]
+    label: str
+    node_ids: tuple[str, ...]
+    reason: str
+    time: _Time
+    has_failed_command: bool = False
+    allowed_ids: tuple[str, ...] = ()
+    fallbacks: tuple[Rule, ...] = ()
+
+    @property
+    def circumstances(self) -> str:
+        """Where, when and why it failed, such as ``on node 1 at 2027-03-01 18:00 UTC (nova-api was down)``."""
+        return f"on {format_node_ids(self.node_ids)} at {format_time(self.time)} ({self.reason})"
+
+
 @dataclass(frozen=True)
 class RuleSet:
     """The rules of an environment with their history, which are written together in one request.
@@ -248,12 +286,24 @@ class RuleSet:
         revision: The number of changes so far. 0 means that there is no rules document.
         history: The most recent changes, the oldest first.
         sensitive_keys: Every key that has had a sensitive rule. Files and old versions may still hold its value.
+        failures: The values that have failed, and have not passed a retry since.
     """
 
     revision: int
     rules: tuple[Rule, ...]
     history: tuple[Change, ...]
     sensitive_keys: tuple[KeyPath, ...]
+    failures: tuple[Failure, ...] = ()
+
+    @property
+    def fallbacks(self) -> list[Rule]:
+        """The former rules that stand in for failed values."""
+        return [rule for failure in self.failures for rule in failure.fallbacks]
+
+    @property
+    def former_rules(self) -> list[Rule]:
+        """The rules that were removed or replaced, as far as they are still known. The newest is first."""
+        return [*(rule for change in reversed(self.history) for rule in change.removed), *self.fallbacks]
 
     @classmethod
     def from_document(cls, document: Document) -> RuleSet:
@@ -286,6 +336,7 @@ class RuleSet:
             tuple(sorted(rules, key=lambda rule: rule.precedence)),
             (*self.history, change)[-MAX_HISTORY:],
             tuple(sorted({*self.sensitive_keys, *(rule.key for rule in change.added if rule.sensitive)})),
+            self.failures,
         )
 
 
@@ -302,7 +353,8 @@ def _has_complete_rules(document: Document) -> bool:
     past_rules = (
         rule for change in document["history"] for name in ("removed", "added") for rule in change.get(name, ())
     )
+    fallbacks = (rule for failure in document.get("failures", ()) for rule in failure.get("fallbacks", ()))
     return isinstance(field_names, list) and all(
         rule.keys() == set(map(str, field_names)) and rule["scope"].keys() >= scope_fields
-        for rule in (*document["rules"], *past_rules)
+        for rule in (*document["rules"], *past_rules, *fallbacks)
     )

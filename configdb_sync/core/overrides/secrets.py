@@ -23,7 +23,7 @@ _FIELDS_KEY = "masked_fields"
 
 def build_masker(base: Masker, bookkeeping: Document, rule_set: RuleSet, documents: Iterable[Document] = ()) -> Masker:
     """Return the masker for an environment, given its bookkeeping, its rules and some of its documents."""
-    rules = [*rule_set.rules, *(rule for change in rule_set.history for rule in change.removed)]
+    rules = [*rule_set.rules, *rule_set.former_rules]
     leaves = [leaf for rule in rules if rule.sensitive for _, leaf in typed.iter_leaves(rule.value)]
     # An option's value and its flag may be separate rules.
     flagged_keys = [

@@ -7,10 +7,10 @@ Every task merges the key from all files.
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Sequence
 from decimal import Decimal
 from difflib import get_close_matches
-from typing import NamedTuple
+from typing import NamedTuple, TypeAlias
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, find_changed_paths
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
@@ -42,6 +42,12 @@ _KNOWN_TYPES = frozenset({*OPTION_FILES, *FUEL_9_0_NAMES, *FUEL_9_0_NAMES.values
 
 PRESENT = "present"
 """The ``ensure`` that comes with the value of a rule."""
+
+OptionTexts: TypeAlias = tuple[str, ...]
+"""The text after the ``=`` in each of an option's lines. It is empty if the file has no such line."""
+
+_SERVICE_DEFAULT = "<SERVICE DEFAULT>"
+"""OpenStack's Puppet providers remove an option that has this value."""
 
 _PARAMETER_DEPTH = 4
 _MIN_EXPONENT_FORM = 1e15
@@ -167,6 +173,24 @@ def format_scalar(value: Json) -> str:
     if value.is_integer() and abs(value) >= _MIN_EXPONENT_FORM:
         text = f"{Decimal(text).normalize():e}"
     return text if "." in text else text.replace("e", ".0e")
+
+
+def format_option_texts(value: Json) -> OptionTexts:
+    """Return the lines that Puppet should write for a value: ``("True",)`` for true, and one per item of a list."""
+    if value is None or value == _SERVICE_DEFAULT:
+        return ()
+    items = value if isinstance(value, list) else [value]
+    return tuple(_normalize(format_scalar(item)) for item in items)
+
+
+def is_same_option(texts: Sequence[str], wanted: OptionTexts) -> bool:
+    """Return whether a file's lines are the wanted ones. A line that is merely repeated changes nothing."""
+    return list(dict.fromkeys(map(_normalize, texts))) == list(dict.fromkeys(wanted))
+
+
+def _normalize(text: str) -> str:
+    text = text.strip()
+    return text.capitalize() if text.lower() in {"true", "false"} else text
 
 
 def restore_spelling(key: KeyPath, value: Json, spelling: Json) -> Json:

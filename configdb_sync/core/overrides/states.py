@@ -20,7 +20,14 @@ from configdb_sync.basics.hiera.lookup import deep_merge
 from configdb_sync.core.inventory.keys import get_value, is_overlapping, is_prefix
 from configdb_sync.core.overrides.ledger import KeyDigest, compute_digest
 from configdb_sync.core.overrides.node_data import Documents, NodeData, RawAddress, RawOverride
-from configdb_sync.core.overrides.rendering import Blocks, Rendering, apply_rules, get_block_value, get_blocks
+from configdb_sync.core.overrides.rendering import (
+    Blocks,
+    Rendering,
+    apply_rules,
+    describe_stop,
+    get_block_value,
+    get_blocks,
+)
 from configdb_sync.core.overrides.rules import Rule
 from configdb_sync.core.overrides.service_options import ServiceOption
 
@@ -90,6 +97,8 @@ class KeyDeployment(msgspec.Struct, frozen=True, omit_defaults=True):
         dropped_options: The service options that it no longer has, but that may still be in a service's file.
         is_initial: It has options, and was synced for the node's first deployment, which has not ended (U38).
         original_lines: None if Fuel or a rollout may have replaced them for good.
+        former_digest: While the key is not deployed, the ``digest`` that last was.
+        read_digests: While the key is not deployed, the digests that Fuel's tasks may have read since.
     """
 
     key: KeyPath
@@ -101,6 +110,18 @@ class KeyDeployment(msgspec.Struct, frozen=True, omit_defaults=True):
     dropped_options: frozenset[ServiceOption] = frozenset()
     is_initial: bool = False
     original_lines: OriginalLines | None = None
+    former_digest: str = NO_OVERRIDE
+    read_digests: frozenset[str] = frozenset()
+
+    @property
+    def deployed_digest(self) -> str:
+        """The digest that was last deployed, or ``NO_OVERRIDE``."""
+        return self.former_digest if self.state.is_outstanding else self.digest
+
+    @property
+    def used_digests(self) -> frozenset[str]:
+        """The digests with which the node's services may be running (U39)."""
+        return (self.read_digests if self.state.is_outstanding else frozenset()) | {self.deployed_digest}
 
     @property
     def is_withdrawn(self) -> bool:
@@ -124,6 +145,7 @@ class NodeState:
         may_be_shadowed: It seems to have an effect, but a part of the hierarchy that was not read may hide it (U33).
         equals_fuel: It changes nothing, because Fuel's own value is the same (U36).
         hides_list_change: It replaces a whole list that Fuel has changed since.
+        has_failed: It is blocked because its value has failed a rollout's check (U39).
     """
 
     state: State
@@ -133,6 +155,7 @@ class NodeState:
     may_be_shadowed: bool = False
     equals_fuel: bool = False
     hides_list_change: bool = False
+    has_failed: bool = False
 
     def __str__(self) -> str:
         return f"{self.state} by {self.cause}" if self.cause else str(self.state)
@@ -166,6 +189,8 @@ def compute_state(
     """
     if rendering.data.node.id in missing_ids:
         return NodeState(State.MISSING)
+    if failure := rendering.stopped.get(override if isinstance(override, Rule) else override.address):
+        return NodeState(State.BLOCKED, describe_stop(failure), has_failed=True)
     if isinstance(override, Rule):
         blocked_or_shadowed = _get_blocked_or_shadowed_state(rendering, override)
         blocked_or_shadowed = blocked_or_shadowed or _get_overruled_option_state(rendering, override)

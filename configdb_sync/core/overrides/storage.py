@@ -16,7 +16,7 @@ from functools import cache, partial
 import msgspec
 
 from configdb_sync.basics.common import failpoints, formats
-from configdb_sync.basics.common.jsonvalues import Document, is_json_equal
+from configdb_sync.basics.common.jsonvalues import Document, Json, is_json_equal
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, HIERARCHY_KEY, LevelPath, parse_level_path
 from configdb_sync.basics.hiera import hierarchy
@@ -320,6 +320,13 @@ class OverrideStorage:
             for source, key, block in blocks
             if not ledger.is_rendered(source, key, block)
         ]
+
+    def iter_raw_versions(self, address: RawAddress) -> Iterator[Json]:
+        """Yield the values that a raw override has had, the newest first, as far as the server keeps them."""
+        document_address = self._build_address(address.levels, address.data_source)
+        for document in changes.iter_version_contents(self.client, document_address, OVERRIDES):
+            if address.key in document:
+                yield document[address.key]
 
     def _update_overrides_document(
         self, levels: LevelPath, source: str, update: changes.Transform, *, reread: bool = False

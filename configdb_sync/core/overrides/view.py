@@ -116,7 +116,7 @@ class OverrideView:
         # States are computed node by node, to save memory, but are listed override by override.
         for data in self.read_nodes(self.inventory.nodes if nodes is None else nodes):
             check_rules_exist(rule_set, data.ledger)
-            rendering = render(data, rule_set.rules, self.now)
+            rendering = render(data, rule_set, self.now)
             if rule_set.rules or data.raw:
                 # An override with a harmless name may repeat one of the node's passwords.
                 masker = masker.with_secrets_in([*data.values.values(), *rendering.effective.values()])
@@ -152,7 +152,7 @@ class OverrideView:
         nodes = self._select_overridden_nodes(nodes, rule_set)
         states: list[KeyState] = []
         for data in self.read_nodes(node for node in nodes if node.id not in self._missing_ids):
-            rendering = render(data, rule_set.rules, self.now)
+            rendering = render(data, rule_set, self.now)
             states += iter_key_states(rendering, rule_set, self._deployments.get(data.node.id, ()))
         # The stored data of a node that the last sync did not find says nothing about its files.
         for node in nodes:

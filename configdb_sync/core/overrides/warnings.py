@@ -25,9 +25,10 @@ from configdb_sync.core.overrides.ledger import ChangedList, CopiedValue, HeldBa
 from configdb_sync.core.overrides.node_data import Documents, NodeData, RawOverride
 from configdb_sync.core.overrides.option_values import find_blocking_entries, list_wanted_options
 from configdb_sync.core.overrides.rendering import Rendering, get_block_value
-from configdb_sync.core.overrides.rules import Rule, RuleSet, Scope
+from configdb_sync.core.overrides.rules import Failure, Rule, RuleSet, Scope
 from configdb_sync.core.overrides.service_options import iter_option_parameters
 from configdb_sync.core.overrides.states import State, compute_state, find_hidden_list_sources
+from configdb_sync.core.overrides.stopping import FAILURE_HINT
 
 CHANGED_LIST_HINT = (
     "compare them with `configdb-sync lookup KEY --node NODE --explain`, then give the rule a new value or reason"
@@ -39,6 +40,7 @@ class WarningKind(StrEnum):
     """The subject of a warning."""
 
     BLOCKED = "blocked"
+    FAILED = "failed"
     SHADOWED = "shadowed"
     MAYBE_SHADOWED = "maybe-shadowed"
     EXPIRED = "expired"
@@ -77,14 +79,14 @@ def find_state_warnings(
 ) -> Iterator[OverrideWarning]:
     """Yield a warning for each of ``overrides``, by default all of the node's, that has no effect.
 
-    A more specific rule winning is normal, and is omitted.
+    A more specific rule winning is normal, and is omitted. Failed values are left to ``find_failure_warnings``.
     """
     if overrides is None:
         overrides = [*rendering.rules, *rendering.data.raw]
         yield from find_blocking_entry_warnings(rendering)
     for override in overrides:
         node_state = compute_state(rendering, override)
-        if not node_state.is_problem:
+        if not node_state.is_problem or node_state.has_failed:
             continue
         kind = WarningKind.BLOCKED if node_state.state is State.BLOCKED else WarningKind.SHADOWED
         if isinstance(override, Rule):
@@ -94,6 +96,24 @@ def find_state_warnings(
             source, levels, key = override.address
             subject = f"the raw override of {format_key([key])} {override.address.location}"
             yield OverrideWarning(kind, (key,), f"{subject} is {node_state}", levels, source)
+
+
+def describe_failure(failure: Failure, subject: str | None = None) -> str:
+    """Return where, when and why a value failed, and what to do. The default ``subject`` has only the key."""
+    subject = subject or f"the value of {format_key(failure.key)}"
+    return f"{subject} failed {failure.circumstances}, so no further node gets it; {FAILURE_HINT}"
+
+
+def find_failure_warnings(rendering: Rendering) -> Iterator[OverrideWarning]:
+    """Yield a warning for each failed value that the node's overrides have, unless the node runs it (U39)."""
+    for failure in rendering.failures:
+        yield OverrideWarning(WarningKind.FAILED, failure.key, describe_failure(failure))
+    for address, failure in rendering.unstoppable.items():
+        message = (
+            f"the raw override of {format_key([address.key])} {address.location} has that value, and cannot be held"
+            " back, so Fuel's next deployment would use it; remove it with `configdb-sync config rm-override`"
+        )
+        yield OverrideWarning(WarningKind.FAILED, failure.key, message, address.levels, address.data_source)
 
 
 def find_blocking_entry_warnings(rendering: Rendering) -> Iterator[OverrideWarning]:

@@ -12,7 +12,7 @@ from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import format_names, sanitize_line
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.overrides.option_check import mask_option_value
-from configdb_sync.core.overrides.option_values import format_option_texts
+from configdb_sync.core.overrides.service_options import format_option_texts
 from configdb_sync.core.queries.explanation import ExplainedOption
 from configdb_sync.core.queries.results import LookupResult, MissingKeyError
 from configdb_sync.errors import SettingsError

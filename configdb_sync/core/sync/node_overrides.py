@@ -63,13 +63,13 @@ class RunRules:
         if self.masker.mask(key, value) == value:
             return False
         rule_set = self.rule_set
-        past_rules = (rule for change in rule_set.history for rule in change.removed)
         rules = [
             rule
-            for rule in (*rule_set.rules, *past_rules)
+            for rule in (*rule_set.rules, *rule_set.former_rules)
             if is_prefix(rule.key, key) and is_json_equal(get_value(rule.target, key[len(rule.key) :]), value)
         ]
-        active_scopes = {rule.scope for rule in rules if rule in rule_set.rules and not rule.is_expired(self.now)}
+        rules_in_use = {*rule_set.rules, *rule_set.fallbacks}
+        active_scopes = {rule.scope for rule in rules if rule in rules_in_use and not rule.is_expired(self.now)}
         return any(rule.scope not in active_scopes for rule in rules)
 
     def rerender_if_rules_changed(
@@ -88,7 +88,7 @@ class RunRules:
             ledger = storage.read_ledger(rendering.data.node.levels)
             check_rules_exist(rule_set, ledger)
             data = replace(rendering.data, rendered=rendering.overrides, ledger=ledger)
-            storage.write_rendering(render(data, rule_set.rules, self.now), rule_set.revision, data_sources)
+            storage.write_rendering(render(data, rule_set, self.now), rule_set.revision, data_sources)
 
     def _reload_rules(self, storage: OverrideStorage) -> None:
         """Read the rules again. If their revision has changed, use them and mask the secrets that they add."""
@@ -98,9 +98,12 @@ class RunRules:
 
     def compute_digest(self, node: Node, rule_set: RuleSet | None = None) -> str:
         """Return a digest of the rules that apply to a node, for its fingerprint."""
-        rules = select_active_rules((rule_set or self.rule_set).rules, node, self.now)
+        rule_set = rule_set or self.rule_set
+        rules = select_active_rules([*rule_set.rules, *rule_set.fallbacks], node, self.now)
         # A new reason ends the warning about a changed list, and the fingerprint keeps the warnings.
-        return hash_value([rule.digest if rule.lists else rule.effect_digest for rule in rules])
+        digests = [rule.digest if rule.lists else rule.effect_digest for rule in rules]
+        failures = [repr(failure) for failure in rule_set.failures if node.id not in failure.allowed_ids]
+        return hash_value([*digests, *failures])
 
 
 def add_stale_values_to_ledger(

@@ -31,6 +31,7 @@ from configdb_sync.core.overrides.warnings import (
     OverrideWarning,
     WarningKind,
     find_expiry_warnings,
+    find_failure_warnings,
     find_gap_warnings,
     find_globals_input_warnings,
     find_interpolation_warnings,
@@ -265,7 +266,7 @@ class NodePlanner:
         data_sources = {**node_map.sources, **source_paths}
         rule_set, rendering = self._render_rules(node, plan.inventory_node, data_sources, loaded_documents)
         if rendering is not None and self._context.source.supports_writes:
-            rendering, corrected_documents = self._follow_plugin_copies(node, rendering, loaded_documents)
+            rendering, corrected_documents = self._follow_plugin_copies(node, rule_set, rendering, loaded_documents)
             loaded_documents |= corrected_documents
         if rendering is not None:
             log_rule_outcomes(rendering, rule_set)
@@ -354,7 +355,11 @@ class NodePlanner:
         return shrunken_documents
 
     def _follow_plugin_copies(
-        self, node: _NodeInputs, rendering: Rendering, loaded_documents: Mapping[str, LoadedDocument | None]
+        self,
+        node: _NodeInputs,
+        rule_set: RuleSet,
+        rendering: Rendering,
+        loaded_documents: Mapping[str, LoadedDocument | None],
     ) -> tuple[Rendering, dict[str, LoadedDocument]]:
         """Correct the overrides that plugins have copied. Return the new rendering, and the documents that changed."""
         documents = {name: loaded for name, loaded in loaded_documents.items() if loaded}
@@ -367,7 +372,7 @@ class NodePlanner:
             return rendering, {}
         values = {**data.values, **{name: loaded.node_values.values for name, loaded in corrected.items()}}
         data = replace(data, values=values, ledger=replace(data.ledger, plugin_copies=copies))
-        return render(data, rendering.rules, self._context.rules.now), corrected
+        return render(data, rule_set, self._context.rules.now), corrected
 
     def _has_written_overrides(self, node: _NodeInputs, loaded_documents: Mapping[str, LoadedDocument | None]) -> bool:
         """Return whether the node's files contain overrides that runs in this environment wrote."""
@@ -503,7 +508,7 @@ class NodePlanner:
             if loaded.node_values.digest != remote.get_values_digest(name)
         }
         ledger = add_stale_values_to_ledger(data, replaced_values, records, active_rules)
-        return rule_set, render(replace(data, ledger=ledger), rule_set.rules, rules.now)
+        return rule_set, render(replace(data, ledger=ledger), rule_set, rules.now)
 
     def _may_have_had_overrides(self, inventory_node: Node, ledger: Ledger) -> bool:
         """Return whether a node needs a rendering so that the end of an override is recorded, and then deployed."""
@@ -552,6 +557,7 @@ class NodePlanner:
         changing_files = {work.data_source: work.document.values for work in documents if work.document and work.change}
         yield from find_expiry_warnings(rendering, rule_set.rules, changing_files, self._context.rules.now)
         yield from find_state_warnings(rendering)
+        yield from find_failure_warnings(rendering)
         yield from dict.fromkeys(find_gap_warnings(rendering, [*rendering.rules, *rendering.data.raw]))
         yield from find_stale_value_warnings(rendering)
         # Our commands warn when an override is set. That of another tool is first seen here.

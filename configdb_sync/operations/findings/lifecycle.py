@@ -13,7 +13,9 @@ from typing import TYPE_CHECKING
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.core.deploy.journal import OpenBatch, RolloutJournal
+from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.core.overrides.progress import DeploymentSummary
+from configdb_sync.core.overrides.rules import Failure
 from configdb_sync.core.sync.plan import Plan
 from configdb_sync.core.sync.report import NodeReport, Report
 from configdb_sync.core.sync.run_options import ChangeHandling, RunOptions, Stage
@@ -34,7 +36,7 @@ from configdb_sync.operations.findings.model import (
     Finding,
     FindingKind,
 )
-from configdb_sync.operations.findings.overrides import OverrideFindings
+from configdb_sync.operations.findings.overrides import OverrideFindings, build_failure_finding
 from configdb_sync.operations.findings.store import DELETED, FORGOTTEN, FindingStore, WatchRound
 
 if TYPE_CHECKING:
@@ -154,6 +156,17 @@ def record_interrupted_batch(store: FindingStore, environment_id: int, request: 
     text = f"a rollout was interrupted: {request.describe()}"
     findings = [Finding(environment_id, kind, text, node=node_id) for node_id in request.batch.node_ids]
     store.save(environment_id, findings, lambda finding: finding.kind is kind)
+
+
+def record_failed_values(
+    store: FindingStore, environment_id: int, failures: Iterable[Failure], top_level_keys: Collection[str]
+) -> None:
+    """Open findings for the failed values that are in force, and resolve the others of ``top_level_keys`` (U39)."""
+
+    def was_examined(finding: Finding) -> bool:
+        return finding.kind is FindingKind.VALUE_FAILED and parse_key(finding.key or "")[0] in top_level_keys
+
+    store.save(environment_id, [build_failure_finding(environment_id, failure) for failure in failures], was_examined)
 
 
 def record_forgotten_nodes(store: FindingStore, environment_id: int, node_ids: Collection[str]) -> None:

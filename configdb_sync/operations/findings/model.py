@@ -24,6 +24,7 @@ class FindingKind(StrEnum):
     OVERRIDE_EXPIRED = "override-expired"
     OVERRIDE_WITHOUT_EFFECT = "override-without-effect"
     VALUE_HELD_BACK = "value-held-back"
+    VALUE_FAILED = "value-failed"
     GLOBALS_STALE = "globals-stale"
     ROLE_MISMATCH = "role-mismatch"
     NOT_DEPLOYED = "not-deployed"
@@ -56,6 +57,7 @@ HEADLINES = {
     FindingKind.OVERRIDE_EXPIRED: "expired overrides are still on nodes",
     FindingKind.OVERRIDE_WITHOUT_EFFECT: "overrides have no effect",
     FindingKind.VALUE_HELD_BACK: "overrides hold back values that Fuel has changed",
+    FindingKind.VALUE_FAILED: "values have failed a rollout, and no further node gets them",
     FindingKind.GLOBALS_STALE: "Fuel's globals task must run",
     FindingKind.ROLE_MISMATCH: "nodes have other roles in their files than in Fuel",
     FindingKind.NOT_DEPLOYED: "changes are synced but not deployed",

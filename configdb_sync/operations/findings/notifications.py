@@ -5,7 +5,7 @@ One notification covers all new findings of one kind in an environment, however 
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from datetime import timedelta
 from itertools import groupby
 
@@ -17,17 +17,21 @@ from configdb_sync.operations.findings.model import HEADLINES, Finding, FindingK
 from configdb_sync.operations.findings.store import FindingStore
 
 _MAX_TEXT_LENGTH = 160
+_MAX_FAILED_VALUES = 3
 _DELAYS = {FindingKind.NOT_DEPLOYED: timedelta(hours=1)}
 """How long a finding must last before it is posted. Some time between a sync and its deployment is normal."""
 
 
-def update_notifications(store: FindingStore, client: NailgunClient, environment_id: int) -> None:
-    """Post new findings, and mark resolved ones as read. Raises ``NailgunError`` and ``StateError``."""
+def update_notifications(
+    store: FindingStore, client: NailgunClient, environment_id: int, kinds: Collection[FindingKind] = tuple(FindingKind)
+) -> None:
+    """Post new findings of ``kinds``, and mark resolved ones as read. Raises ``NailgunError`` and ``StateError``."""
     new_findings = sorted(
         (
             finding
             for finding in store.list_unreported(environment_id)
-            if finding.last_seen_at - finding.first_seen_at >= _DELAYS.get(finding.kind, timedelta.min)
+            if finding.kind in kinds
+            and finding.last_seen_at - finding.first_seen_at >= _DELAYS.get(finding.kind, timedelta.min)
         ),
         key=lambda finding: finding.kind.value,
     )
@@ -41,7 +45,7 @@ def update_notifications(store: FindingStore, client: NailgunClient, environment
 
 
 def format_notification(kind: FindingKind, findings: Sequence[Finding], environment_name: str | None = None) -> str:
-    """Return the text of a notification. It names the affected nodes or keys, but no values.
+    """Return the text of a notification. It names the affected nodes or keys, and a value only if that has failed.
 
     Fuel lists the notifications of all environments together, and does not say which one each belongs to.
     """
@@ -53,6 +57,9 @@ def format_notification(kind: FindingKind, findings: Sequence[Finding], environm
 
 def _format_subjects(findings: Sequence[Finding]) -> str:
     """Return the nodes or keys that the findings concern or, if they name neither, the first finding's text."""
+    if findings[0].kind is FindingKind.VALUE_FAILED:
+        # Whoever is about to press Deploy Changes sees this and nothing else (U39).
+        return "; ".join(finding.text for finding in findings[:_MAX_FAILED_VALUES])
     node_ids = list(dict.fromkeys(finding.node for finding in findings if finding.node))
     description = shorten_message(findings[0].text, _MAX_TEXT_LENGTH)
     if len(node_ids) > 1:

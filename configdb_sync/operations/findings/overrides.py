@@ -12,8 +12,8 @@ from configdb_sync.basics.common.names import LevelPath, format_level_path, form
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.node_data import RawAddress
-from configdb_sync.core.overrides.rules import Rule, Scope
-from configdb_sync.core.overrides.warnings import WarningKind
+from configdb_sync.core.overrides.rules import Failure, Rule, Scope
+from configdb_sync.core.overrides.warnings import WarningKind, describe_failure
 from configdb_sync.core.sync.plan import NodePlan, Plan
 from configdb_sync.errors import DoubtError
 from configdb_sync.operations.findings.model import Finding, FindingKind
@@ -52,19 +52,30 @@ class _OverrideId(NamedTuple):
 
 @dataclass(frozen=True)
 class OverrideFindings:
-    """The findings about stored ``rules`` and ``raw`` overrides in a plan. ``nodes`` are those of the inventory."""
+    """The findings about stored ``rules`` and ``raw`` overrides in a plan.
+
+    ``nodes`` are those of the inventory, and ``failures`` those of the rules document.
+    """
 
     plan: Plan
     rules: Sequence[Rule] = ()
     raw: Sequence[RawAddress] = ()
     nodes: Sequence[Node] = ()
+    failures: Sequence[Failure] = ()
 
     def collect(self) -> list[Finding]:
         """Return one finding per override that does not work, and one per outdated value on a node."""
-        return [*self._find_ineffective_overrides(), *self._find_orphans(), *self._find_stale_values()]
+        return [
+            *self._find_ineffective_overrides(),
+            *self._find_orphans(),
+            *self._find_stale_values(),
+            *self._find_failed_values(),
+        ]
 
     def must_stay_open(self, finding: Finding) -> bool:
         """Return whether a finding must stay open, because it concerns a node that the plan could not examine."""
+        if finding.kind is FindingKind.VALUE_FAILED:
+            return any(key == finding.key for _, _, key in self._unverified_overrides)
         if finding.kind in _PER_NODE_KINDS.values():
             return finding.node in self._unexamined_nodes
         finding_fields = (finding.data_source, finding.level, finding.key)
@@ -131,6 +142,13 @@ class OverrideFindings:
         data_source, level, key = override.finding_fields
         return Finding(self.plan.environment, kind, text, data_source=data_source, level=level, key=key, count=count)
 
+    def _find_failed_values(self) -> Iterator[Finding]:
+        """Yield a finding for each failed value that keeps an override from some node."""
+        messages = {warning.message for node in self.plan.nodes for warning in node.warnings}
+        for failure in self.failures:
+            if describe_failure(failure) in messages:
+                yield build_failure_finding(self.plan.environment, failure)
+
     def _find_stale_values(self) -> Iterator[Finding]:
         """Yield a finding for each value on a node that an override holds back or has made stale."""
         for node in self.plan.nodes:
@@ -138,6 +156,12 @@ class OverrideFindings:
                 if kind := _PER_NODE_KINDS.get(warning.kind):
                     source, key = warning.data_source, format_key(warning.key) or None
                     yield Finding(self.plan.environment, kind, warning.message, node.node, source, key=key)
+
+
+def build_failure_finding(environment_id: int, failure: Failure) -> Finding:
+    """Return the finding that says which value failed, where, when and why (U39)."""
+    text = f"{failure.label} failed {failure.circumstances}"
+    return Finding(environment_id, FindingKind.VALUE_FAILED, text, key=format_key(failure.key))
 
 
 def _was_examined_for_override(plan: NodePlan, override: _OverrideId) -> bool:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
 from msgspec.structs import asdict
@@ -10,6 +10,7 @@ from msgspec.structs import asdict
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.core.overrides.progress import DeploymentSummary, KeyProgress
 from configdb_sync.errors import SettingsError
+from configdb_sync.operations.findings.model import Finding
 from configdb_sync.operations.status.documents import DocumentReader
 from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.operations.status.reader import StatusReader
@@ -34,6 +35,8 @@ class StatusExport:
     """The tracked keys by environment ID (U34)."""
     progress: Mapping[int, KeyProgress] = field(default_factory=dict)
     """The numbers of pending, synced and deployed keys, for the environments that have any."""
+    findings: Sequence[Finding] = ()
+    """The open findings of the environments."""
 
     @property
     def summaries(self) -> list[EnvironmentSummary]:

@@ -30,6 +30,7 @@ GAUGES = {
     "watch_complete_timestamp_seconds": "End time of the last watch round that produced a plan",
     "watch_success": "Whether the last watch round checked the environment, or skipped it for an active run",
     "findings": "Open findings",
+    "failed_value_info": "Always 1, for each failed value that keeps an override from some node",
     "nodes": "Nodes of the environment",
     "nodes_failed": "Nodes on which their last sync or check failed",
     "keys_drifted": "Keys that were changed on a node since its last sync",
@@ -45,6 +46,7 @@ GAUGES = {
     "removals_undeployed": "Undeployed keys whose override was removed or has expired, once per node",
 }
 """The help text of each gauge, by name without the prefix ``configdb_sync_``."""
+_EXTRA_LABELS = {"findings": ("kind",), "failed_value_info": ("key", "details")}
 
 
 def render_gauges(database: Database, clock: Clock) -> bytes:
@@ -54,7 +56,7 @@ def render_gauges(database: Database, clock: Clock) -> bytes:
 
     families: dict[str, core.GaugeMetricFamily] = {}
     for name, help_text in GAUGES.items():
-        labels = ["environment", "tenant", *(["kind"] if name == "findings" else [])]
+        labels = ["environment", "tenant", *_EXTRA_LABELS.get(name, ())]
         families[name] = core.GaugeMetricFamily(f"configdb_sync_{name}", help_text, labels=labels)
     for name, labels, value in _iter_samples(database, clock):
         families[name].add_metric(labels, value)
@@ -89,6 +91,9 @@ def _iter_samples(database: Database, clock: Clock) -> Iterator[tuple[str, list[
         findings = finding_store.list_open(environment_id)
         matrix = read_matrix(database, run_store, environment_id, (), collect_watch_problems(findings))
         nodes = summarize_nodes(matrix, findings)
+        for finding in findings:
+            if finding.kind is FindingKind.VALUE_FAILED:
+                yield "failed_value_info", [*labels, finding.key or "", finding.text], 1
         yield "nodes", labels, nodes.count
         yield "nodes_failed", labels, len(nodes.failed)
         key_counts = TrackedNodeStore(database, environment_id).count_keys()

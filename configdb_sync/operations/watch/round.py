@@ -201,8 +201,8 @@ class Watch:
                 # The watch holds no lock, so it may have overwritten what a change of the overrides has just stored.
                 tracker.store.save_count_stamp(None)
             storage, inventory = view.storage, view.inventory
-            rules, raw_addresses = storage.read_rules().rules, storage.list_raw_addresses(inventory)
-        return OverrideFindings(plan, rules, raw_addresses, inventory.nodes), key_states
+            rule_set, raw_addresses = storage.read_rules(), storage.list_raw_addresses(inventory)
+        return OverrideFindings(plan, rule_set.rules, raw_addresses, inventory.nodes, rule_set.failures), key_states
 
     def _save_skipped_round(self, environment_id: int, started_at: datetime, text: str) -> WatchResult:
         return self._save_round(WatchRound(environment_id, started_at, self.clock.now(), SKIPPED, text), ExitCode.OK)

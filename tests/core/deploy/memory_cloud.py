@@ -36,6 +36,8 @@ from configdb_sync.core.deploy.transactions import FuelTransactions
 from configdb_sync.core.deploy.way_back import find_causes
 from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.core.inventory.nodes import Node
+from configdb_sync.core.overrides.editor import ChangeRequest
+from configdb_sync.core.overrides.failures import FailureEditor, Failures
 from configdb_sync.core.overrides.ledger import Ledger
 from configdb_sync.core.overrides.node_data import NodeData
 from configdb_sync.core.overrides.rendering import render
@@ -98,6 +100,7 @@ class MemoryView:
     data: dict[str, NodeData] = field(default_factory=dict)
     rules: dict[tuple[str, KeyPath], Rule] = field(default_factory=dict)
     history: list[Change] = field(default_factory=list)
+    failures: Failures = ()
     base_masker = MASKER
 
     inventory = property(lambda self: self)
@@ -105,7 +108,7 @@ class MemoryView:
     now = property(lambda self: self.clock.now())
 
     def read_rules(self) -> RuleSet:
-        return replace(NO_RULES, rules=tuple(self.rules.values()))
+        return replace(NO_RULES, rules=tuple(self.rules.values()), history=tuple(self.history), failures=self.failures)
 
     def load_masker(self, _rule_set: RuleSet) -> Masker:
         return MASKER
@@ -155,6 +158,7 @@ class MemoryCloud:
     def override(self, key: str, value: Any, node_ids: str) -> None:
         """Set a rule for each of the nodes, or remove it if the value is None."""
         path, rules, now = parse_key(key), self._view.rules, self.clock.now()
+        before = self._view.read_rules()
         removed = tuple(rules.pop((node_id, path)) for node_id in node_ids if (node_id, path) in rules)
         added = tuple(
             Rule(scope=Scope("node", node_id), key=path, value=value, author="alice", created_at=now)
@@ -164,6 +168,7 @@ class MemoryCloud:
         revision = len(self._view.history) + 1
         change = Change(revision=revision, action="set", author="alice", time=now, removed=removed, added=added)
         self._view.history.append(change)
+        self._view.failures = self._build_failure_editor(before, {path[0]}).update()
 
     def set_fuel_values(self, node_id: str, source: str = "astute", /, **values: Any) -> None:
         """Change top-level keys of a node's own data, in ``astute`` or ``globals``."""
@@ -179,7 +184,7 @@ class MemoryCloud:
             if node_id in self.unsyncable_ids:
                 reports.append(NodeReport(NodePlan(node_id), problems=(NodeError("the disk is full"),)))
                 continue
-            rendering = render(self._view.data[node_id], self._view.rules.values(), self.clock.now())
+            rendering = render(self._view.data[node_id], self._view.read_rules(), self.clock.now())
             tracked_keys = [entry.key for entry in tracked.get(node_id, ())]
             observed = observe_keys(rendering, rendering.stored, rendering.effective, tracked_keys)
             observations.append(NodeObservation(node_id, observed, is_new))
@@ -195,6 +200,7 @@ class MemoryCloud:
         *,
         noop: bool = False,
         redeploy: bool = False,
+        retry: bool = False,
         together: Collection[str] = (),
         check: str | None = None,
         allow_stop: Collection[str] = (),
@@ -202,7 +208,9 @@ class MemoryCloud:
         **fields: Any,
     ) -> RolloutReport:
         """Like ``Environment.deploy``. ``fields`` replace those of the ``Rollout``."""
-        self.options = replace(self.options, is_noop=noop, is_redeployment=redeploy, together=parse_clusters(together))
+        self.options = replace(
+            self.options, is_noop=noop, is_redeployment=redeploy, is_retry=retry, together=parse_clusters(together)
+        )
         rollout = Rollout(
             target=self,
             transactions=self.transactions,
@@ -255,7 +263,7 @@ class MemoryCloud:
     # The methods of a RolloutTarget
 
     def plan(self) -> RolloutPlan:
-        nodes = self.finder.find(self.view, self.transactions.find_conditions())
+        nodes = self.finder.find(self.view, self.transactions.find_conditions(), is_retry=self.options.is_retry)
         return build_plan(ENVIRONMENT_ID, nodes, self.selected_ids, self.options)
 
     def find_changes(self, node_ids: Collection[str]) -> Mapping[str, NodeChanges]:
@@ -267,8 +275,18 @@ class MemoryCloud:
         node_keys = [(self._view.data[node_id].node, key) for node_id, key in keys]
         return find_causes(self._view.history, node_keys, self.clock.now())
 
+    def change_failures(self, request: ChangeRequest) -> Failures:
+        editor = self._build_failure_editor(self._view.read_rules(), request.failed_keys)
+        self._view.failures = request.edit_failures(editor)
+        return editor.select_in_force(self._view.failures)
+
     def refresh(self) -> None:
         self.tracker.refresh(self.client)
+
+    def _build_failure_editor(self, before: RuleSet, keys: Collection[str]) -> FailureEditor:
+        view = self._view
+        nodes = list(view.data.values())
+        return FailureEditor(before, view.read_rules(), keys, nodes, self.tracker.list_keys(), view.now, MASKER)
 
     def _add_node(self, node: Node) -> None:
         self._view.data[node.id] = NodeData(node, ("globals", "astute"), {"astute": {"workers": 2}})

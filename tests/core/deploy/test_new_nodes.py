@@ -18,7 +18,7 @@ def install(cloud: MemoryCloud, value: object) -> None:
 
 def finish(cloud: MemoryCloud) -> None:
     services, health = ServiceSupervisor(cloud.bus.services), HealthMonitor(cloud.bus.services, cloud.clock)
-    finisher = NewNodeFinisher(cloud.tracker, cloud.transactions.journal, services, health)
+    finisher = NewNodeFinisher(cloud.tracker, cloud.transactions.journal, services, health, cloud.change_failures)
     finisher.finish(cloud.find_changes(cloud.tracker.pop_new_nodes()))
 
 
@@ -45,7 +45,8 @@ def test_bad_value_costs_one_node_and_is_recorded(computes: MemoryCloud) -> None
     install(computes, BAD)
     with pytest.raises(ServiceStoppedError):
         finish(computes)
-    assert (computes.list_values(), computes.list_undeployed()) == (["down", None, None], "123")
+    computes.sync("123")
+    assert (computes.list_values(), computes.read_hiera("2", "configuration")) == (["down", None, None], None)
     assert computes.journal.stopped_services == {"1": {SERVICE}}
 
 

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
 from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.node_data import NodeData
-from configdb_sync.core.overrides.rules import ALL_NODES, Rule, Scope
+from configdb_sync.core.overrides.rendering import Rendering, render
+from configdb_sync.core.overrides.rules import ALL_NODES, NO_RULES, Rule, Scope
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 LATER = NOW + timedelta(hours=1)
@@ -19,6 +22,10 @@ HIERARCHY = ("override/node", "globals", "astute")
 
 def build_rule(key: str, value: Any = None, scope: Scope = ALL_NODES, **fields: Any) -> Rule:
     return Rule(scope=scope, key=parse_key(key), value=value, author="alice", created_at=NOW, **fields)
+
+
+def render_rules(data: NodeData, rules: Iterable[Rule]) -> Rendering:
+    return render(data, replace(NO_RULES, rules=tuple(rules)), NOW)
 
 
 def build_data(values: dict[str, Any], **fields: Any) -> NodeData:

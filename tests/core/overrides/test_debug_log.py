@@ -9,9 +9,8 @@ import pytest
 
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.core.overrides.debug_log import log_rule_outcomes
-from configdb_sync.core.overrides.rendering import render
 from configdb_sync.core.overrides.rules import NO_RULES
-from tests.core.overrides.builders import CINDER, CONTROLLER, NOW, build_data, build_rule
+from tests.core.overrides.builders import CINDER, CONTROLLER, build_data, build_rule, render_rules
 from tests.support.cloud import Cloud
 
 
@@ -53,7 +52,7 @@ def test_no_cause_names_a_key(caplog: pytest.LogCaptureFixture) -> None:
         build_rule("CANARY3", 1, data_source="astute"),
     )
     data = build_data({"globals": {"CANARY2": "CANARY", "CANARY3": 0}})
-    log_rule_outcomes(render(data, rules, NOW), replace(NO_RULES, rules=rules))
+    log_rule_outcomes(render_rules(data, rules), replace(NO_RULES, rules=rules))
     assert "rule 2 for role controller is blocked by the conflict between rule 1" in caplog.text
     assert "rule 3 for all nodes is blocked by a key path" in caplog.text
     assert "rule 4 for all nodes is shadowed by other data" in caplog.text

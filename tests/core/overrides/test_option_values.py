@@ -12,12 +12,22 @@ import pytest
 from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.core.overrides import rendering as rendering_module
 from configdb_sync.core.overrides.node_data import RawAddress, RawOverride
-from configdb_sync.core.overrides.option_values import format_option_texts, list_wanted_options
-from configdb_sync.core.overrides.rendering import Rendering, render
+from configdb_sync.core.overrides.option_values import list_wanted_options
+from configdb_sync.core.overrides.rendering import Rendering
+from configdb_sync.core.overrides.service_options import format_option_texts
 from configdb_sync.core.overrides.states import State, compute_state
 from configdb_sync.core.overrides.validation import Untyped, unwrap_value
 from configdb_sync.core.sync.observations import observe_keys
-from tests.core.overrides.builders import CINDER, CONTROLLER, LATER, NODE, NODE_1, NOW, build_data, build_rule
+from tests.core.overrides.builders import (
+    CINDER,
+    CONTROLLER,
+    LATER,
+    NODE,
+    NODE_1,
+    build_data,
+    build_rule,
+    render_rules,
+)
 from tests.hiera_backend.backend import require_programs
 from tests.support.cloud import Cloud
 
@@ -48,14 +58,14 @@ embedded_server = pytest.mark.parametrize("server", ["sqlite"])
 @every_shape
 def test_value_comes_with_ensure_present(key: str, value: Any) -> None:
     rule = build_rule(key, value)
-    rendering = render(build_data({"astute": build_document(ensure="absent")}), [rule], NOW)
+    rendering = render_rules(build_data({"astute": build_document(ensure="absent")}), [rule])
     assert rendering.effective["override/node"] == build_document(value=4, ensure="present")
     assert (list(rendering.targets), list_texts(rendering)) == ([rule.key], [("4",)])
 
 
 def test_other_resources_and_parameters_imply_nothing() -> None:
     rules = [build_rule("configuration.sysctl.a.value", 1), build_rule(f"{OPTION}.secret", True)]
-    rendering = render(build_data({"astute": build_document(value=1)}), rules, NOW)
+    rendering = render_rules(build_data({"astute": build_document(value=1)}), rules)
     assert (rendering.implied, list_texts(rendering)) == ({}, [])
 
 
@@ -73,7 +83,7 @@ def test_value_beats_a_removal_only_if_it_outranks_it(
     removal: tuple[str, Any], value_fields: Any, removal_fields: Any, texts: tuple[str, ...], is_problem: bool
 ) -> None:
     rules = [build_rule(OPTION, 4, **value_fields), build_rule(*removal, **removal_fields)]
-    rendering = render(build_data({}), rules, NOW)
+    rendering = render_rules(build_data({}), rules)
     winner, loser = (compute_state(rendering, rule) for rule in (rules if texts else reversed(rules)))
     assert list_texts(rendering) == [texts]
     assert (winner.state, loser.state, loser.is_problem) == (State.PENDING, State.SHADOWED, is_problem)
@@ -81,18 +91,18 @@ def test_value_beats_a_removal_only_if_it_outranks_it(
 
 def test_conflict_leaves_a_whole_option_in_place() -> None:
     rules = [build_rule(RESOURCE, {"value": 4}, CONTROLLER), build_rule(RESOURCE, {"value": 5}, CINDER)]
-    data = build_data({}, rendered=render(build_data({}), rules[:1], NOW).overrides)
-    assert list_texts(render(data, rules, NOW)) == [("4",)]
+    data = build_data({}, rendered=render_rules(build_data({}), rules[:1]).overrides)
+    assert list_texts(render_rules(data, rules)) == [("4",)]
 
 
 @pytest.mark.parametrize("parameters", [{"value": 1}, {"ensure": "absent"}])
 def test_hidden_override_wants_nothing(parameters: dict[str, Any]) -> None:
     data, rule = build_data({"globals": build_document(**parameters)}), build_rule(OPTION, 4, data_source="astute")
-    rendering = render(data, [rule], NOW)
+    rendering = render_rules(data, [rule])
     assert (list_texts(rendering), compute_state(rendering, rule).is_problem) == ([], True)
     raw = RawOverride(RawAddress("astute", NODE.levels, "configuration"), build_document(value=5)["configuration"])
-    assert list_texts(render(replace(data, raw=(raw,)), [], NOW)) == []
-    assert list_texts(render(build_data({}, raw=(raw,)), [rule], NOW)) == [("5",)]
+    assert list_texts(render_rules(replace(data, raw=(raw,)), [])) == []
+    assert list_texts(render_rules(build_data({}, raw=(raw,)), [rule])) == [("5",)]
 
 
 @pytest.mark.parametrize(
@@ -100,7 +110,7 @@ def test_hidden_override_wants_nothing(parameters: dict[str, Any]) -> None:
     [("%{::fqdn}", []), ("<SERVICE DEFAULT>", [()]), ([" a", "TRUE"], [("a", "True")]), (0, [("0",)]), ("", [("",)])],
 )
 def test_wanted_lines(value: Any, texts: list[tuple[str, ...]]) -> None:
-    assert list_texts(render(build_data({}), [build_rule(OPTION, value)], NOW)) == texts
+    assert list_texts(render_rules(build_data({}), [build_rule(OPTION, value)])) == texts
 
 
 def test_numbers_are_printed_as_by_ruby() -> None:
@@ -148,9 +158,9 @@ def test_ensure_is_not_confused_with_what_others_write(cloud: Cloud) -> None:
 @every_shape
 def test_upgrade_needs_no_deployment(key: str, value: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     data, rules = build_data({"astute": build_document(value=1)}), [build_rule(key, value)]
-    new = render(data, rules, NOW)
+    new = render_rules(data, rules)
     monkeypatch.setattr(rendering_module, "_find_implied_keys", lambda *_: {})  # As in version 0.1.0.
-    old = render(data, rules, NOW)
+    old = render_rules(data, rules)
     assert observe_keys(new, old.effective, new.effective, ()) == observe_keys(old, old.effective, old.effective, ())
 
 

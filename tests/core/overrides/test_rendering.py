@@ -10,11 +10,19 @@ import pytest
 
 from configdb_sync.core.overrides.ledger import Ledger
 from configdb_sync.core.overrides.node_data import NodeData, RawAddress, RawOverride
-from configdb_sync.core.overrides.rendering import render
 from configdb_sync.core.overrides.rules import Rule
 from configdb_sync.core.overrides.states import State, compute_state, digest_files
 from configdb_sync.errors import ConflictError
-from tests.core.overrides.builders import CINDER, CONTROLLER, LATER, NODE, NODE_1, NOW, build_data, build_rule
+from tests.core.overrides.builders import (
+    CINDER,
+    CONTROLLER,
+    LATER,
+    NODE,
+    NODE_1,
+    build_data,
+    build_rule,
+    render_rules,
+)
 
 NOVA = {"port": 1, "hosts": ["a"]}
 DATA = build_data({"astute": {"nova": NOVA}})
@@ -22,7 +30,7 @@ DATA_IN_TWO_SOURCES = build_data({"globals": {"nova": NOVA}, "astute": {"nova": 
 
 
 def list_states(data: NodeData, *rules: Rule) -> list[str]:
-    rendering = render(data, rules, NOW)
+    rendering = render_rules(data, rules)
     return [compute_state(rendering, rule).state for rule in rules]
 
 
@@ -37,7 +45,7 @@ def test_rule_with_the_highest_precedence_wins_regardless_of_input_order() -> No
     for count, expected_port in enumerate((2, 3, 4, 5, 6), 1):
         *losers, winner = rules_by_precedence[:count]
         for rules in permutations([*losers, winner]):
-            rendering = render(DATA, rules, NOW)
+            rendering = render_rules(DATA, rules)
             assert rendering.overrides["astute"]["nova"]["port"] == expected_port
             assert all(compute_state(rendering, rule).winner is winner for rule in losers)
 
@@ -55,30 +63,30 @@ def test_rule_with_the_highest_precedence_wins_regardless_of_input_order() -> No
     ],
 )
 def test_rule_changes_the_first_match_and_every_source_with_the_key(values: dict[str, Any], sources: set[str]) -> None:
-    assert render(build_data(values), [build_rule("a.b", 2)], NOW).overrides.keys() == sources
+    assert render_rules(build_data(values), [build_rule("a.b", 2)]).overrides.keys() == sources
 
 
 def test_a_new_key_goes_to_the_base_file_if_hiera_does_not_read_override_node() -> None:
-    assert render(replace(DATA, hierarchy=("globals", "astute")), [build_rule("a", 1)], NOW).overrides == {
+    assert render_rules(replace(DATA, hierarchy=("globals", "astute")), [build_rule("a", 1)]).overrides == {
         "astute": {"a": 1}
     }
 
 
 def test_removing_an_absent_key_creates_nothing() -> None:
-    assert render(DATA, [build_rule("a.b", remove=True), build_rule("nova.a.b", remove=True)], NOW).overrides == {}
+    assert render_rules(DATA, [build_rule("a.b", remove=True), build_rule("nova.a.b", remove=True)]).overrides == {}
 
 
 def test_a_rule_that_cannot_apply_does_not_stop_the_others() -> None:
     rules = build_rule("nova.hosts.0", "b"), build_rule("nova.a", 1, data_source="gone"), build_rule("nova.port", 2)
     assert list_states(DATA, *rules) == ["blocked", "blocked", "pending"]
-    assert render(DATA, rules, NOW).overrides == {"astute": {"nova": NOVA | {"port": 2}}}
+    assert render_rules(DATA, rules).overrides == {"astute": {"nova": NOVA | {"port": 2}}}
 
 
 @pytest.mark.parametrize("current_port", [1, 2, 3])
 def test_conflict_leaves_the_key_unchanged_while_other_keys_get_fuels_values(current_port: int) -> None:
     data = replace(DATA, rendered={"astute": {"nova": {"port": current_port, "hosts": ["stale"]}}})
     rules = build_rule("nova.port", 2, CONTROLLER), build_rule("nova.port", 3, CINDER)
-    assert render(data, rules, NOW).effective["astute"]["nova"] == NOVA | {"port": current_port}
+    assert render_rules(data, rules).effective["astute"]["nova"] == NOVA | {"port": current_port}
     assert list_states(data, *rules) == ["blocked", "blocked"]
 
 
@@ -94,7 +102,7 @@ def test_conflict_leaves_the_key_unchanged_while_other_keys_get_fuels_values(cur
     ],
 )
 def test_role_rules_conflict_only_if_their_values_differ(other_rules: list[Rule], is_conflict: bool) -> None:
-    assert bool(render(DATA, [build_rule("nova.port", 2, CONTROLLER), *other_rules], NOW).blocked) is is_conflict
+    assert bool(render_rules(DATA, [build_rule("nova.port", 2, CONTROLLER), *other_rules]).blocked) is is_conflict
 
 
 @pytest.mark.parametrize(
@@ -108,12 +116,12 @@ def test_role_rules_conflict_only_if_their_values_differ(other_rules: list[Rule]
     ],
 )
 def test_rule_with_a_data_source_reports_what_shadows_it(rule: Rule, cause: str | None) -> None:
-    assert compute_state(render(DATA_IN_TWO_SOURCES, [rule], NOW), rule).cause == cause
+    assert compute_state(render_rules(DATA_IN_TWO_SOURCES, [rule]), rule).cause == cause
 
 
 def test_rules_on_the_same_block_have_separate_sync_states() -> None:
     port_rule, hosts_rule = build_rule("nova.port", 2), build_rule("nova.hosts", [])
-    rendering = render(DATA, [port_rule], NOW)
+    rendering = render_rules(DATA, [port_rule])
     synced_data = rendering.assume_stored(Ledger(synced=digest_files(rendering, rendering.effective))).data
     assert list_states(synced_data, port_rule, hosts_rule) == ["synced", "pending"]
     assert list_states(replace(synced_data, rendered={}), port_rule) == ["pending"]
@@ -124,7 +132,7 @@ def test_rules_on_the_same_block_have_separate_sync_states() -> None:
 def test_a_raw_override_in_any_data_source_blocks_the_rules_on_its_key() -> None:
     raw = RawOverride(RawAddress("astute", NODE.levels, "nova"), NOVA | {"port": 7})
     rule = build_rule("nova.hosts", [])
-    rendering = render(replace(DATA_IN_TWO_SOURCES, raw=(raw,)), [rule], NOW)
+    rendering = render_rules(replace(DATA_IN_TWO_SOURCES, raw=(raw,)), [rule])
     assert rendering.overrides == {}
     assert compute_state(rendering, rule).state is State.BLOCKED
     assert compute_state(rendering, raw).cause == "globals"
@@ -134,16 +142,16 @@ def test_environment_override_is_rendered_where_configdb_would_prefer_the_nodes_
     environment_overrides, node_values = {"a": 1, "b": 1}, {"a": 2}
     documents: Any = {"astute": [({}, environment_overrides), (node_values, {})]}
     data = NodeData.from_documents(NODE, ["astute"], documents, Ledger())
-    assert render(data, [], NOW).overrides == {"astute": {"a": 1}}
-    assert render(data, [build_rule("a", 2), build_rule("b", 3)], NOW).overrides == {"astute": {"b": 3}}
+    assert render_rules(data, []).overrides == {"astute": {"a": 1}}
+    assert render_rules(data, [build_rule("a", 2), build_rule("b", 3)]).overrides == {"astute": {"b": 3}}
 
     data = NodeData.from_documents(NODE, ["astute"], documents, Ledger(), can_render=False)
-    assert render(data, [], NOW).overrides == {}
-    assert [compute_state(render(data, [], NOW), raw).state.value for raw in data.raw] == ["shadowed", "pending"]
+    assert render_rules(data, []).overrides == {}
+    assert [compute_state(render_rules(data, []), raw).state.value for raw in data.raw] == ["shadowed", "pending"]
 
 
 def test_a_raw_override_written_after_reading_is_never_replaced() -> None:
-    rendering = render(DATA, [build_rule("a", 1)], NOW)
+    rendering = render_rules(DATA, [build_rule("a", 1)])
     assert rendering.update_document("override/node", {"b": 2}) == {"a": 1, "b": 2}
     with pytest.raises(ConflictError):
         rendering.update_document("override/node", {"a": 2})
@@ -154,10 +162,10 @@ def test_roles_may_disagree_in_different_data_sources() -> None:
         build_rule("nova.port", 2, CONTROLLER, data_source="globals"),
         build_rule("nova.port", 3, CINDER, data_source="astute"),
     ]
-    overrides = render(DATA_IN_TWO_SOURCES, rules, NOW).overrides
+    overrides = render_rules(DATA_IN_TWO_SOURCES, rules).overrides
     assert {source: blocks["nova"]["port"] for source, blocks in overrides.items()} == {"globals": 2, "astute": 3}
 
 
 def test_stored_rule_that_removes_a_top_level_key_is_blocked() -> None:
     rule = build_rule("nova", remove=True)
-    assert (render(DATA, [rule], NOW).overrides, list_states(DATA, rule)) == ({}, [State.BLOCKED])
+    assert (render_rules(DATA, [rule]).overrides, list_states(DATA, rule)) == ({}, [State.BLOCKED])

@@ -11,16 +11,16 @@ import pytest
 from configdb_sync.cli.override_output import _format_changed_rules
 from configdb_sync.core.overrides import validation
 from configdb_sync.core.overrides.preview import ValueChanges
-from configdb_sync.core.overrides.rendering import find_target_sources, render
+from configdb_sync.core.overrides.rendering import find_target_sources
 from configdb_sync.core.overrides.states import State, compute_state
-from tests.core.overrides.builders import NODE, NODE_1, NOW, build_data, build_rule
+from tests.core.overrides.builders import NODE, NODE_1, NOW, build_data, build_rule, render_rules
 from tests.support.cloud import Cloud
 
 
 def test_render() -> None:
     data = build_data({"astute": {"nova": {"state_path": "/var/lib/nova", "db_password": "x"}}})
     rules = [build_rule("nova.state_path", "/ssd", NODE_1), build_rule("nova.state_path", "/srv")]
-    assert render(data, rules, NOW).overrides == {"astute": {"nova": {"state_path": "/ssd", "db_password": "x"}}}
+    assert render_rules(data, rules).overrides == {"astute": {"nova": {"state_path": "/ssd", "db_password": "x"}}}
 
 
 def test_choice_of_data_sources() -> None:
@@ -31,7 +31,7 @@ def test_choice_of_data_sources() -> None:
 def test_shadow_of_a_later_rule() -> None:
     data = build_data({"astute": {"a": {"x": 0, "y": 0}}})
     for rule, state in (build_rule("a.x", 1), State.SHADOWED), (build_rule("a", {"x": 1, "y": 2}), State.PENDING):
-        assert compute_state(render(data, [rule, build_rule("a.x", 3, NODE_1)], NOW), rule).state is state
+        assert compute_state(render_rules(data, [rule, build_rule("a.x", 3, NODE_1)]), rule).state is state
 
 
 def test_validation() -> None:
@@ -66,5 +66,5 @@ def test_preview_and_its_output(cloud: Cloud) -> None:
     changes = ValueChanges(result.masker)
     for node_id, workers in ("1", 2), ("2", 2), ("3", 4):
         data = replace(build_data({"astute": {"workers_max": workers}}), node=replace(NODE, id=node_id))
-        changes.add_node(data.values, render(data, [build_rule("workers_max", 8)], NOW))
+        changes.add_node(data.values, render_rules(data, [build_rule("workers_max", 8)]))
     assert [(change.before, change.node_ids) for change in changes] == [(2, ["1", "2"]), (4, ["3"])]

@@ -11,14 +11,13 @@ from hypothesis import strategies as st
 from configdb_sync.basics.common.jsonvalues import is_json_equal
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.value_format import MAX_VALUE_LENGTH
-from configdb_sync.core.overrides.rendering import render
 from configdb_sync.core.sync.diff import (
     add_provenance,
     diff_documents,
     diff_new_document,
 )
 from configdb_sync.core.sync.render.plan_lines import format_leaf_change
-from tests.core.overrides.builders import NODE_1, NOW, build_data, build_rule
+from tests.core.overrides.builders import NODE_1, build_data, build_rule, render_rules
 
 MASKER = Masker(b"k" * 32)
 leaf = st.one_of(st.none(), st.booleans(), st.integers(0, 2), st.text(max_size=3))
@@ -105,7 +104,7 @@ def test_change_has_the_provenance_of_its_rule() -> None:
     general, specific = build_rule("a", 1, reason="general"), build_rule("b", {"c": 1}, NODE_1, reason="specific")
     rules = [general, specific, build_rule("b.c", 2), build_rule("own", 1, data_source="astute")]
     values = {"a": 0, "own": 0, "b": {"c": 0}}
-    rendering = render(build_data({"globals": values, "astute": values}), rules, NOW)
+    rendering = render_rules(build_data({"globals": values, "astute": values}), rules)
     file_changes = diff_documents(values, {"a": 1, "own": 3, "b": {"c": 1}, "free": 1}, MASKER)
     changes = add_provenance(file_changes, "globals", rendering)
     assert [change.provenance for change in changes] == [general.provenance, None, specific.provenance, None]

@@ -8,13 +8,12 @@ import pytest
 
 from configdb_sync.core.overrides.ledger import Ledger, PluginCopy, compute_digest
 from configdb_sync.core.overrides.node_data import NodeData
-from configdb_sync.core.overrides.rendering import render
 from configdb_sync.core.overrides.rules import Rule
 from configdb_sync.core.sync.decision import Accept, NodeValues
 from configdb_sync.core.sync.node_work import LoadedDocument, SourceDocument
 from configdb_sync.core.sync.plugin_copies import follow_copies
 from configdb_sync.infrastructure.store.records import OverriddenKey, Record
-from tests.core.overrides.builders import NODE, NOW, build_rule
+from tests.core.overrides.builders import NODE, build_rule, render_rules
 
 PLUGIN = "plugins/example"
 VALUES = {PLUGIN: {"nova": {"workers": 8}}, "astute": {"nova": {"workers": 4}}}
@@ -39,7 +38,7 @@ def build_document(data_source: str, values: dict[str, Any], **overridden: Overr
 )
 def test_copy_follows_its_input_once_no_override_has_its_value(rules: list[Rule], workers: int | None) -> None:
     documents = {name: build_document(name, values) for name, values in VALUES.items()}
-    copies, corrected = follow_copies(documents, {}, render(NODE_WITH_COPY, rules, NOW), Accept.NEITHER)
+    copies, corrected = follow_copies(documents, {}, render_rules(NODE_WITH_COPY, rules), Accept.NEITHER)
     if workers is None:
         assert (copies, corrected) == (frozenset({COPY}), {})
     else:
@@ -49,7 +48,7 @@ def test_copy_follows_its_input_once_no_override_has_its_value(rules: list[Rule]
 
 def test_copy_in_a_file_that_was_not_read_is_left_to_a_later_run() -> None:
     documents = {"astute": build_document("astute", VALUES["astute"])}
-    assert follow_copies(documents, {}, render(NODE_WITH_COPY, [], NOW), Accept.NEITHER) == (frozenset({COPY}), {})
+    assert follow_copies(documents, {}, render_rules(NODE_WITH_COPY, []), Accept.NEITHER) == (frozenset({COPY}), {})
 
 
 @pytest.mark.parametrize(
@@ -72,6 +71,6 @@ def test_ensure_present_is_a_copy_only_together_with_the_options_value(
         PLUGIN: build_document(PLUGIN, values[PLUGIN]),
         "astute": build_document("astute", values["astute"], configuration=OverriddenKey({}, (build_block("ours"),))),
     }
-    rendering = render(NodeData(NODE, tuple(values), values), [], NOW)
+    rendering = render_rules(NodeData(NODE, tuple(values), values), [])
     copies, _ = follow_copies(documents, {PLUGIN: {}}, rendering, Accept.NEITHER)
     assert {copy.key[-1] for copy in copies} == copied_parameters

@@ -37,7 +37,7 @@ def build_cleaner(
         load_deployments=dict,
         load_checks=dict,
         load_edited_keys=lambda _node_id: (),
-        access=WriteAccess(check_writable, lambda *_: None, lambda: None),
+        access=WriteAccess(check_writable, lambda *_: None, lambda: None, lambda *_: None),
         author="alice",
         reader_map=None,
         has_nailgun=False,

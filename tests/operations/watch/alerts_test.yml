@@ -139,6 +139,20 @@ tests:
       - expr: count(ALERTS{alertname="ConfigDBSyncRolloutInterrupted",alertstate="firing"})
         eval_time: 15m
         exp_samples: [{labels: "{}", value: 1}]
+  - name: a value that has failed
+    interval: 5m
+    input_series:
+      - {series: 'configdb_sync_failed_value_info{environment="1",key="a",details="a = 1 failed on node 2"}', values: "1x10"}
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: ConfigDBSyncValueFailed
+        exp_alerts:
+          - exp_labels: {severity: warning, environment: "1", key: a, details: a = 1 failed on node 2}
+            exp_annotations:
+              summary: In environment 1, a = 1 failed on node 2
+              description: >-
+                No further node gets this value. Set another one, or try it again with
+                `configdb-sync deploy --retry --env 1`.
   - name: changes that are not deployed, and an environment where that is unknown
     interval: 5m
     input_series:
