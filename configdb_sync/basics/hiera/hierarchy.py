@@ -76,6 +76,8 @@ class Hierarchy(msgspec.Struct, frozen=True, omit_defaults=True):
         hash_merge: How ``hiera_hash`` merges.
         merge_notes: The options of a deep merge that lookups ignore.
         unread_files: The files that the levels may refer to, but that are no data sources or could not be read.
+        option_types: The resource types of the services' files that the node had. They are recorded with its hierarchy,
+            because both decide where an override goes (F10).
     """
 
     levels: tuple[str, ...]
@@ -84,6 +86,7 @@ class Hierarchy(msgspec.Struct, frozen=True, omit_defaults=True):
     hash_merge: MergeStrategy = MergeStrategy.DEEP
     merge_notes: tuple[str, ...] = ()
     unread_files: tuple[UnreadFile, ...] = ()
+    option_types: tuple[str, ...] = ()
 
     def resolve(self, scope: Mapping[str, Json]) -> list[HieraLevel]:
         """Interpolate the levels with a node's variables."""

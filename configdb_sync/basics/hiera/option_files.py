@@ -66,6 +66,19 @@ OPTION_FILES: Mapping[str, OptionFile] = {
 }
 """By Puppet resource type."""
 
+OPTION_PATHS: Mapping[str, str] = {
+    **{resource_type: file.path for resource_type, file in OPTION_FILES.items()},
+    "aodh_config": "/etc/aodh/aodh.conf",
+    "ceph_conf": "/etc/ceph/ceph.conf",
+    "cinder_api_paste_ini": "/etc/cinder/api-paste.ini",
+    "glance_cache_config": "/etc/glance/glance-cache.conf",
+    "glance_swift_config": "/etc/glance/glance-swift.conf",
+    "swift_config": "/etc/swift/swift.conf",
+    "swift_container_sync_realms_config": "/etc/swift/container-sync-realms.conf",
+    "swift_dispersion_config": "/etc/swift/dispersion.conf",
+}
+"""The file of each resource type, including those whose readers are unknown. A sync notes which of them a node has."""
+
 KNOWN_PROGRAMS = frozenset(program for file in OPTION_FILES.values() for program in file.programs)
 
 _TYPES_PER_NAME = Counter(PurePosixPath(file.path).name for file in OPTION_FILES.values())

@@ -68,6 +68,9 @@ DERIVED_KEYS: Mapping[str, tuple[str, ...]] = {
 OPTIONAL_INPUTS = frozenset({("rabbit", "user"), ("storage", "tuning_settings")})
 """Leaves that the task derives other keys from, although Fuel leaves them out of its base files."""
 
+INPUTS_WITH_DEFAULTS = frozenset({"nova_rate_limits"})
+"""Mappings that the task has a default for. A new node has them in no file until the task has run."""
+
 _MIN_SUBSTRING_LENGTH = 4
 """Shorter strings occur in other values by chance."""
 

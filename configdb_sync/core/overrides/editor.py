@@ -22,7 +22,7 @@ from configdb_sync.core.overrides.preview import ValueChanges, find_covered_rule
 from configdb_sync.core.overrides.progress import is_tracked
 from configdb_sync.core.overrides.rendering import Rendering, render
 from configdb_sync.core.overrides.results import ChangeResult, OverrideStatus
-from configdb_sync.core.overrides.rule_readers import find_reader_warnings, list_reading_tasks
+from configdb_sync.core.overrides.rule_readers import find_fragment_warnings, find_reader_warnings, list_reading_tasks
 from configdb_sync.core.overrides.rules import (
     NO_RULES,
     BlockChange,
@@ -367,7 +367,8 @@ class OverrideEditor(OverrideView):
                 states[rule] |= self._compute_node_state(rendering, rule)
             before = old_data.compute_effective(old_data.rendered)
             value_changes.add_node(before, rendering)
-            for warning in iter_node_warnings(before, old_data.ledger, rendering, reported_rules):
+            node_warnings = iter_node_warnings(before, old_data.ledger, rendering, reported_rules)
+            for warning in chain(node_warnings, dict.fromkeys(find_fragment_warnings(rendering, self.reader_map))):
                 warnings[warning].append(old_data.node.id)
 
         # The overrides' own values are masked last, when the secrets of all nodes are known.

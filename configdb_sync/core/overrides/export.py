@@ -17,6 +17,7 @@ from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.core.overrides.file import Entry, Reference, encode_value, get_copied_fields
 from configdb_sync.core.overrides.node_data import NodeData
+from configdb_sync.core.overrides.rendering import is_left_out
 from configdb_sync.core.overrides.rules import Rule
 from configdb_sync.core.overrides.validation import (
     InvalidRuleError,
@@ -32,7 +33,9 @@ def build_proposal_to_recreate(rule: Rule, rules: Sequence[Rule], nodes: Iterabl
 
     It disables as few checks as possible, so that mistakes in later edits of the file are still caught.
     """
-    nodes_in_scope = [replace(data, raw=()) for data in nodes if rule.scope.matches(data.node)]
+    nodes_in_scope = [
+        replace(data, raw=()) for data in nodes if rule.scope.matches(data.node) and not is_left_out(data, rule)
+    ]
     if nodes_in_scope:
         for new_key, change_type in ((False, False), (True, False), (False, True)):
             proposal = Proposal(rule, new_key=new_key, change_type=change_type)

@@ -23,7 +23,7 @@ from configdb_sync.basics.common.value_format import format_value
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.keys import get_value, is_overlapping, is_prefix, iter_leaves
 from configdb_sync.core.overrides.node_data import NodeData, RawAddress, RawOverride
-from configdb_sync.core.overrides.rendering import render
+from configdb_sync.core.overrides.rendering import is_left_out, render
 from configdb_sync.core.overrides.rules import (
     ALL_NODES,
     NO_RULES,
@@ -140,7 +140,8 @@ class FailureEditor:
 
     def _find_overrides(self, failure: Failure, data: NodeData, rule_set: RuleSet) -> list[Rule | RawOverride]:
         rules = select_active_rules(rule_set.rules, data.node, self.now)
-        return find_overrides_with_value(failure, [*data.visible_raw, *rules])
+        overrides: list[Rule | RawOverride] = [*data.visible_raw, *rules]
+        return find_overrides_with_value(failure, [entry for entry in overrides if not is_left_out(data, entry)])
 
     def _update(self, failure: Failure) -> Failure:
         if failure.key[0] not in self.keys:

@@ -76,7 +76,9 @@ class Entry(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbi
     until: Annotated[str | None, Meta(description="A date or time, in UTC unless it has an offset.")] = None
     sensitive: Annotated[bool, Meta(description="Always mask the value.")] = False
     new_key: Annotated[bool, Meta(description="Accept a key that no node in the scope has.")] = False
-    new_node: Annotated[bool, Meta(description="Accept a node ID or role that has not been synced yet.")] = False
+    new_node: Annotated[bool, Meta(description="Accept a node or role that is not synced, or lacks the service.")] = (
+        False
+    )
     change_type: Annotated[bool, Meta(description="Do not convert the value to the type it replaces.")] = False
 
     def __post_init__(self) -> None:

@@ -71,6 +71,7 @@ class NodeData:
         raw: The raw overrides at the node's level and above it.
         keys: The top-level keys that the data is restricted to, or None if it is complete.
         gaps: What else Hiera may read. Their positions refer to ``hierarchy``.
+        missing_types: The resource types of the services that the node lacks. See ``node_services``.
     """
 
     node: Node
@@ -81,6 +82,7 @@ class NodeData:
     ledger: Ledger = field(default_factory=Ledger, repr=False)
     keys: Collection[str] | None = None
     gaps: tuple[HierarchyGap, ...] = ()
+    missing_types: frozenset[str] = frozenset()
 
     @classmethod
     def from_documents(
@@ -92,6 +94,7 @@ class NodeData:
         keys: Collection[str] | None = None,
         *,
         gaps: tuple[HierarchyGap, ...] = (),
+        missing_types: frozenset[str] = frozenset(),
         can_render: bool = True,
     ) -> NodeData:
         """Separate a node's stored documents into values, rendered blocks and raw overrides.
@@ -126,7 +129,7 @@ class NodeData:
                 pending=frozenset(entry for entry in ledger.pending if entry.key in keys),
                 synced=frozenset(entry for entry in ledger.synced if entry.key[0] in keys),
             )
-        return cls(node, tuple(hierarchy), values, rendered, tuple(raw_overrides), ledger, keys, gaps)
+        return cls(node, tuple(hierarchy), values, rendered, tuple(raw_overrides), ledger, keys, gaps, missing_types)
 
     @property
     def visible_raw(self) -> list[RawOverride]:

@@ -25,6 +25,7 @@ from configdb_sync.core.overrides.warnings import (
     find_gap_warnings,
     find_globals_input_warnings,
     find_notify_warnings,
+    find_service_warnings,
     find_state_warnings,
 )
 
@@ -82,6 +83,7 @@ def iter_node_warnings(
     other_blocked_rules = [rule for rule in rendering.blocked if rule not in reported_rules]
     yield from find_state_warnings(rendering, other_blocked_rules)
     yield from find_failure_warnings(rendering)
+    yield from dict.fromkeys(find_service_warnings(rendering.data, reported_rules))
     yield from find_blocking_entry_warnings(rendering)
     yield from find_notify_warnings(rendering, reported_rules)
     # Several rules can meet the same gap, and its warning must list the node only once.

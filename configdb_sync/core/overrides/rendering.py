@@ -21,9 +21,10 @@ from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.basics.hiera.layers import BASE_SOURCES
 from configdb_sync.core.inventory.keys import NotAMappingError, get_value, is_prefix, replace_value
-from configdb_sync.core.overrides.derived_values import DERIVED_KEYS, OPTIONAL_INPUTS
+from configdb_sync.core.overrides.derived_values import DERIVED_KEYS, INPUTS_WITH_DEFAULTS, OPTIONAL_INPUTS
 from configdb_sync.core.overrides.ledger import Ledger, compute_digest
-from configdb_sync.core.overrides.node_data import Documents, NodeData, RawAddress
+from configdb_sync.core.overrides.node_data import Documents, NodeData, RawAddress, RawOverride
+from configdb_sync.core.overrides.node_services import is_service_missing
 from configdb_sync.core.overrides.rules import Failure, Rule, RuleSet, select_active_rules
 from configdb_sync.core.overrides.service_options import PRESENT, strip_ensure_present
 from configdb_sync.core.overrides.stopping import find_covering_block, stop_failed_values
@@ -95,7 +96,8 @@ class Rendering:
         """The data sources in which each key is overridden, each with a text that identifies the override."""
         parts: dict[KeyPath, set[tuple[str, str]]] = defaultdict(set)
         for override in self.data.visible_raw:
-            if override.address not in self.stopped:
+            is_inherited = override.address.levels != self.data.node.levels
+            if override.address not in self.stopped and not (is_inherited and is_left_out(self.data, override)):
                 source = override.address.data_source
                 parts[override.key].add((source, f"{source}:{compute_digest(override.value)}"))
         for rule in self.rules:
@@ -170,7 +172,7 @@ def render(data: NodeData, rule_set: RuleSet, now: datetime) -> Rendering:
         block for astute    nova: {state_path: /ssd, db_password: x}
     """
     relevant_rules = (rule for rule in rule_set.rules if data.keys is None or rule.key[0] in data.keys)
-    active_rules = select_active_rules(relevant_rules, data.node, now)
+    active_rules = [rule for rule in select_active_rules(relevant_rules, data.node, now) if not is_left_out(data, rule)]
     rules, stopped, unstoppable = stop_failed_values(data, active_rules, rule_set.failures, now)
     stopped_rules = {rule: describe_stop(failure) for rule, failure in stopped.items() if isinstance(rule, Rule)}
 
@@ -181,8 +183,28 @@ def render(data: NodeData, rule_set: RuleSet, now: datetime) -> Rendering:
     usable_data = replace(data, raw=tuple(raw for raw in data.raw if raw not in stopped_raw)) if stopped_raw else data
 
     new_blocks, blocked, implied = _build_blocks(usable_data, rules)
-    overrides = _omit_needless_blocks(data, covering_blocks | new_blocks)
+    overrides = _omit_needless_blocks(data, covering_blocks | _omit_missing_services(data, new_blocks))
     return Rendering(data, (*rules, *stopped_rules), overrides, blocked | stopped_rules, implied, stopped, unstoppable)
+
+
+def is_left_out(data: NodeData, override: Rule | RawOverride) -> bool:
+    """Return whether an override has only options of services that a node lacks, and so does not concern it (F10)."""
+    if override.key[0] != CONFIGURATION_KEY:
+        return False
+    names = override.key[1:2] or (override.target if isinstance(override.target, dict) else ())
+    return bool(names) and all(is_service_missing(name, data.missing_types) for name in names)
+
+
+def _omit_missing_services(data: NodeData, blocks: Mapping[tuple[str, str], Json]) -> dict[tuple[str, str], Json]:
+    """Take the services that a node lacks out of the overrides of all of ``configuration``. Fuel's own entries stay."""
+    new_blocks = dict(blocks)
+    for (source, key), block in blocks.items():
+        if key == CONFIGURATION_KEY and isinstance(block, dict):
+            for name in block:
+                if is_service_missing(name, data.missing_types):
+                    own_entry = get_value(data.values, (source, key, name))
+                    new_blocks[source, key] = replace_value(new_blocks[source, key], (name,), own_entry)
+    return new_blocks
 
 
 def describe_stop(failure: Failure) -> str:
@@ -348,8 +370,8 @@ def _find_first_matches(data: NodeData, blocks: Blocks, key: KeyPath) -> list[st
 def _find_sources_for_globals(data: NodeData, blocks: Blocks, key: KeyPath) -> list[str]:
     """Return the base file that must get an input of the task ``globals``, which sees no others from Fuel 9.2 on."""
     if key[0] in DERIVED_KEYS and blocks.keys().isdisjoint(BASE_SOURCES):
-        # The task must not get a mere part of a block that only other files have.
-        is_whole_block = len(key) == 1 or not blocks
+        # The task must not get a mere part of a block that only other files have, or that is its own default.
+        is_whole_block = len(key) == 1 or not (blocks or key[0] in INPUTS_WITH_DEFAULTS)
         if is_whole_block:
             return [source for source in data.hierarchy if source in BASE_SOURCES][-1:]
     if key in OPTIONAL_INPUTS:
@@ -372,6 +394,17 @@ def find_base_source(data: NodeData, blocks: Blocks, source: str, key: str) -> s
         return source
     position = data.hierarchy.index(source) if source in data.hierarchy else 0
     return next((lower_source for lower_source in data.hierarchy[position:] if lower_source in blocks), source)
+
+
+def creates_partial_mapping(data: NodeData, rule: Rule, rules: Iterable[Rule]) -> bool:
+    """Return whether a rule on a leaf creates its top-level mapping, given the ``rules`` that are in force with it.
+
+    A lookup by first match then finds that fragment instead of using the manifest's default for the whole mapping.
+    """
+    top_key = rule.key[0]
+    if len(rule.key) == 1 or rule.remove or top_key == CONFIGURATION_KEY or get_blocks(data.base, top_key):
+        return False
+    return (top_key,) not in {*(other.key for other in rules), *(raw.key for raw in data.raw)}
 
 
 def find_conflicts(rules: Sequence[Rule]) -> Iterator[tuple[Rule, Rule]]:

@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from fnmatch import fnmatchcase
 
 from configdb_sync.basics.common.names import format_names
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.overrides.derived_values import DERIVED_KEYS, GLOBALS_TASK, find_affected_tasks
+from configdb_sync.core.overrides.node_data import NodeData
+from configdb_sync.core.overrides.rendering import Rendering, creates_partial_mapping
 from configdb_sync.core.overrides.rules import Rule
 from configdb_sync.core.overrides.service_options import FUEL_9_0_NAMES, iter_option_leaves
 from configdb_sync.core.overrides.warnings import OverrideWarning, WarningKind
-from configdb_sync.core.readers.model import ReaderMap
+from configdb_sync.core.readers.model import LookupType, ReaderMap
 
 _TASK_AFTER_9_0 = "create_resources"
 
@@ -41,6 +43,35 @@ def find_reader_warnings(
             old_key, new_key = (format_key((rule.key[0], name, *rule.key[2:])) for name in (old_name, resource_type))
             message = f"write {old_key} for Fuel 9.0, and {new_key} from 9.2 on"
             yield OverrideWarning(WarningKind.OPTION_NAME, rule.key, message, rule.scope, rule.data_source)
+
+
+def find_fragment_readers(
+    data: NodeData, rule: Rule, rules: Iterable[Rule], reader_map: ReaderMap | None
+) -> list[str] | None:
+    """Return the tasks that may take the one leaf of a rule for the whole mapping, or None if that is unknown."""
+    if not creates_partial_mapping(data, rule, rules):
+        return []
+    if reader_map is None:
+        return None
+    readers = reader_map.find_readers(rule.key, data.node.roles)
+    return [reader.task for reader in readers if reader.lookup_type is LookupType.FIRST]
+
+
+def describe_fragment(key: KeyPath, tasks: Collection[str] | None) -> str:
+    """Return the harm that a mapping with only this leaf does, given ``find_fragment_readers``."""
+    readers = f"the task{'s' if len(tasks) > 1 else ''} {format_names(tasks)}" if tasks else "a task"
+    return (
+        f"{format_key(key)} creates {format_key(key[:1])}, and {readers} may use that instead of its whole default"
+        " mapping, and lose the other entries"
+    )
+
+
+def find_fragment_warnings(rendering: Rendering, reader_map: ReaderMap | None) -> Iterator[OverrideWarning]:
+    """Yield a warning for each such rule on a node. It may be old, or have lost the rule for its whole mapping."""
+    for rule in rendering.rules:
+        if (tasks := find_fragment_readers(rendering.data, rule, rendering.rules, reader_map)) != []:
+            message = f"{describe_fragment(rule.key, tasks)}; if so, set the whole mapping"
+            yield OverrideWarning(WarningKind.PARTIAL_MAPPING, rule.key, message)
 
 
 def _describe_missing_reader(key: KeyPath, reader_map: ReaderMap) -> str:

@@ -80,7 +80,12 @@ def parse_option(path: KeyPath) -> ServiceOption | None:
     """Return the resource that a path under ``configuration`` sets a parameter of, with Puppet's name for its type."""
     if len(path) < _PARAMETER_DEPTH:
         return None
-    return ServiceOption(_TYPES_BY_9_0_NAME.get(path[1], path[1]), path[2])
+    return ServiceOption(normalize_type(path[1]), path[2])
+
+
+def normalize_type(name: str) -> str:
+    """Return Puppet's resource type for an entry of ``configuration``, which Fuel 9.0 may name differently."""
+    return _TYPES_BY_9_0_NAME.get(name, name)
 
 
 def list_options(documents: Documents, key: KeyPath) -> frozenset[ServiceOption]:

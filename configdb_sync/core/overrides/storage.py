@@ -29,6 +29,7 @@ from configdb_sync.core.inventory.keys import get_value
 from configdb_sync.core.inventory.nodes import Inventory, Node
 from configdb_sync.core.overrides.ledger import BlockDigest, Ledger, compute_digest
 from configdb_sync.core.overrides.node_data import NodeData, RawAddress, RawOverride
+from configdb_sync.core.overrides.node_services import find_missing_types
 from configdb_sync.core.overrides.rendering import Rendering
 from configdb_sync.core.overrides.rules import NO_RULES, DamagedRulesError, RuleSet
 from configdb_sync.core.overrides.secrets import build_masker
@@ -283,8 +284,9 @@ class OverrideStorage:
             bookkeeping, ledger_document = node_documents.pop(BOOKKEEPING_DATA_SOURCE, ({}, {}))
             formats.NODE_BOOKKEEPING.check(bookkeeping)
             values = {name: level_values for name, (level_values, _) in node_documents.items()}
+            node_hierarchy = hierarchy.from_json(bookkeeping.get(HIERARCHY_KEY))
             try:
-                source_order = layer_builder.order_sources(values, hierarchy.from_json(bookkeeping.get(HIERARCHY_KEY)))
+                source_order = layer_builder.order_sources(values, node_hierarchy)
             except NodeError:
                 continue
             documents_by_depth = [
@@ -298,6 +300,7 @@ class OverrideStorage:
                 Ledger.from_document(ledger_document),
                 keys,
                 gaps=source_order.gaps,
+                missing_types=find_missing_types(node, source_order.facts.scope, node_hierarchy.option_types),
                 can_render=self.can_render,
             )
 

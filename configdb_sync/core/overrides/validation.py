@@ -11,6 +11,7 @@ from itertools import chain
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, dumps
 from configdb_sync.basics.common.masking import contains_mask, is_secret_path
 from configdb_sync.basics.common.names import CONFIGURATION_KEY, find_similar_names, suggest_names
+from configdb_sync.basics.common.wording import format_node_ids
 from configdb_sync.basics.common.yaml_input import load_yaml, load_yaml_as_strings
 from configdb_sync.basics.hiera import path_template
 from configdb_sync.basics.hiera.data_source_config import PLUGIN_ENTRIES_KEY
@@ -20,7 +21,8 @@ from configdb_sync.core.inventory.keys import get_value, guess_option_key, is_ov
 from configdb_sync.core.inventory.nodes import Inventory, Node, UnknownNodeError
 from configdb_sync.core.overrides import service_options
 from configdb_sync.core.overrides.node_data import NodeData
-from configdb_sync.core.overrides.rendering import apply_rules, find_conflicts, get_block_value, get_blocks
+from configdb_sync.core.overrides.rendering import apply_rules, find_conflicts, get_block_value, get_blocks, is_left_out
+from configdb_sync.core.overrides.rule_readers import describe_fragment, find_fragment_readers
 from configdb_sync.core.overrides.rules import Rule, select_active_rules
 from configdb_sync.core.readers.model import LookupType, ReaderMap
 from configdb_sync.errors import SettingsError
@@ -208,7 +210,7 @@ def find_parent_rules(rule: Rule, rules: Iterable[Rule]) -> list[Rule]:
 def validate_and_convert_value(
     proposal: Proposal,
     nodes: Sequence[NodeData],
-    rules: Iterable[Rule],
+    rules: Collection[Rule],
     now: datetime,
     sample_documents: Iterable[Document],
     *,
@@ -218,7 +220,8 @@ def validate_and_convert_value(
 
     Three questions are asked in turn, and the first "no" is the error:
 
-    1. Can the rule be applied to at least one node? On the others it is merely blocked.
+    1. Can the rule be applied to at least one node? On the others it is merely blocked, or left out because they lack
+       its service. ``new_node`` skips the latter. A leaf must not replace a manifest's default mapping on any node.
     2. Does the key exist? A misspelled key would be deployed without any effect. ``new_key`` skips this.
     3. Does the value have the type of the one it replaces, or can it be converted? ``change_type`` skips this.
 
@@ -238,7 +241,15 @@ def validate_and_convert_value(
     Raises ``InvalidRuleError``.
     """
     rule = proposal.rule
+    if nodes and not proposal.new_node and all(is_left_out(data, rule) for data in nodes):
+        node_ids = format_node_ids([data.node.id for data in nodes])
+        raise InvalidRuleError(
+            f"{format_key(rule.key)} would reach no node: its service has not been seen on {node_ids}",
+            hint="select nodes that run the service, or sync them if they have just got it; use `new_node` if one will"
+            " get it later",
+        )
     replaced_values = _try_rule_on_nodes(rule, nodes, rules, now)
+    _check_mapping_is_whole(rule, nodes, rules, now, reader_map)
 
     roles = {role for data in nodes for role in data.node.roles}
     if nodes and not replaced_values and not proposal.new_key:
@@ -279,6 +290,19 @@ def _try_rule_on_nodes(rule: Rule, nodes: Sequence[NodeData], rules: Iterable[Ru
             hint="check the key with `configdb-sync find KEY`; a list can only be replaced entirely",
         )
     return replaced_values
+
+
+def _check_mapping_is_whole(
+    rule: Rule, nodes: Iterable[NodeData], rules: Iterable[Rule], now: datetime, reader_map: ReaderMap | None
+) -> None:
+    """Raise ``InvalidRuleError`` if a task may take the one leaf of a rule for a whole mapping."""
+    related_rules = [other for other in rules if other.key == rule.key[:1]]
+    for data in nodes:
+        if tasks := find_fragment_readers(data, rule, select_active_rules(related_rules, data.node, now), reader_map):
+            raise InvalidRuleError(
+                f"on node {data.node.id}, {describe_fragment(rule.key, tasks)}",
+                hint=f"give the whole mapping, as in {format_key(rule.key[:1])}='{{{rule.key[1]}: ..., ...}}'",
+            )
 
 
 def _mention_unread_gap(error: UnknownKeyError, nodes: Iterable[NodeData], top_key: str) -> UnknownKeyError:

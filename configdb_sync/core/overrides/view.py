@@ -17,7 +17,7 @@ from configdb_sync.core.inventory.keys import is_overlapping
 from configdb_sync.core.inventory.nodes import Inventory, Node
 from configdb_sync.core.overrides.node_data import NodeData, RawAddress, RawOverride
 from configdb_sync.core.overrides.progress import KeyCheck, KeyState, iter_key_states
-from configdb_sync.core.overrides.rendering import Rendering, render
+from configdb_sync.core.overrides.rendering import Rendering, is_left_out, render
 from configdb_sync.core.overrides.results import OverrideStatus, RemovedOverride
 from configdb_sync.core.overrides.rules import (
     Rule,
@@ -191,6 +191,8 @@ class OverrideView:
         node = rendering.data.node
         is_own = override.scope.kind == "node" if isinstance(override, Rule) else override.address.levels == node.levels
         if node.id in self._removed_ids and not is_own:
+            return {}
+        if isinstance(override, RawOverride) and not is_own and is_left_out(rendering.data, override):
             return {}
         state = compute_state(rendering, override, self._missing_ids, self._deployments.get(node.id, ()))
         # A rule that repeats an edit is still needed, because Fuel's next deployment undoes the edit.

@@ -24,7 +24,7 @@ from configdb_sync.core.overrides.expiry import format_time
 from configdb_sync.core.overrides.ledger import ChangedList, CopiedValue, HeldBackValue, compute_digest
 from configdb_sync.core.overrides.node_data import Documents, NodeData, RawOverride
 from configdb_sync.core.overrides.option_values import find_blocking_entries, list_wanted_options
-from configdb_sync.core.overrides.rendering import Rendering, get_block_value
+from configdb_sync.core.overrides.rendering import Rendering, get_block_value, is_left_out
 from configdb_sync.core.overrides.rules import Failure, Rule, RuleSet, Scope
 from configdb_sync.core.overrides.service_options import iter_option_parameters
 from configdb_sync.core.overrides.states import State, compute_state, find_hidden_list_sources
@@ -49,6 +49,8 @@ class WarningKind(StrEnum):
     GLOBALS_INPUT = "globals-input"
     GLOBALS_STALE = "globals-stale"
     NO_READER = "no-reader"
+    NO_SERVICE = "no-service"
+    PARTIAL_MAPPING = "partial-mapping"
     OPTION_NAME = "option-name"
     OPTION_UNCHECKED = "option-unchecked"
     OPTION_VALUE = "option-value"
@@ -114,6 +116,14 @@ def find_failure_warnings(rendering: Rendering) -> Iterator[OverrideWarning]:
             " back, so Fuel's next deployment would use it; remove it with `configdb-sync config rm-override`"
         )
         yield OverrideWarning(WarningKind.FAILED, failure.key, message, address.levels, address.data_source)
+
+
+def find_service_warnings(data: NodeData, rules: Iterable[Rule]) -> Iterator[OverrideWarning]:
+    """Yield a warning for each of ``rules`` that leaves a node in its scope out, for lack of a service (F10)."""
+    for rule in rules:
+        if rule.scope.matches(data.node) and is_left_out(data, rule):
+            message = f"{format_key(rule.key)} is left out where its service has not been seen"
+            yield OverrideWarning(WarningKind.NO_SERVICE, rule.key, message)
 
 
 def find_blocking_entry_warnings(rendering: Rendering) -> Iterator[OverrideWarning]:

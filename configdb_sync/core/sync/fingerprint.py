@@ -75,7 +75,7 @@ def compute_files_digest(
         [data_source if isinstance(data_source, str) else dict(data_source) for data_source in data_sources],
     ]
     digest_and_target_by_path = {path: [file.sha256, file.target] for path, file in snapshot.files.items()}
-    inputs: list[Any] = [settings, digest_and_target_by_path]
+    inputs: list[Any] = [settings, digest_and_target_by_path, sorted(snapshot.option_types)]
     if snapshot.hiera_yaml is not None:
         inputs.append(hashlib.sha256(snapshot.hiera_yaml).hexdigest())
     return hashlib.sha256(dumps_canonical(inputs).encode("ascii")).hexdigest()

@@ -19,9 +19,9 @@ from configdb_sync.fuel.nodes.node_files import NodeFile, NodeSnapshot
 
 
 def read_hierarchy(snapshot: NodeSnapshot, remote: RemoteNode, plan: PlanBuilder) -> Hierarchy | None:
-    """Return the node's hierarchy, or None if it has no ``hiera.yaml``. An invalid file is noted in the plan."""
+    """Return the node's hierarchy, or None if there is nothing to record. An invalid file is noted in the plan."""
     if snapshot.hiera_yaml is None:
-        return None
+        return hierarchy.from_json(remote.hierarchy) if snapshot.option_types else None
     try:
         return hierarchy.parse(snapshot.hiera_yaml)
     except DocumentError as error:
@@ -54,4 +54,5 @@ def record_hierarchy(
 
     paths = sorted(failed_paths.union(plan.undeclared_files))
     files = (UnreadFile(path, list_keys(path)) for path in paths if any(level.may_read(path) for level in levels))
-    return hierarchy.to_json(replace(node_hierarchy, unread_files=tuple(files)))
+    option_types = tuple(sorted(snapshot.option_types))
+    return hierarchy.to_json(replace(node_hierarchy, unread_files=tuple(files), option_types=option_types))

@@ -7,9 +7,11 @@ from typing import NamedTuple, Protocol
 
 from configdb_sync.basics.common.interning import intern_value
 from configdb_sync.basics.common.jsonvalues import hash_value, is_json_equal
+from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.keys import get_value
 from configdb_sync.core.overrides.node_data import Documents
+from configdb_sync.core.overrides.node_services import is_service_missing
 from configdb_sync.core.overrides.progress import KeyCheck
 from configdb_sync.core.overrides.rendering import Rendering
 from configdb_sync.core.overrides.service_options import ServiceOption, list_options, strip_ensure_present
@@ -84,6 +86,9 @@ def observe_keys(
             keys.update(key for key in other_keys if _find_differing_sources(before, after, key))
     observations = []
     for key in sorted(keys):
+        # Earlier releases wrote options to nodes without the service. Taking those away leaves nothing to deploy.
+        if key[0] == CONFIGURATION_KEY and key[1:] and is_service_missing(key[1], rendering.data.missing_types):
+            continue
         is_written = key[0] not in unknown_keys and not _find_differing_sources(after, rendering.effective, key)
         observations.append(
             KeyObservation(

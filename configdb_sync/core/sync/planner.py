@@ -24,6 +24,7 @@ from configdb_sync.core.overrides.debug_log import log_rule_outcomes
 from configdb_sync.core.overrides.derived_values import GLOBALS
 from configdb_sync.core.overrides.ledger import Ledger
 from configdb_sync.core.overrides.node_data import NodeData
+from configdb_sync.core.overrides.node_services import find_missing_types
 from configdb_sync.core.overrides.rendering import Rendering, find_base_source, get_blocks, render
 from configdb_sync.core.overrides.rules import RuleSet, select_active_rules
 from configdb_sync.core.overrides.states import find_pending_sources
@@ -545,7 +546,13 @@ class NodePlanner:
         }
         can_render = self._context.remote.overrides.can_render
         return NodeData.from_documents(
-            inventory_node, order.hierarchy, levels_by_source, ledger, gaps=order.gaps, can_render=can_render
+            inventory_node,
+            order.hierarchy,
+            levels_by_source,
+            ledger,
+            gaps=order.gaps,
+            missing_types=find_missing_types(inventory_node, order.facts.scope, node_hierarchy.option_types),
+            can_render=can_render,
         )
 
     def _find_override_warnings(

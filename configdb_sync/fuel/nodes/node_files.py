@@ -81,13 +81,14 @@ class NodeSnapshot:
     assumed missing. Keys of ``errors`` are escaped with ``escape_name``. No path is in both mappings.
 
     ``hiera_yaml`` is the content of the node's ``hiera.yaml``, or None if it is missing or unreadable, which is not an
-    error.
+    error. ``option_types`` are the resource types of the services' files that it has; see ``OPTION_PATHS``.
     """
 
     node_id: str
     files: Mapping[str, NodeFile]
     errors: Mapping[str, NodeFileError]
     hiera_yaml: bytes | None = field(default=None, repr=False, kw_only=True)
+    option_types: frozenset[str] = field(default=frozenset(), kw_only=True)
 
     def find_error(self, path: str) -> NodeFileError | None:
         """Return the read error for ``path`` or one of its parent directories, or None."""

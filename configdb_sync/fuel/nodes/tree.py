@@ -70,7 +70,7 @@ class NodeTree:
             resolved = _resolve_path(stack, path)
             for _ in range(MAX_LINKS):
                 link_target = _read_flattened_link(resolved)
-                if link_target is None or not self._is_file(link_target):
+                if link_target is None or not self.is_file(link_target):
                     break
                 resolved = _resolve_path(stack, link_target)
             else:
@@ -86,7 +86,8 @@ class NodeTree:
                 stack.push(resolved.name)
             yield OpenDirectory(self, path, stack)
 
-    def _is_file(self, path: str) -> bool:
+    def is_file(self, path: str) -> bool:
+        """Return whether an absolute node path leads to a regular file."""
         with suppress(OSError), _DirectoryStack(self._root_fd) as stack:
             return _resolve_path(stack, path).is_file
         return False

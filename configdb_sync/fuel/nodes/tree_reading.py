@@ -10,6 +10,7 @@ import stat
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
+from configdb_sync.basics.hiera.option_files import OPTION_PATHS
 from configdb_sync.errors import NodeError, NodeFileError
 from configdb_sync.fuel.nodes import node_files
 from configdb_sync.fuel.nodes.node_files import (
@@ -92,7 +93,8 @@ def read_tree(tree: NodeTree, node_id: str, limits: ReadLimits) -> NodeSnapshot:
         del reader.files[path]
         reader.record_error(path, error)
     files, errors = dict(sorted(reader.files.items())), dict(sorted(reader.errors.items()))
-    return NodeSnapshot(node_id, files, errors, hiera_yaml=_read_hiera_yaml(tree))
+    option_types = frozenset(name for name, path in OPTION_PATHS.items() if tree.is_file(path))
+    return NodeSnapshot(node_id, files, errors, hiera_yaml=_read_hiera_yaml(tree), option_types=option_types)
 
 
 def _read_hiera_yaml(tree: NodeTree) -> bytes | None:

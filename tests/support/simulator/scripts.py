@@ -26,7 +26,7 @@ _HIERA_YAML_PATH_COUNT = 3
 
 def read(tree: Tree, arguments: Sequence[str]) -> bytes:
     """Return the output of ``read.sh``."""
-    _, max_output, *_ = arguments
+    _, _, _, max_output, *_ = arguments
     return _gzip_and_base64(_build_listing(tree, arguments))[: int(max_output)]
 
 
@@ -40,12 +40,13 @@ def _encode(text: str) -> bytes:
 
 def _build_listing(tree: Tree, arguments: Sequence[str]) -> bytes:
     """Return the uncompressed records of ``read.sh``. That script documents the arguments and the format."""
-    max_size, _, printer, max_hiera_yaml_size, *paths = arguments
+    root, option_paths, max_size, _, printer, max_hiera_yaml_size, *paths = arguments
     hiera_yaml_paths, directories = paths[:_HIERA_YAML_PATH_COUNT], paths[_HIERA_YAML_PATH_COUNT:]
     hiera_yaml = next((entry for path in hiera_yaml_paths if isinstance(entry := tree.find(path), File)), None)
     records = [b"configdb-sync 1\0"]
     if hiera_yaml is not None:
         records.append(b"h " + base64.b64encode(hiera_yaml.content[: int(max_hiera_yaml_size)]) + b"\0")
+    records += [_encode(f"o {path}\0") for path in option_paths.split() if tree.find(root + path) is not None]
     names: list[str] = []
     for directory in directories:
         resolved_path = tree.resolve(directory)

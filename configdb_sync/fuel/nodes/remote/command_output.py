@@ -195,7 +195,8 @@ class FileListing:
 
     ``targets`` holds the resolved paths of symlinks and of the listed directories, and is empty for a dangling link.
     ``digests`` holds the hex SHA-256 of each regular ``*.yaml`` file. ``contents`` holds the files that were printed
-    and match their digest. ``hiera_yaml`` is None if that file is missing or too large.
+    and match their digest. ``hiera_yaml`` is None if that file is missing or too large. ``option_paths``
+    are the services' files that exist.
     """
 
     is_complete: bool = False
@@ -206,6 +207,7 @@ class FileListing:
     digests: dict[bytes, str] = field(default_factory=dict)
     contents: dict[bytes, bytes] = field(default_factory=dict, repr=False)
     hiera_yaml: bytes | None = field(default=None, repr=False)
+    option_paths: set[bytes] = field(default_factory=set)
 
     @property
     def path_count(self) -> int:
@@ -283,6 +285,8 @@ class _ListingParser:
             self._listing.targets[payload] = self._read_path_record().removesuffix(b"\n.")
         elif tag == b"x " and payload.startswith(b"/"):
             self._listing.oversized.add(payload)
+        elif tag == b"o " and payload.startswith(b"/"):
+            self._listing.option_paths.add(payload)
         elif tag == b"u " and payload.startswith(b"/"):
             self._listing.unlistable.add(payload)
         else:

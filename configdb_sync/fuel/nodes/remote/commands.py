@@ -16,6 +16,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from importlib.resources import files
 
+from configdb_sync.basics.hiera.option_files import OPTION_PATHS
 from configdb_sync.fuel.nodes.node_files import (
     HIERA_DIR,
     HIERA_YAML_PATHS,
@@ -64,13 +65,16 @@ class CommandBuilder:
     def build_read_command(self, directories: Sequence[bytes], *, contents: bool = True) -> str:
         """Return a command that prints ``hiera.yaml`` and the settings files below ``directories``.
 
-        If ``contents`` is false, the settings files are only listed. ``parse_listing`` parses the output.
+        It also names the services' files that exist. If ``contents`` is false, the settings files are only listed.
+        ``parse_listing`` parses the output.
         """
         hiera_yaml_paths = [self.root + path for path in HIERA_YAML_PATHS]
         print_command = "cat" if contents else "true"
         # Read one byte more than the limit to detect an oversized hiera.yaml.
         return self.build_command(
             "read",
+            self.root,
+            " ".join(OPTION_PATHS.values()),
             self.max_file_bytes,
             MAX_OUTPUT_BYTES,
             print_command,

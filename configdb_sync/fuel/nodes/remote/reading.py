@@ -10,6 +10,7 @@ import posixpath
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
+from configdb_sync.basics.hiera.option_files import OPTION_PATHS
 from configdb_sync.errors import NodeError, NodeFileError
 from configdb_sync.fuel.nodes import node_files
 from configdb_sync.fuel.nodes.node_files import (
@@ -63,6 +64,7 @@ class RemoteNodeReader:
     _entry_count: int = 0
     _request_count: int = 0
     _hiera_yaml: bytes | None = None
+    _option_types: frozenset[str] = frozenset()
 
     def __post_init__(self) -> None:
         self._directories_to_list = [self.commands.hiera_dir.encode()]
@@ -84,6 +86,9 @@ class RemoteNodeReader:
             decompressed = decompress_output(output.stdout, self.limits.stream_bytes)
             listing = parse_listing(decompressed.content, contents=self._with_contents, max_entries=self.limits.entries)
             self._hiera_yaml = listing.hiera_yaml
+            self._option_types = frozenset(
+                name for name, path in OPTION_PATHS.items() if path.encode() in listing.option_paths
+            )
             if not listing.is_complete:
                 # Keep the contents that arrived, and repeat the listing without contents.
                 self._prefetched_contents = {
@@ -262,7 +267,7 @@ class RemoteNodeReader:
         for path, error in node_files.find_duplicate_paths(self._files).items():
             self._record_error(path, error)
         files, errors = dict(sorted(self._files.items())), dict(sorted(self._errors.items()))
-        return NodeSnapshot(self.node_id, files, errors, hiera_yaml=self._hiera_yaml)
+        return NodeSnapshot(self.node_id, files, errors, hiera_yaml=self._hiera_yaml, option_types=self._option_types)
 
 
 def _iter_parents(path: bytes) -> Iterator[bytes]:

@@ -1,11 +1,12 @@
 # Print all settings files below some directories as one base64-encoded gzip stream.
-# Arguments: maximum file size, maximum output size, "cat" to print contents or "true" to omit them, maximum size of
-# hiera.yaml, its three possible paths, the directories.
+# Arguments: the root of the services' files, their paths as one list of words, maximum file size, maximum output size,
+# "cat" to print contents or "true" to omit them, maximum size of hiera.yaml, its three possible paths, the directories.
 # Starting processes dominates the run time, so this script starts as few as possible.
 #
 # The stream consists of NUL-terminated records, followed by "end". Only the first two have a fixed position.
 #   configdb-sync 1        the header
 #   h BASE64               the first hiera.yaml that exists, if any
+#   o PATH                 a service's file that exists
 #   t PATH NUL TARGET      the target of a symlink (followed by "\n.") or of a given directory; empty if there is none
 #   f KIND MODE OWNER GROUP SIZE TIME DEVICE INODE PATH     a directory, a *.yaml entry, or the target of a symlink
 #   x PATH                 a file that exceeds the maximum size
@@ -13,6 +14,8 @@
 #   s                      followed by sha256sum lines for *.yaml files, an empty line, and their contents in order
 # The inner scripts are single-quoted, so they must not contain that quote. File names reach them only as arguments.
 # find flushes its own output before it starts them.
+root=$1 option_paths=$2
+shift 2
 export max_size=$1 printer=$3
 max_output=$2
 {
@@ -21,6 +24,9 @@ max_output=$2
         [ -f "$file" ] && [ -r "$file" ] || continue
         printf 'h %s\0' "$(head -c "$4" -- "$file" | base64 -w 0)"
         break
+    done
+    for file in $option_paths; do
+        [ ! -e "$root$file" ] || printf 'o %s\0' "$file"
     done
     shift 7
     for directory do
