@@ -101,7 +101,7 @@ class Overrides:
             data_source: Change only this data source, instead of all that Puppet reads the key from.
             new_key: Accept keys that no node in the scope has. Service options under ``configuration`` do not need it,
                 nor do top-level keys for which the manifests have a reader (U33).
-            new_node: Accept a node ID or role that has not been synced yet.
+            new_node: Accept a node or role that is not synced, or lacks the service.
             change_type: Do not convert values to the type of those they replace.
             dry_run: Validate and return the result, but change nothing.
         """

@@ -14,7 +14,7 @@ sync_option = click.option("--sync", is_flag=True, help="Then sync the nodes tha
 dry_run_option = click.option("--dry-run", is_flag=True, help="Show what would change, and change nothing.")
 new_key_option = click.option("--new-key", is_flag=True, help="Accept a key that none of the nodes has or reads.")
 new_node_option = click.option(
-    "--new-node", is_flag=True, help="Accept a node ID or role that has not been synced yet."
+    "--new-node", is_flag=True, help="Accept a node or role that is not synced, or lacks the service."
 )
 change_type_option = click.option(
     "--change-type", is_flag=True, help="Do not convert a value to the type of the one it replaces."

@@ -53,6 +53,7 @@ def finish_direct(rollout: Rollout, request: OpenBatch) -> None:
             check_interruption()
     except RolloutInterruptedError as error:
         rollout.add_errors(error)
+        stop_values(rollout, batch, error.unwell)
         interrupted = replace(request, is_rolling_back=True)
         rollout.transactions.save(interrupted)
         _roll_back(rollout, interrupted)

@@ -20,7 +20,7 @@ from configdb_sync.basics.common.clock import Clock
 from configdb_sync.basics.common.names import format_names
 from configdb_sync.basics.common.wording import format_node_ids, group_by_line
 from configdb_sync.core.deploy.clusters import CONTROL_PLANE, find_weak_items, list_peers
-from configdb_sync.core.deploy.interruption import POLL_SECONDS
+from configdb_sync.core.deploy.interruption import POLL_SECONDS, RolloutInterruptedError
 from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.deploy.plan import Batch, NodeCondition
 from configdb_sync.core.deploy.report import (
@@ -135,14 +135,19 @@ class HealthMonitor:
     ) -> dict[str, frozenset[str] | NodeError]:
         """Wait for the expected items to be healthy. Return, by node ID, those that are not, or why that is unknown.
 
-        ``check_interruption`` is called throughout the wait, and may end it with an exception.
+        ``check_interruption`` is called throughout the wait, and may raise ``RolloutInterruptedError``. That then
+        tells which items were not well.
         """
         if self.nodes is None or not expected:
             return dict.fromkeys(expected, NodeError("that needs MCollective"))
         deadline = self.clock.monotonic() + MAX_WAIT_SECONDS
         previous = self._sample(expected)
         while True:
-            self._settle(check_interruption)
+            try:
+                self._settle(check_interruption)
+            except RolloutInterruptedError as error:
+                error.unwell = self._find_unwell(expected, previous)
+                raise
             current = self._sample(previous)
             stopped = {}
             for node_id, health in current.items():
@@ -156,6 +161,17 @@ class HealthMonitor:
             if not stopped or self.clock.monotonic() >= deadline:
                 return stopped
             previous = {node_id: current[node_id] for node_id in stopped}
+
+    def _find_unwell(
+        self, expected: Mapping[str, frozenset[str]], previous: Mapping[str, HealthSample | NodeError]
+    ) -> dict[str, frozenset[str]]:
+        """Return the items that have not been stable since the ``previous`` samples, by node ID."""
+        unwell = {}
+        for node_id, health in self._sample(previous).items():
+            items = _find_missing(self.drop_ignored(expected[node_id]), _combine([previous[node_id], health]))
+            if items and not isinstance(items, NodeError):
+                unwell[node_id] = items
+        return unwell
 
     def _settle(self, check_interruption: Callable[[], None] | None) -> None:
         if check_interruption is None:

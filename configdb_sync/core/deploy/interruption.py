@@ -14,7 +14,8 @@ in Fuel's tasks     follows and checks them, then stops   the same
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, field
 
 from configdb_sync.core.deploy.report import RETRY_HINT
 from configdb_sync.errors import ConfigDBSyncError
@@ -23,8 +24,15 @@ POLL_SECONDS = 1.0
 """How often a long wait looks for a request."""
 
 
+@dataclass(eq=False)
 class RolloutInterruptedError(ConfigDBSyncError):
-    """A rollout has stopped on request. That says nothing about the values that it was deploying."""
+    """A rollout has stopped on request.
+
+    ``unwell`` has, by node ID, the health items that a check was still waiting for. That is the likeliest reason to
+    press Ctrl-C, so the batch's values then count as failed.
+    """
+
+    unwell: Mapping[str, frozenset[str]] = field(default_factory=dict)
 
 
 @dataclass

@@ -108,7 +108,7 @@ class Proposal:
     Attributes:
         spelling: The value with each scalar as the user wrote it, or None if it was not parsed from text.
         new_key: Accept a key that no node in the scope has.
-        new_node: Accept a node or role that has not been synced yet.
+        new_node: Accept a node or role that is not synced, or lacks the service.
         change_type: Keep the value's type even if it replaces a value of another type.
     """
 

@@ -49,7 +49,7 @@ class TestRollback:
         computes.override(OPTION, BAD, "12")
         report = computes.deploy()
         assert (report.rolled_back_ids, report.undeployed, report.unstarted_ids) == (("1",), {}, ["2"])
-        assert (computes.list_values(), computes.list_undeployed()) == ([None] * 3, "12")
+        assert (computes.list_values(), computes.list_undeployed()) == ([None] * 3, "")
         assert (computes.journal.open_batch, computes.journal.stopped_services) == (None, {})
         assert computes.nodes["1"].saved_options == {}
         computes.override(OPTION, None, "12")
@@ -144,7 +144,7 @@ class TestInterruption:
     def test_retry_after_a_rollback_leaves_a_removal_to_deploy(self, computes: MemoryCloud) -> None:
         computes.override(OPTION, BAD, "1")
         computes.deploy()
-        computes.deploy_until(HealthMonitor, "find_stopped")
+        computes.deploy_until(HealthMonitor, "find_stopped", retry=True)
         computes.override(OPTION, None, "1")
         assert computes.list_undeployed() == "1"
 
