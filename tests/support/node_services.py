@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import base64
 import itertools
+import posixpath
 import re
 import shlex
 from collections import defaultdict
@@ -15,7 +16,7 @@ from contextlib import nullcontext
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from configdb_sync.basics.hiera.option_files import OPTION_FILES
+from configdb_sync.basics.hiera.option_files import OPTION_FILES, OPTION_PATHS
 from configdb_sync.errors import NodeError
 from configdb_sync.fuel.mcollective.outcomes import NoReply, Outcome, Reply, Rpc
 from configdb_sync.fuel.nodes.health import QUORUM_ITEM, HealthSample, get_program
@@ -24,6 +25,16 @@ from configdb_sync.fuel.nodes.services import NodeServices
 
 _ticks = itertools.count(1)
 """Stands for both time and process IDs."""
+
+
+TYPES_BY_ROLE = {
+    "controller": frozenset(OPTION_PATHS) - {"ceph_conf", "ironic_config", "neutron_sriov_agent_config"},
+    "compute": frozenset({"ceilometer_config", "neutron_agent_ovs", "neutron_config", "nova_config"}),
+    "cinder": frozenset({"cinder_config"}),
+    "ceph-osd": frozenset({"ceph_conf"}),
+    "mongo": frozenset[str](),
+}
+"""The resource types whose files each role has. ``test_catalog_facts.py`` compares this with real catalogs."""
 
 
 class ScriptError(Exception):
@@ -43,6 +54,7 @@ class ServiceNode:
 
     Attributes:
         options: The lines of that file.
+        option_types: The resource types whose files exist.
         read_hiera: Returns the node's merged ``configuration``.
         saved_options: The old lines that a direct batch has kept.
         writes_lists: Puppet's types write every item of a list, and not only the first.
@@ -57,6 +69,7 @@ class ServiceNode:
 
     processes: dict[str, Process] = field(default_factory=dict)
     options: dict[str, Any] = field(default_factory=dict)
+    option_types: frozenset[str] = TYPES_BY_ROLE["controller"]
     read_hiera: Callable[[], dict[str, Any]] = dict
     saved_options: dict[str, Any] = field(default_factory=dict)
     writes_lists: bool = False
@@ -88,6 +101,11 @@ class ServiceNode:
         new_options = {title: value for title, value in {**self.options, **options}.items() if value is not None}
         if new_options != self.options:
             self.options, self.changed_at = new_options, next(_ticks)
+
+    def has_directory(self, resource_type: str) -> bool:
+        """Return whether Puppet can write an option. It creates a missing file, but not the file's directory."""
+        directories = {posixpath.dirname(OPTION_PATHS[name]) for name in self.option_types}
+        return resource_type not in OPTION_PATHS or posixpath.dirname(OPTION_PATHS[resource_type]) in directories
 
     def check_health(self) -> HealthSample:
         """Return a sample. As on a real node, a stopped service or a lost connection is merely absent from it."""
@@ -150,6 +168,8 @@ class ServiceNode:
             return [base64.b64encode("\n".join(self._iter_option_lines(arguments)).encode()).decode()]
         if action == "write":
             for resource_type, names in zip(arguments[1::3], arguments[2::3], strict=True):
+                if not self.has_directory(resource_type):
+                    raise ScriptError("No such file or directory")
                 entries = self.read_hiera()[resource_type]
                 self.write_options({title: entries[title]["value"] for title in names.split("\n")})
             return []
@@ -165,6 +185,8 @@ class ServiceNode:
 
     def _iter_option_lines(self, arguments: list[str]) -> Iterator[str]:
         for resource_type, names in zip(arguments[1::3], arguments[2::3], strict=True):
+            if resource_type not in self.option_types:
+                continue
             yield f"file {resource_type}"
             for title in names.split("\n"):
                 value = self.options.get(title, [])

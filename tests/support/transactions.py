@@ -26,7 +26,7 @@ STAGE_TASKS = {
     "main": "upload_data_to_configdb",
     "post": "upload_data_to_configdb_post",
 }
-_ALWAYS_DUE = frozenset({"upload_configuration", "globals", *STAGE_TASKS.values()})
+_ALWAYS_DUE = frozenset({"upload_configuration", "globals", "create_resources", *STAGE_TASKS.values()})
 """The tasks that Deploy Changes runs even if nothing has changed."""
 
 JSONObject = dict[str, Any]

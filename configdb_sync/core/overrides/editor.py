@@ -205,6 +205,8 @@ class OverrideEditor(OverrideView):
         rendered_keys = None if is_damaged else keys
         node_data = list(self.read_nodes(nodes, rendered_keys))
 
+        proposals = (entry for entry in entries if isinstance(entry, Proposal) and entry.rule in rules_with_new_value)
+        validation.check_services(proposals, node_data)
         rules = [self._build_rule_to_store(entry, rules_with_new_value, node_data, current) for entry in entries]
         change = self._build_validated_change(request, current, rules)
         rule_set = current.apply(change)

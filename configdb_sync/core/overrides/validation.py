@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime
@@ -202,6 +203,23 @@ def check_proposal(proposal: Proposal, inventory: Inventory, data_sources: Colle
             raise replace(error, hint=f"{error.hint}; use `new_node` if the node will be added later") from None
 
 
+def check_services(proposals: Iterable[Proposal], nodes: Sequence[NodeData]) -> None:
+    """Raise ``InvalidRuleError`` for an option whose service none of the nodes selected for it has (F10)."""
+    pairs_by_key = defaultdict(list)
+    for proposal in proposals:
+        if not proposal.new_node:
+            rule = proposal.rule
+            pairs_by_key[rule.key] += [(data, rule) for data in nodes if rule.scope.matches(data.node)]
+    for key, pairs in pairs_by_key.items():
+        if pairs and all(is_left_out(data, rule) for data, rule in pairs):
+            node_ids = format_node_ids(list(dict.fromkeys(data.node.id for data, _ in pairs)))
+            raise InvalidRuleError(
+                f"{format_key(key)} would reach no node: its service has not been seen on {node_ids}",
+                hint="select nodes that run the service, or sync them if they have just got it; use `new_node` if one"
+                " will get it later",
+            )
+
+
 def find_parent_rules(rule: Rule, rules: Iterable[Rule]) -> list[Rule]:
     """Return the rules on the keys that contain the key of ``rule``."""
     return [other for other in rules if is_prefix(other.key, rule.key[:-1])]
@@ -220,8 +238,8 @@ def validate_and_convert_value(
 
     Three questions are asked in turn, and the first "no" is the error:
 
-    1. Can the rule be applied to at least one node? On the others it is merely blocked, or left out because they lack
-       its service. ``new_node`` skips the latter. A leaf must not replace a manifest's default mapping on any node.
+    1. Can the rule be applied to at least one node? On the others it is merely blocked. A leaf must not replace a
+       manifest's default mapping on any of them.
     2. Does the key exist? A misspelled key would be deployed without any effect. ``new_key`` skips this.
     3. Does the value have the type of the one it replaces, or can it be converted? ``change_type`` skips this.
 
@@ -241,13 +259,6 @@ def validate_and_convert_value(
     Raises ``InvalidRuleError``.
     """
     rule = proposal.rule
-    if nodes and not proposal.new_node and all(is_left_out(data, rule) for data in nodes):
-        node_ids = format_node_ids([data.node.id for data in nodes])
-        raise InvalidRuleError(
-            f"{format_key(rule.key)} would reach no node: its service has not been seen on {node_ids}",
-            hint="select nodes that run the service, or sync them if they have just got it; use `new_node` if one will"
-            " get it later",
-        )
     replaced_values = _try_rule_on_nodes(rule, nodes, rules, now)
     _check_mapping_is_whole(rule, nodes, rules, now, reader_map)
 

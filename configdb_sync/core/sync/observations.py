@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable, Mapping
 from typing import NamedTuple, Protocol
 
 from configdb_sync.basics.common.interning import intern_value
-from configdb_sync.basics.common.jsonvalues import hash_value, is_json_equal
+from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent, hash_value, is_json_equal
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.keys import get_value
@@ -104,16 +104,20 @@ def observe_keys(
 
 
 def _find_differing_sources(documents: Documents, other_documents: Documents, key: KeyPath) -> frozenset[str]:
-    """Return the data sources of ``documents`` in which a key has another value than in ``other_documents``.
-
-    Version 0.1.0 wrote options without ``ensure: present``. Adding it is no reason to deploy them again.
-    """
+    """Return the data sources of ``documents`` in which a key has another value than in ``other_documents``."""
     return frozenset(
         source
         for source, document in documents.items()
         if document is not other_documents.get(source)
         and not is_json_equal(
-            strip_ensure_present(key, get_value(document, key)),
-            strip_ensure_present(key, get_value(other_documents, (source, *key))),
+            _normalize(key, get_value(document, key)), _normalize(key, get_value(other_documents, (source, *key)))
         )
     )
+
+
+def _normalize(key: KeyPath, value: JsonOrAbsent) -> JsonOrAbsent:
+    """Return a value without what is no reason to deploy a node.
+
+    That is the ``ensure: present`` that version 0.1.0 left out, and the empty mapping that hides a raw override.
+    """
+    return ABSENT if key == (CONFIGURATION_KEY,) and value == {} else strip_ensure_present(key, value)

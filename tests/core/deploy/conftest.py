@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator, Sequence
+from contextlib import closing, contextmanager
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
@@ -14,14 +15,15 @@ from werkzeug.wrappers import Request
 
 from configdb_sync.api import Environment, Report, RolloutListener, RolloutReport, TransactionResult, sources
 from configdb_sync.basics.hiera.keys import OPTION_PARAMETERS
+from configdb_sync.basics.hiera.option_files import OPTION_PATHS
 from configdb_sync.core.sync.run_options import Stage
 from tests.core.deploy.memory_cloud import MemoryCloud, open_memory_cloud
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
 from tests.support.command_line import CommandLine
 from tests.support.manifests import build_puppet_task, write_files
 from tests.support.nailgun import Nailgun, create_nailgun, serve_with_login
-from tests.support.node_services import ServiceBus, ServiceNode
-from tests.support.transactions import STAGE_TASKS, TransactionEngine
+from tests.support.node_services import TYPES_BY_ROLE, ServiceBus, ServiceNode
+from tests.support.transactions import STAGE_TASKS, TaskFailedError, TransactionEngine
 
 RELEASES = ("9.0.1", "9.2", "newton")
 OLD_PASSWORD, NEW_PASSWORD = "old-Neutron-pw-1", "new-Neutron-pw-2"
@@ -106,13 +108,31 @@ class FuelCloud:
 
     def add_node(self, node_id: int, role: str = "compute") -> None:
         """Create the files and services of a deployed node."""
-        neutron = {"database": {"passwd": OLD_PASSWORD}}
-        self.cloud.add_node(node_id, role, debug=False, external_ntp="a", use_cow_images=True, quantum_settings=neutron)
+        self._provision(node_id, role)
         self.run_task("globals", str(node_id))
-        self.get_node(node_id).read_hiera = partial(self.read_configuration, node_id)
-        self.get_node(node_id).start("ssh")
+        self.install(node_id, TYPES_BY_ROLE[role.removeprefix("primary-")])
         for task in ("top-role-compute", "enable_nova_compute_service") if role == "compute" else ():
             self.run_task(task, str(node_id))
+
+    def add_new_node(self, role: str) -> int:
+        """Add a node that Fuel has provisioned, and return its ID. It gets its packages after the stage ``main``."""
+        node_id = max(node["id"] for node in self.nailgun.nodes) + 1
+        (node,) = create_nailgun("9.2", self.cloud.environment_id, {node_id: [role]}).nodes
+        self.nailgun.nodes.append(node | {"status": "provisioned"})
+        self._provision(node_id, role)
+        return int(node_id)
+
+    def _provision(self, node_id: int, role: str) -> None:
+        neutron = {"database": {"passwd": OLD_PASSWORD}}
+        self.cloud.add_node(node_id, role, debug=False, external_ntp="a", use_cow_images=True, quantum_settings=neutron)
+        node = self.get_node(node_id)
+        node.read_hiera, node.option_types = partial(self.read_configuration, node_id), frozenset()
+        node.start("ssh")
+
+    def install(self, node_id: int, option_types: Collection[str]) -> None:
+        """Create the services' files of some resource types, as their packages do."""
+        self.get_node(node_id).option_types |= frozenset(option_types)
+        write_files(self.cloud.root / f"node-{node_id}", {OPTION_PATHS[name].lstrip("/"): "" for name in option_types})
 
     def add_task(
         self, task_id: str, roles: tuple[str, ...], condition: str | None, manifest: str, **fields: Any
@@ -172,7 +192,11 @@ class FuelCloud:
         self.seen[node_id, task] = {key: data.get(key) for key in TASKS[task][2]}
         resources = data.get("configuration", {}).get("nova_config", {})
         options = {title: parameters.get("value") for title, parameters in resources.items()}
-        if task == "top-role-compute":
+        if task == "logging":  # It is the first task after the stage `main`, and stands for all that install packages.
+            self.install(int(node_id), TYPES_BY_ROLE.get(astute["role"].removeprefix("primary-"), ()))
+        elif task == "create_resources" and not all(map(node.has_directory, data.get("configuration", {}))):
+            raise TaskFailedError
+        elif task == "top-role-compute":
             managed = {"DEFAULT/debug": data["debug"], MANAGED_OPTION: data["workers"]}
             node.write_options({title: options.get(title, value) for title, value in managed.items()})
             node.stop(NOVA)
@@ -181,6 +205,31 @@ class FuelCloud:
         elif task == "create_resources" and all(set(entry) <= {*OPTION_PARAMETERS} for entry in resources.values()):
             # Puppet skips all of them if one is invalid, and still succeeds.
             node.write_options(options)
+
+
+@contextmanager
+def open_fuel_cloud(directory: Path, cli: CommandLine, release: str, node_roles: Sequence[str]) -> Iterator[FuelCloud]:
+    """Yield a deployed and synced cloud with a node for each role. The first node is the primary controller."""
+    modules = directory / "modules"
+    cloud = Cloud(directory / "trees", cli, {**DEFAULT_SETTINGS, "manifests": str(modules)})
+    roles = {node_id: [role] for node_id, role in enumerate(node_roles, start=1)}
+    fuel = FuelCloud(cloud, create_nailgun(release, cloud.environment_id, roles), modules)
+    for task, (task_roles, condition, keys) in TASKS.items():
+        fuel.add_task(task, task_roles, condition, "".join(f"$_ = hiera('{key}')\n" for key in keys))
+    fuel.engine.actions = {
+        **{task: partial(fuel.run_task, task) for task in TASKS},
+        **{STAGE_TASKS[stage.value]: partial(fuel.run_stage, stage) for stage in Stage},
+        "upload_configuration": lambda node_id: node_id == "master" or cloud.rewrite(int(node_id)),
+    }
+    for node_id, (role,) in roles.items():
+        fuel.add_node(node_id, role if node_id > 1 else "primary-controller")
+    with pytest.MonkeyPatch.context() as patch, serve_with_login(fuel.nailgun) as url, closing(cloud):
+        # Health checks advance the test's clock, while the lock is renewed in real time.
+        patch.setattr("configdb_sync.infrastructure.store.lease.LEASE_SECONDS", 3600)
+        patch.setattr(type(sources.get_provider(cloud.root)), "get_services", lambda *_: fuel.bus.services)
+        cloud.settings["nailgun"] = url
+        cloud.sync()
+        yield fuel
 
 
 @pytest.fixture
@@ -205,31 +254,10 @@ def fuel(
     controller_count: int,
     cli: CommandLine,
     tmp_path: Path,
-    monkeypatch: pytest.MonkeyPatch,
 ) -> Iterator[FuelCloud]:
-    modules = tmp_path / "modules"
-    cloud = Cloud(tmp_path / "trees", cli, {**DEFAULT_SETTINGS, "manifests": str(modules)})
-    roles = {
-        node_id: ["compute" if node_id > controller_count else "controller"] for node_id in range(1, node_count + 1)
-    }
-    fuel = FuelCloud(cloud, create_nailgun(release, cloud.environment_id, roles), modules)
-    for task, (task_roles, condition, keys) in TASKS.items():
-        fuel.add_task(task, task_roles, condition, "".join(f"$_ = hiera('{key}')\n" for key in keys))
-    fuel.engine.actions = {
-        **{task: partial(fuel.run_task, task) for task in TASKS},
-        **{STAGE_TASKS[stage.value]: partial(fuel.run_stage, stage) for stage in Stage},
-        "upload_configuration": lambda node_id: node_id == "master" or cloud.rewrite(int(node_id)),
-    }
-    for node_id, (role,) in roles.items():
-        fuel.add_node(node_id, role if node_id > 1 else "primary-controller")
-    # Health checks advance the test's clock, while the lock is renewed in real time.
-    monkeypatch.setattr("configdb_sync.infrastructure.store.lease.LEASE_SECONDS", 3600)
-    monkeypatch.setattr(type(sources.get_provider(cloud.root)), "get_services", lambda *_: fuel.bus.services)
-    with serve_with_login(fuel.nailgun) as url:
-        cloud.settings["nailgun"] = url
-        cloud.sync()
+    roles = ["controller" if number < controller_count else "compute" for number in range(node_count)]
+    with open_fuel_cloud(tmp_path, cli, release, roles) as fuel:
         yield fuel
-    cloud.close()
 
 
 @pytest.fixture

@@ -40,6 +40,7 @@ from configdb_sync.core.overrides.editor import ChangeRequest
 from configdb_sync.core.overrides.failures import FailureEditor, Failures
 from configdb_sync.core.overrides.ledger import Ledger
 from configdb_sync.core.overrides.node_data import NodeData
+from configdb_sync.core.overrides.node_services import find_missing_types
 from configdb_sync.core.overrides.rendering import render
 from configdb_sync.core.overrides.rules import NO_RULES, Change, Rule, RuleSet, Scope
 from configdb_sync.core.overrides.states import digest_files
@@ -47,6 +48,7 @@ from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.core.sync.observations import NodeObservation, observe_keys
 from configdb_sync.core.sync.plan import EnvironmentChange, NodePlan
 from configdb_sync.core.sync.report import NodeReport, Report
+from configdb_sync.core.sync.run_options import Stage
 from configdb_sync.errors import NodeError
 from configdb_sync.fuel.nailgun.client import NailgunClient
 from configdb_sync.infrastructure.http.transport import InProcessTransport
@@ -55,7 +57,7 @@ from configdb_sync.infrastructure.store.database import Database
 from tests.support.clocks import ManualClock
 from tests.support.cloud import ENVIRONMENT_ID
 from tests.support.nailgun import Nailgun, create_nailgun
-from tests.support.node_services import ScriptError, ServiceBus, ServiceNode
+from tests.support.node_services import TYPES_BY_ROLE, ScriptError, ServiceBus, ServiceNode
 
 SERVICE = "nova-api"
 """It runs on every node, reads ``nova.conf``, and does not start with the value ``BAD``."""
@@ -170,6 +172,13 @@ class MemoryCloud:
         self._view.history.append(change)
         self._view.failures = self._build_failure_editor(before, {path[0]}).update()
 
+    def deploy_in_fuel(self) -> None:
+        """Have Fuel run all tasks on all nodes at once, after a sync, and then restart the services."""
+        self.sync(self.nodes, stage=Stage.MAIN)
+        self.engine.deploy_changes(force=True)
+        for node in self.nodes.values():
+            node.restart(SERVICE)
+
     def set_fuel_values(self, node_id: str, source: str = "astute", /, **values: Any) -> None:
         """Change top-level keys of a node's own data, in ``astute`` or ``globals``."""
         data = self._view.data[node_id]
@@ -177,7 +186,7 @@ class MemoryCloud:
             data, values={**data.values, source: {**data.values.get(source, {}), **values}}
         )
 
-    def sync(self, node_ids: Collection[str], *, is_new: bool = False) -> Report:
+    def sync(self, node_ids: Collection[str], *, is_new: bool = False, stage: Stage | None = None) -> Report:
         """Write the effective data to the nodes' files, and tell the tracker."""
         tracked, observations, reports = self.tracker.list_keys(), [], []
         for node_id in node_ids:
@@ -192,7 +201,7 @@ class MemoryCloud:
             self._view.data[node_id] = rendering.assume_stored(ledger).data
             reports.append(NodeReport(NodePlan(node_id)))
         since = find_first_usable_id(self.client.list_transactions(ENVIRONMENT_ID), None)
-        self.tracker.record_sync(observations, None, since)
+        self.tracker.record_sync(observations, stage, since)
         return Report("run", ENVIRONMENT_ID, self.clock.now(), 0, EnvironmentChange(False, "", ()), tuple(reports))
 
     def deploy(
@@ -289,9 +298,17 @@ class MemoryCloud:
         return FailureEditor(before, view.read_rules(), keys, nodes, self.tracker.list_keys(), view.now, MASKER)
 
     def _add_node(self, node: Node) -> None:
-        self._view.data[node.id] = NodeData(node, ("globals", "astute"), {"astute": {"workers": 2}})
+        option_types = TYPES_BY_ROLE[node.roles[0]]
+        self._view.data[node.id] = NodeData(
+            node,
+            ("globals", "astute"),
+            {"astute": {"workers": 2}},
+            missing_types=find_missing_types(node, {}, option_types),
+        )
         self.bus.nodes[node.id] = self.nodes[node.id] = FaultyNode(
-            read_hiera=partial(self.read_hiera, node.id, CONFIGURATION_KEY), bad_values={BAD: SERVICE}
+            option_types=option_types,
+            read_hiera=partial(self.read_hiera, node.id, CONFIGURATION_KEY),
+            bad_values={BAD: SERVICE},
         )
         self._run_nova_task(node.id)
 

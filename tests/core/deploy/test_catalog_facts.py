@@ -7,11 +7,14 @@ from typing import Any
 
 import pytest
 
-from configdb_sync.basics.hiera.option_files import KNOWN_PROGRAMS, OPTION_FILES
+from configdb_sync.basics.hiera.option_files import KNOWN_PROGRAMS, OPTION_FILES, OPTION_PATHS
 from configdb_sync.core.deploy.hazards import HAZARDS, ROUTING_AGENTS, match_keys
+from configdb_sync.core.inventory.nodes import Node
+from configdb_sync.core.overrides.node_services import find_missing_types
 from configdb_sync.core.overrides.service_options import ServiceOption
 from configdb_sync.fuel.nodes.pacemaker import get_resource_program
 from tests.support.fixtures import require_data
+from tests.support.node_services import TYPES_BY_ROLE
 
 TYPES_OF_OTHER_CLOUDS = {"ironic_config", "neutron_sriov_agent_config"}
 """The recorded clouds had neither Ironic nor SR-IOV."""
@@ -80,3 +83,18 @@ def test_every_key_that_can_change_neutrons_files_is_announced(catalogs: Any) ->
     names = lookups - USED_LEAVES.keys() - set(match_keys(lookups, LOOKUPS_WITHOUT_HAZARD))
     names |= {f"{key}.{leaf}" for key, leaves in USED_LEAVES.items() for leaf in leaves}
     assert sorted(name for name in names if "lose traffic" not in describe_hazards(name)) == []
+
+
+def test_sync_looks_for_every_file_that_a_catalog_writes(catalogs: Any) -> None:
+    assert catalogs["option_types"].items() <= OPTION_PATHS.items()
+
+
+def test_fake_nodes_have_the_files_of_their_roles(catalogs: Any) -> None:
+    roles = catalogs["option_types_by_role"].items()
+    assert {role.removeprefix("primary-"): frozenset(types) for role, types in roles} == TYPES_BY_ROLE
+
+
+def test_new_node_is_expected_to_get_no_file_that_its_catalog_lacks(catalogs: Any) -> None:
+    settings = {name: {"enabled": True} for name in ("ceilometer", "murano", "sahara")}
+    for role, types in catalogs["option_types_by_role"].items():
+        assert OPTION_PATHS.keys() - find_missing_types(Node("1", roles=(role,)), settings, ()) <= set(types)

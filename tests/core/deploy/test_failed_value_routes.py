@@ -1,0 +1,147 @@
+"""U39: a failed value stays stopped by whatever route it comes back, and every overview says so."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from configdb_sync.api import ExitCode, Secret, SettingsError
+from tests.core.deploy.conftest import NEW_OPTION, NOVA, FuelCloud, format_option_key
+
+pytestmark = pytest.mark.slow
+
+KEY, BAD = format_option_key(NEW_OPTION), 666
+BLOCK = {"nova_config": {NEW_OPTION: {"value": BAD}}}
+
+
+def break_nova_with(fuel: FuelCloud, value: Any) -> None:
+    for node_id in (2, 3):
+        fuel.get_node(node_id).bad_values = {value: NOVA}
+
+
+def fail_value(fuel: FuelCloud) -> None:
+    break_nova_with(fuel, BAD)
+    fuel.env.overrides.set(KEY, 600, role="compute")
+    fuel.deploy()
+    fuel.env.overrides.set(KEY, BAD, role="compute")
+    assert fuel.env.deploy().rolled_back_ids == ("2",)
+
+
+def list_values_after_scale_out(fuel: FuelCloud) -> list[Any]:
+    """Add a compute, and return the option in ConfigDB and in the file of each compute."""
+    node_ids = (2, 3, fuel.add_new_node("compute"))
+    fuel.engine.deploy_changes()
+    values = [fuel.get_node(node_id).options.get(NEW_OPTION) for node_id in node_ids]
+    for node_id, value in zip(node_ids, values, strict=True):
+        options = fuel.cloud.read_effective(node_id, "override/node").get("configuration", {}).get("nova_config", {})
+        assert options.get(NEW_OPTION, {}).get("value") == value
+    return values
+
+
+def apply_from_git(fuel: FuelCloud) -> Any:
+    path = fuel.cloud.root.with_name("overrides.yaml")
+    path.write_text(f"version: 1\nname: git\noverrides:\n- {{key: '{KEY}', value: {BAD}, role: compute}}\n")
+    return fuel.cloud.cli("override", "apply", path, "--force")
+
+
+ROUTES: dict[str, Callable[[FuelCloud], Any]] = {
+    "undo": lambda fuel: fuel.cloud.cli("history", "undo", "last"),
+    "git": apply_from_git,
+    "as text": lambda fuel: fuel.cloud.cli(
+        "override", "set", f"{KEY}='\"{BAD}\"'".replace("'", ""), "--role", "compute", "--change-type"
+    ),
+    "temporary": lambda fuel: fuel.cloud.cli("override", "set", f"{KEY}={BAD}", "--role", "compute", "--for", "1h"),
+    "other scope": lambda fuel: fuel.cloud.cli("override", "set", f"{KEY}={BAD}", "--node", "2,3", "--sync"),
+    "in a mapping": lambda fuel: fuel.cloud.cli("override", "set", f"configuration={BLOCK}", "--node", "2,3"),
+}
+
+
+def test_earlier_value_stands_in_even_on_a_new_node(fuel: FuelCloud) -> None:
+    fail_value(fuel)
+    assert list_values_after_scale_out(fuel) == [600] * 3
+
+
+@pytest.mark.parametrize("route", ROUTES)
+def test_command_that_brings_it_back_says_so_and_changes_no_node(fuel: FuelCloud, route: str) -> None:
+    fail_value(fuel)
+    assert fuel.cloud.cli("history", "undo", "last").code == ExitCode.OK
+    result = ROUTES[route](fuel)
+    assert "failed on node 2" in result.out + result.err
+    assert "deploy --retry" in result.out + result.err
+    assert list_values_after_scale_out(fuel) == [600] * 3
+
+
+def test_record_of_the_failure_cannot_be_undone(fuel: FuelCloud) -> None:
+    fail_value(fuel)
+    with pytest.raises(SettingsError, match="outcome of a rollout"):
+        fuel.env.history.undo(3)
+
+
+def test_every_overview_says_which_value_failed_where_why_and_when(fuel: FuelCloud, tmp_path: Path) -> None:
+    fail_value(fuel)
+    cli, page, metrics = fuel.cloud.cli, tmp_path / "status.html", tmp_path / "metrics.prom"
+    texts = [cli("override", "list").err, cli("status", "--html", page).err, cli("deploy", "--dry-run").out]
+    texts += [page.read_text(), *(entry["message"] for entry in fuel.nailgun.notifications)]
+    assert cli("watch", "--text-file", metrics).code == ExitCode.DRIFT
+    texts += [line for line in metrics.read_text().splitlines() if line.startswith("configdb_sync_failed_value_info")]
+    assert len(texts) == 6
+    for text in texts:
+        for part in ("instance_build_timeout", "666", "on node 2 at 2026-01-01 00:", "down: nova-compute"):
+            assert part in " ".join(text.split())
+    assert "value-failed" in cli("watch", "--last").out
+
+    fuel.env.overrides.set(KEY, 700, role="compute")
+    assert "failed" not in cli("status").err + cli("watch", "--last").out
+
+
+def test_secret_is_masked_wherever_its_failure_is_shown(fuel: FuelCloud) -> None:
+    secret = "Tr0ub4dor-and-more"
+    break_nova_with(fuel, secret)
+    fuel.env.overrides.set(KEY, Secret(secret), role="compute")
+    commands = [("deploy", "--yes"), ("deploy", "--dry-run", "--retry"), ("status",), ("watch",), ("history", "list")]
+    texts = [result.out + result.err for result in (fuel.cloud.cli(*command) for command in commands)]
+    assert "failed on node 2" in texts[0]
+    assert secret not in str([texts, fuel.nailgun.notifications])
+
+
+def test_failure_survives_backup_and_restore(fuel: FuelCloud, tmp_path: Path) -> None:
+    fail_value(fuel)
+    assert fuel.cloud.cli("admin", "backup", tmp_path / "backup.tar.gz").code == ExitCode.OK
+    original, fuel.cloud = fuel.cloud, fuel.cloud.add_master()
+    assert fuel.cloud.cli("admin", "restore", tmp_path / "backup.tar.gz").code == ExitCode.OK
+    assert list_values_after_scale_out(fuel) == [600] * 3
+    fuel.cloud = original
+
+
+class TestRawOverride:
+    def set_raw(self, fuel: FuelCloud, value: int, *scope: str) -> Any:
+        block = {"nova_config": {NEW_OPTION: {"value": value}}}
+        arguments = (
+            "--key",
+            "configuration",
+            "--type",
+            "yaml",
+            "--value",
+            str(block),
+            "--new-key",
+            "--data-source",
+            "override/node",
+        )
+        return fuel.cloud.cli("config", "override", *arguments, *scope)
+
+    def test_of_the_environment_falls_back_to_its_earlier_version(self, fuel: FuelCloud) -> None:
+        break_nova_with(fuel, BAD)
+        assert self.set_raw(fuel, 600).code == ExitCode.OK
+        fuel.deploy()
+        self.set_raw(fuel, BAD)
+        assert fuel.env.deploy().rolled_back_ids == ("2",)
+        assert list_values_after_scale_out(fuel) == [600] * 3
+
+    def test_of_a_node_cannot_be_held_back_and_says_so(self, fuel: FuelCloud) -> None:
+        fail_value(fuel)
+        result = self.set_raw(fuel, BAD, "--node", "3")
+        assert "cannot be held back" in result.out + result.err
+        assert list(fuel.env.plan_rollout().left_out) == ["3"]
