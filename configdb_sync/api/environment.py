@@ -230,6 +230,7 @@ class Environment:
         allow_stop: Names | None = None,
         allow_degraded: bool = False,
         allow_agent_restart: bool = False,
+        allow_saved_changes: bool = False,
         confirm: Callable[[RolloutPlan], bool] = lambda _: True,
         listener: RolloutListener | None = None,
         interruption: Interruption | None = None,
@@ -246,6 +247,7 @@ class Environment:
         - ``allow_stop``: the services that the change is meant to stop, as names or globs.
         - ``allow_degraded``: deploy a member of a cluster although another one is offline or unhealthy.
         - ``allow_agent_restart``: restart Neutron's L3 and DHCP agents if they lack an option. That loses traffic.
+        - ``allow_saved_changes``: run tasks although their nodes then get what was saved in Fuel but not deployed.
         - ``confirm``: gets the plan, and returns whether to proceed. It is called again if the sync adds to the plan.
         - ``listener``: is notified of each sync and batch, and of the transactions' progress.
         - ``interruption``: its method ``request`` stops the rollout without leaving a batch open (U39).
@@ -270,6 +272,7 @@ class Environment:
                 allowed_stops=parse_names(allow_stop, "allow_stop"),
                 allow_degraded=allow_degraded,
                 allow_agent_restart=allow_agent_restart,
+                allow_saved_changes=allow_saved_changes,
                 check_command=check,
             ),
             confirm=confirm,

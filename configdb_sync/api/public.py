@@ -21,7 +21,7 @@ from configdb_sync.core.deploy.report import (
     TransactionResult,
 )
 from configdb_sync.core.deploy.rollout import RolloutListener
-from configdb_sync.core.deploy.transactions import UndeployedChangesError
+from configdb_sync.core.deploy.saved_changes import UndeployedChangesError
 from configdb_sync.core.history.entries import ChangeDetails, ChangeEntry, Log, RunDetails
 from configdb_sync.core.history.undo import NoSuchEntryError, UndoConflictError
 from configdb_sync.core.inventory.nodes import AmbiguousNodeError, Node, UnknownNodeError

@@ -76,6 +76,7 @@ class Safeguards:
     allowed_stops: Collection[str]
     allow_degraded: bool
     allow_agent_restart: bool
+    allow_saved_changes: bool
     check_command: str | None = field(repr=False)
 
     def __post_init__(self) -> None:
@@ -98,8 +99,7 @@ def plan_rollout(session: Session, request: RolloutRequest, source: str | Path |
         plan = target.plan()
         if target.transactions is None:
             return replace(plan, is_deployed_known=False)
-        runs_tasks = plan.runs_tasks or not plan.batches
-        return replace(plan, warnings=(*target.transactions.list_warnings(runs_tasks=runs_tasks), *plan.warnings))
+        return replace(plan, warnings=(*target.transactions.list_warnings(plan), *plan.warnings))
 
 
 def deploy(
@@ -150,6 +150,7 @@ def deploy(
             health=HealthMonitor(node_services, session.clock, safeguards.allowed_stops),
             probe=CommandProbe(safeguards.check_command, request.environment_id) if safeguards.check_command else None,
             allow_degraded=safeguards.allow_degraded,
+            allow_saved_changes=safeguards.allow_saved_changes,
             sync=sync_nodes,
             masker=masker,
             confirm=confirm,

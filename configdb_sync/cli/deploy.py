@@ -278,6 +278,7 @@ class _SignalHandler:
 @click.option("--check", metavar="COMMAND", help="Run this after each batch, and stop if it fails.")
 @click.option("--allow-degraded", is_flag=True, help="Go on although a cluster has a weak member.")
 @click.option("--allow-agent-restart", is_flag=True, help="Restart L3 and DHCP agents. That loses traffic.")
+@click.option("--allow-saved-changes", is_flag=True, help="Run tasks although Fuel has undeployed changes.")
 @click.option(
     "--allow-stop", multiple=True, metavar="LIST", callback=split_names, help="Services that are meant to stop."
 )
@@ -297,6 +298,7 @@ def deploy(
     check: str | None,
     allow_degraded: bool,
     allow_agent_restart: bool,
+    allow_saved_changes: bool,
     allow_stop: tuple[str, ...] | None,
     dry_run: bool,
     noop: bool,
@@ -354,6 +356,7 @@ def deploy(
             allow_stop=allow_stop,
             allow_degraded=allow_degraded,
             allow_agent_restart=allow_agent_restart,
+            allow_saved_changes=allow_saved_changes,
             confirm=confirm,
             listener=printer,
             interruption=signals.interruption,

@@ -71,7 +71,7 @@ _ROUTES = {
 }
 """The Nailgun routes that concern us, and their methods, from Nailgun's ``api/v1/urls.py`` and handlers."""
 _PUBLIC_ROUTES = {r"/nodes/?": "POST", r"/nodes/agent/?": "PUT", r"/clusters/(?P<env>\d+)/plugin_links/?": "POST"}
-_WRITABLE_RESOURCES = ("plugin_links", "notifications", "deploy", "deploy_tasks", "changes")
+_WRITABLE_RESOURCES = ("plugin_links", "notifications", "transactions", "deploy", "deploy_tasks", "changes")
 _MAX_REQUEST_LINE = 8192
 _API_PATH = re.compile(r"/api(?:/v1)?(?P<path>/.*)")
 _TOPICS = ("discover", "done", "error", "warning", "release")
@@ -270,7 +270,11 @@ class Nailgun:
             "deployment_tasks": lambda *_: _build_response(engine.tasks),
             "deployment_history": lambda request, _: _convert_reply(engine.get_history(request, object_id or 0)),
             "tasks": lambda request, _: _convert_reply(engine.get_transactions(request, object_id)),
-            "transactions": lambda request, _: _convert_reply(engine.get_transactions(request, object_id)),
+            "transactions": lambda request, _: _convert_reply(
+                engine.erase_transaction(object_id or 0)
+                if request.method == "DELETE"
+                else engine.get_transactions(request, object_id)
+            ),
             "neutron": lambda *_: _build_response(self.networks),
             "deployed": lambda *_: (
                 _build_response(self.deployed_networks)

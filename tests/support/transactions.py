@@ -52,6 +52,8 @@ class StoredTransaction:
     selected_tasks: Collection[str] | None = None
     runnable: set[tuple[str, str]] = field(default_factory=set)
     rows: list[JSONObject] = field(default_factory=list)
+    settled: set[tuple[str, str]] = field(default_factory=set)
+    """The (node, task) pairs that are no longer due because of its history."""
 
     @property
     def is_running(self) -> bool:
@@ -249,6 +251,18 @@ class TransactionEngine:
             (200, bodies[0]) if bodies else _build_error(404, f"{'Task' if is_task_api else 'Transaction'} not found")
         )
 
+    def erase_transaction(self, transaction_id: int) -> Reply:
+        """``DELETE /transactions/ID``, which takes the children and their history too. Their IDs are not used again."""
+        if transaction_id not in self.transactions:
+            return _build_error(404, "Transaction not found")
+        deleted = self.transactions[transaction_id]
+        if deleted.is_running:
+            return _build_error(400, "You cannot delete running task manually")
+        for other_id, other in list(self.transactions.items()):
+            if other is deleted or other.parent is deleted:
+                self.due |= self.transactions.pop(other_id).settled
+        return 204, ""
+
     def get_history(self, request: Request, transaction_id: int) -> Reply:
         """``GET /transactions/ID/deployment_history``, with the padding that stands for tasks without a row."""
         if transaction_id not in self.transactions:
@@ -443,7 +457,9 @@ class TransactionEngine:
             has_failed = has_failed or not self._perform_action(node_id, task_id)
         if not transaction.is_noop and not has_failed:
             # Nailgun now believes that the task has seen the current settings: since 9.1, on all nodes.
-            self.due = {due for due in self.due if due != pair and (transaction.is_legacy or due[1] != task_id)}
+            settled = {due for due in self.due if due == pair or (due[1] == task_id and not transaction.is_legacy)}
+            transaction.settled |= settled
+            self.due -= settled
         summary = self._build_summary(task_id, has_failed=has_failed, is_noop=transaction.is_noop)
         row |= {"status": "error" if has_failed else "ready", "time_end": self.get_time(), "summary": summary}
 

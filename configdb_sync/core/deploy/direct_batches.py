@@ -79,7 +79,7 @@ def finish_direct(rollout: Rollout, request: OpenBatch) -> None:
 
 def resume_direct(rollout: Rollout, request: OpenBatch) -> None:
     """Continue an interrupted direct batch. It may restart services, so it stays open unless that is still safe."""
-    rollout.transactions.check_idle(runs_tasks=False)
+    rollout.transactions.check_idle()
     conditions = rollout.transactions.find_conditions()
     removed_ids = request.batch.keys.keys() - conditions.keys()
     rollout.set_outcome(request.batch.select(removed_ids), {})

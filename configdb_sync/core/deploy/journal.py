@@ -25,6 +25,7 @@ class OpenBatch:
         previous_id: The newest transaction before the request, or 0.
         id: The transaction. None until Nailgun has responded, and for a direct batch.
         is_rolling_back: It is direct, and has not passed. ``batch`` has the nodes that must get their old lines back.
+        has_saved_changes: Fuel had changes that were saved but not deployed, so the transaction must be deleted.
     """
 
     batch: Batch
@@ -33,6 +34,7 @@ class OpenBatch:
     previous_id: int
     id: int | None = None
     is_rolling_back: bool = False
+    has_saved_changes: bool = False
 
     def describe(self) -> str:
         """Return what is wrong with its nodes if no rollout is working on it (U39)."""
@@ -42,6 +44,8 @@ class OpenBatch:
             return "a batch of options was neither checked nor rolled back, so services may be down"
         name = "a transaction" if self.id is None else f"transaction {self.id}"
         risk = "" if self.is_noop else ", so services may be down"
+        if self.has_saved_changes:
+            risk += ", and Deploy Changes may skip saved changes"
         return f"{name} may continue in Fuel, and its outcome has not been checked{risk}"
 
     def select(self, node_ids: Collection[str]) -> OpenBatch:

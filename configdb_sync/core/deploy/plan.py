@@ -201,6 +201,7 @@ class RolloutPlan:
         task_reasons: By node ID, why a node on which an option is set runs Fuel's tasks.
         listed_options: The options that get several values, each with one of its nodes.
         failures: The failed values that the selected nodes lack (U39). They are deployed only if ``is_retry``.
+        repair_ids: The planned nodes that have failed, and any that were selected together with one, as in a way back.
     """
 
     environment: int
@@ -218,6 +219,7 @@ class RolloutPlan:
     listed_options: Mapping[ServiceOption, str] = field(default_factory=dict)
     failures: tuple[Failure, ...] = ()
     is_retry: bool = False
+    repair_ids: frozenset[str] = frozenset()
 
     @property
     def runs_tasks(self) -> bool:

@@ -94,6 +94,7 @@ def build_plan(
         listed_options=dict(_iter_listed_options(scope.planned)),
         failures=tuple(dict.fromkeys(failure for changes in scope.selected for failure in changes.failures)),
         is_retry=options.is_retry,
+        repair_ids=frozenset() if options.is_noop else _find_repair_ids(scope.planned, selected_ids),
     )
     return replace(plan, warnings=tuple(list_warnings(plan, nodes, scope.selected)))
 
@@ -115,6 +116,11 @@ def _find_scope(nodes: Sequence[NodeChanges], selected_ids: Collection[str] | No
         elif is_due:
             scope.planned.append(changes)
     return scope
+
+
+def _find_repair_ids(nodes: Sequence[NodeChanges], selected_ids: Collection[str] | None) -> frozenset[str]:
+    failed_ids = frozenset(changes.node.id for changes in nodes if changes.condition.has_failed)
+    return frozenset(changes.node.id for changes in nodes) if failed_ids and selected_ids is not None else failed_ids
 
 
 def _iter_listed_options(nodes: Sequence[NodeChanges]) -> Iterator[tuple[ServiceOption, str]]:

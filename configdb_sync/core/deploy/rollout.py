@@ -89,6 +89,7 @@ class Rollout:
     confirm: Callable[[RolloutPlan], bool]
     listener: RolloutListener
     check_lock: Callable[[], None]
+    allow_saved_changes: bool = False
     interruption: Interruption = field(default_factory=Interruption)
     report: RolloutReport = field(init=False)
     begun_keys: dict[str, tuple[ChangedKey, ...]] = field(default_factory=dict, init=False)

@@ -15,13 +15,13 @@ from configdb_sync.basics.common.names import format_names, natural_sort_key
 from configdb_sync.basics.common.wording import describe_outage, format_node_ids, group_by_line
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.option_files import OPTION_FILES
-from configdb_sync.core.deploy.clusters import CLUSTERS, CONTROL_PLANE
+from configdb_sync.core.deploy.clusters import CLUSTERS, CONTROL_PLANE, list_peers
 from configdb_sync.core.deploy.direct_batches import finish_direct, restore_leftovers, resume_direct
 from configdb_sync.core.deploy.failed_values import begin_retry, check_retry, ending_retry, remove_from_files
 from configdb_sync.core.deploy.inspection import (
     take_baseline,
 )
-from configdb_sync.core.deploy.journal import OpenBatch
+from configdb_sync.core.deploy.journal import JournalEntry, OpenBatch
 from configdb_sync.core.deploy.plan import Batch, ChangedKey, RolloutPlan
 from configdb_sync.core.deploy.probe import MISSING_PROBE_HINT, PROBE_ITEM, describe_missing_probe
 from configdb_sync.core.deploy.report import (
@@ -31,6 +31,7 @@ from configdb_sync.core.deploy.report import (
     RolloutReport,
 )
 from configdb_sync.core.deploy.rollout import Rollout
+from configdb_sync.core.deploy.saved_changes import SavedChanges
 from configdb_sync.core.deploy.task_batches import finish_transaction
 from configdb_sync.core.deploy.text import format_still_open
 from configdb_sync.core.deploy.way_back import describe_way_back
@@ -77,18 +78,19 @@ def _deploy(rollout: Rollout) -> None:
         return
     rollout.interruption.check()
     rollout.transactions.check_plugin_enabled()
-    rollout.transactions.check_idle(runs_tasks=plan.runs_tasks)
+    rollout.transactions.check_idle()
+    saved_warnings = _check_saved_changes(rollout, plan, plan.batches).list_warnings()
     check_retry(rollout)
     _check_safe(rollout, plan, plan.batches)
     rollout.services.check_lists(plan.listed_options)
-    if not _ask(rollout, plan):
+    if not _ask(rollout, plan, saved_warnings):
         return
     # The later batches are synced in their turn, so that a failure leaves their files as they are.
     first_ids = {*(plan.batches[0].keys if plan.batches else ()), *(plan.pending_ids - plan.keys.keys())}
     unsynced_ids = rollout.sync_nodes(sorted(first_ids, key=natural_sort_key))
     # The sync may have found changes that ConfigDB did not know of, such as a file that Fuel has rewritten.
     plan = rollout.target.plan()
-    if plan.exceeds(rollout.report.plan) and not _ask(rollout, plan):
+    if plan.exceeds(rollout.report.plan) and not _ask(rollout, plan, saved_warnings):
         return
     left_out = {node_id: "the node could not be synced" for node_id in unsynced_ids if node_id not in plan.keys}
     rollout.report = replace(rollout.report, plan=replace(plan, left_out={**plan.left_out, **left_out}))
@@ -176,8 +178,22 @@ def _check_safe(rollout: Rollout, plan: RolloutPlan, batches: Sequence[Batch]) -
         rollout.health.check_peers(batches, plan.members, rollout.transactions.find_conditions())
 
 
-def _ask(rollout: Rollout, plan: RolloutPlan) -> bool:
+def _check_saved_changes(rollout: Rollout, plan: RolloutPlan, batches: Sequence[Batch]) -> SavedChanges:
+    """Return what these batches would get of the changes saved in Fuel. Raises ``UndeployedChangesError``.
+
+    One repair among them is enough. The others are refused only when it is their turn.
+    """
+    if all(batch.is_direct for batch in batches):
+        return SavedChanges(plan.environment)
+    saved = rollout.transactions.find_saved_changes()
+    is_repair = any(node_id in plan.repair_ids for batch in batches for node_id in batch.keys)
+    saved.check(is_repair=is_repair, is_allowed=rollout.allow_saved_changes)
+    return saved
+
+
+def _ask(rollout: Rollout, plan: RolloutPlan, warnings: Sequence[str]) -> bool:
     rollout.interruption.check()
+    plan = replace(plan, warnings=(*warnings, *plan.warnings))
     is_confirmed = rollout.confirm(plan)
     rollout.report = replace(rollout.report, plan=plan, is_declined=not is_confirmed)
     return is_confirmed
@@ -185,12 +201,14 @@ def _ask(rollout: Rollout, plan: RolloutPlan) -> bool:
 
 def _start(rollout: Rollout, batch: Batch, *, noop: bool) -> OpenBatch:
     """Record a synced batch in the journal and, unless it is direct, have Nailgun start its tasks."""
-    rollout.check_lock()
-    rollout.transactions.check_idle(runs_tasks=not batch.is_direct)
-    rollout.target.refresh()  # If the sync could not reach Nailgun, the transaction would not count as later than it.
-    _check_unchanged(rollout, batch)
+    # This takes a while, so the checks that precede the request come after it.
     expected = {} if noop else take_baseline(rollout, batch)
     rollout.interruption.check()
+    rollout.check_lock()
+    rollout.transactions.check_idle()
+    saved = _check_saved_changes(rollout, rollout.report.plan, [batch])
+    rollout.target.refresh()  # If the sync could not reach Nailgun, the transaction would not count as later than it.
+    _check_unchanged(rollout, batch)
     if noop:
         return rollout.transactions.start(batch, expected, rollout.masker, noop=True)
     restore_leftovers(rollout, batch)
@@ -205,7 +223,9 @@ def _start(rollout: Rollout, batch: Batch, *, noop: bool) -> OpenBatch:
         rollout.set_outcome(batch, batch.keys)
         rollout.services.remove_options(batch)
     try:
-        return rollout.transactions.start(batch, expected, rollout.masker, noop=False)
+        return rollout.transactions.start(
+            batch, expected, rollout.masker, noop=False, has_saved_changes=bool(saved.names)
+        )
     except RunOutcomeUnknownError:
         rollout.set_outcome(batch, batch.keys)
         raise
@@ -267,14 +287,16 @@ def _list_blind_spots(rollout: Rollout) -> Iterator[str]:
 def _describe_way_back(rollout: Rollout) -> str:
     """Return how to revert the values that have begun to be deployed, also where they are still waiting."""
     causes: list[Change] = []
-    down: Mapping[str, frozenset[str]] = {}
+    entry = JournalEntry()
     # The state or ConfigDB may be what has failed. The advice is then less specific.
     with suppress(ConfigDBSyncError):
-        down = rollout.transactions.journal.load().stopped_services
+        entry = rollout.transactions.journal.load()
         causes = rollout.target.find_causes(_list_suspect_keys(rollout))
     report = rollout.report
-    is_rolled_back = bool(report.rolled_back_ids) and not (down or report.undeployed or report.deployed_ids)
-    arguments = list(_iter_way_back_arguments(rollout, down))
+    is_rolled_back = bool(report.rolled_back_ids) and not (
+        entry.stopped_services or report.undeployed or report.deployed_ids
+    )
+    arguments = list(_iter_way_back_arguments(rollout, entry))
     return describe_way_back(causes, arguments, is_rolled_back=is_rolled_back, is_stopped=bool(report.failures))
 
 
@@ -307,9 +329,9 @@ def _list_suspect_keys(rollout: Rollout) -> list[tuple[str, KeyPath]]:
     ]
 
 
-def _iter_way_back_arguments(rollout: Rollout, down: Mapping[str, frozenset[str]]) -> Iterator[str]:
+def _iter_way_back_arguments(rollout: Rollout, entry: JournalEntry) -> Iterator[str]:
     """Yield the arguments with which ``deploy`` is not refused, and cannot reach a node that is still untouched."""
-    plan = rollout.report.plan
+    plan, down = rollout.report.plan, entry.stopped_services
     if node_ids := sorted({*rollout.begun_keys, *down}, key=natural_sort_key):
         yield from ("--node", ",".join(node_ids))
     joint_clusters = {
@@ -319,12 +341,33 @@ def _iter_way_back_arguments(rollout: Rollout, down: Mapping[str, frozenset[str]
     if joint_clusters:
         yield from ("--together", ",".join(sorted(joint_clusters)))
     # The operator's command may keep failing until the last node has gone back.
-    if allowed_stops := {
-        *rollout.health.allowed_stops,
-        *(PROBE_ITEM for items in down.values() if PROBE_ITEM in items),
-    }:
+    allowed_stops = set(rollout.health.allowed_stops)
+    if any(
+        PROBE_ITEM in items
+        for items in (*down.values(), *(entry.open_batch.services.values() if entry.open_batch else ()))
+    ):
+        allowed_stops.add(PROBE_ITEM)
+    if allowed_stops:
         yield from ("--allow-stop", ",".join(sorted(allowed_stops)))
-    if rollout.allow_degraded or any(isinstance(error, DegradedClusterError) for error in rollout.report.errors):
+    if rollout.allow_degraded or _is_degraded(rollout, down):
         yield "--allow-degraded"
     if rollout.services.may_restart_agents:
         yield "--allow-agent-restart"
+    with suppress(ConfigDBSyncError):
+        if rollout.allow_saved_changes or (node_ids and rollout.transactions.find_saved_changes().names):
+            yield "--allow-saved-changes"
+
+
+def _is_degraded(rollout: Rollout, down: Mapping[str, frozenset[str]]) -> bool:
+    """Return whether a member of a cluster may be refused its way back because of another one."""
+    if any(isinstance(error, DegradedClusterError) for error in rollout.report.errors):
+        return True
+    members = rollout.report.plan.members
+    # The same fault on all broken members refuses none of them. A silent node counts as having everything down.
+    if len({items for node_id, items in down.items() if node_id in members}) > 1:
+        return True
+    with suppress(ConfigDBSyncError):
+        conditions = rollout.transactions.find_conditions()
+        peer_ids = {peer_id for node_id in rollout.begun_keys for peer_id in list_peers([node_id], members)}
+        return any(not conditions[peer_id].is_online for peer_id in peer_ids & conditions.keys())
+    return False

@@ -57,6 +57,11 @@ def finish_transaction(rollout: Rollout, request: OpenBatch, *, is_resumed: bool
     remaining = request.select(conditions)
     rollout.services.restore_quorum_policy(remaining.services)
     unsynced_ids = _sync_after_tasks(rollout, remaining.batch)
+    if result is not None:
+        history_id = rollout.transactions.find_history_id(result.id)
+        # The tracker orders syncs and tasks by Nailgun's IDs, which it can no longer do once one is deleted.
+        covered = rollout.tracker.select_covered(remaining.batch, history_id)
+        _keep_saved_changes(rollout, request, history_id)
     unread = None
     if has_succeeded:
         try:
@@ -67,13 +72,25 @@ def finish_transaction(rollout: Rollout, request: OpenBatch, *, is_resumed: bool
             unread = activate_options(rollout, remaining)
     verdict = inspect_batch(rollout, remaining, unread, unsynced_ids)
     if result is not None:
-        history_id = rollout.transactions.find_history_id(result.id)
-        rollout.tracker.record_batch(remaining.batch, history_id, verdict.healthy_ids, verdict.unread)
+        rollout.tracker.record_batch(covered, history_id, verdict.healthy_ids, verdict.unread)
     stop_values(rollout, remaining.batch, verdict.failed)
     leftover_ids = rollout.transactions.journal.load().unrestored.keys() & remaining.batch.keys.keys()
     close_batch(rollout, request.batch, verdict.down)
     rollout.services.discard_saved_options(leftover_ids)
     report_outcome(rollout, request.batch, verdict.healthy_ids, verdict.unread)
+
+
+def _keep_saved_changes(rollout: Rollout, request: OpenBatch, history_id: int) -> None:
+    """Delete a transaction that would hide saved changes from Deploy Changes, before the long wait for the services."""
+    if not request.has_saved_changes:
+        return
+    try:
+        rollout.transactions.forget(request, history_id)
+    except RolloutFailedError as error:
+        rollout.add_errors(error)
+        return
+    note = f"deleted transaction {request.id} from Fuel's history, so that Deploy Changes skips no saved change"
+    rollout.services.notes += [(node_id, note) for node_id in request.batch.node_ids]
 
 
 def _expect_started_readers(rollout: Rollout, request: OpenBatch) -> OpenBatch:

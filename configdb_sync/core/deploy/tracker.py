@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 import logging
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
@@ -147,6 +148,14 @@ class DeploymentTracker:
         """Store what a sync has left in the files. See ``tracking.add_sync`` for ``since``."""
         by_node = {observation.node_id: observation for observation in observations}
         self._update(by_node, lambda node_id, keys: tracking.add_sync(keys, by_node[node_id], stage, since))
+
+    def select_covered(self, batch: Batch, transaction_id: int) -> Batch:
+        """Return a batch without the keys that were synced again after its transaction had begun."""
+        tracked, keys = self.list_keys(), {}
+        for node_id, changes in batch.keys.items():
+            late_paths = {entry.key for entry in tracked.get(node_id, ()) if (entry.since or 0) > transaction_id}
+            keys[node_id] = tuple(change for change in changes if change.path not in late_paths)
+        return dataclasses.replace(batch, keys=keys)
 
     def record_batch(
         self, batch: Batch, transaction_id: int, healthy_ids: Collection[str], unread: Mapping[str, Collection[str]]

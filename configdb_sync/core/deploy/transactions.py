@@ -11,9 +11,9 @@ from dataclasses import dataclass, replace
 from configdb_sync.basics.common import failpoints
 from configdb_sync.basics.common.clock import Clock
 from configdb_sync.basics.common.masking import Masker
-from configdb_sync.basics.common.names import format_names
+from configdb_sync.basics.common.wording import format_node_ids
 from configdb_sync.core.deploy.journal import OpenBatch, RolloutJournal
-from configdb_sync.core.deploy.plan import Batch, NodeCondition
+from configdb_sync.core.deploy.plan import Batch, NodeCondition, RolloutPlan
 from configdb_sync.core.deploy.report import (
     RETRY_HINT,
     RolloutFailedError,
@@ -21,11 +21,13 @@ from configdb_sync.core.deploy.report import (
     build_task_results,
     mask_message,
 )
+from configdb_sync.core.deploy.saved_changes import SavedChanges
 from configdb_sync.core.deploy.tracker import get_next_id
 from configdb_sync.core.sync.run_options import STAGE_TASKS
 from configdb_sync.errors import (
     AccessError,
     BusyError,
+    NailgunError,
     RunOutcomeUnknownError,
     RunRefusedError,
     SettingsError,
@@ -43,10 +45,6 @@ PENDING_SECONDS = 900.0
 _POLL_SECONDS = 2.0
 
 
-class UndeployedChangesError(UnsafeError):
-    """Changes were saved in Fuel but not deployed. After a forced task, Fuel would skip them."""
-
-
 @dataclass(frozen=True)
 class FuelTransactions:
     """The transactions of one environment. Every method may raise ``NailgunError`` and ``AccessError``."""
@@ -56,24 +54,19 @@ class FuelTransactions:
     journal: RolloutJournal
     clock: Clock
 
-    def check_idle(self, *, runs_tasks: bool) -> None:
-        """Raise ``BusyError`` during a transaction, and ``UndeployedChangesError`` if tasks must not be forced now."""
-        environment = f"environment {self.environment_id}"
+    def check_idle(self) -> None:
+        """Raise ``BusyError`` during a transaction."""
         if running := self.nailgun.list_running_transactions(self.environment_id):
             raise BusyError(
-                f"transaction {running[0].id} ({running[0].name}) is running in {environment}",
+                f"transaction {running[0].id} ({running[0].name}) is running in environment {self.environment_id}",
                 hint="wait until it has ended; `fuel task` shows its progress",
             )
-        if runs_tasks and (changes := self.nailgun.list_undeployed_changes(self.environment_id)):
-            names = [
-                change.name if change.node is None else f"{change.name} of node {change.node}" for change in changes
-            ]
-            raise UndeployedChangesError(
-                f"{environment} has changes that were saved in Fuel but not deployed: {format_names(names)};"
-                " after a forced task, Fuel would skip them",
-                # Discarding saves the old values as one more change, and disables the UI's button.
-                hint=f"press Deploy Changes first; if Fuel shows none, run `fuel2 env deploy {self.environment_id}`",
-            )
+
+    def find_saved_changes(self) -> SavedChanges:
+        """Return what was saved in Fuel but not deployed."""
+        changes = self.nailgun.list_undeployed_changes(self.environment_id)
+        nodes = self.nailgun.list_nodes(self.environment_id) if changes else ()
+        return SavedChanges.build(self.environment_id, changes, nodes)
 
     def check_plugin_enabled(self) -> None:
         """Raise ``SettingsError`` unless the plugin's stages are among the environment's tasks."""
@@ -85,16 +78,20 @@ class FuelTransactions:
                 hint="enable ConfigDB synchronization in the environment's settings, and press Deploy Changes",
             )
 
-    def list_warnings(self, *, runs_tasks: bool) -> list[str]:
-        """Return what would delay or prevent a rollout now."""
+    def list_warnings(self, plan: RolloutPlan) -> list[str]:
+        """Return what would delay, prevent or add to a rollout now."""
         if self.journal.load().open_batch is not None:
             return ["an earlier rollout was interrupted; its batch will be finished first"]
         try:
             self.check_plugin_enabled()
-            self.check_idle(runs_tasks=runs_tasks)
+            self.check_idle()
+            if plan.batches and not plan.runs_tasks:
+                return []
+            saved = self.find_saved_changes()
+            saved.check(is_repair=bool(plan.repair_ids), is_allowed=False)
         except (BusyError, SettingsError, UnsafeError) as error:
             return [f"nothing can be deployed now: {error}"]
-        return []
+        return saved.list_warnings()
 
     def find_conditions(self) -> dict[str, NodeCondition]:
         """Return the condition of each node of the environment, by ID."""
@@ -123,9 +120,17 @@ class FuelTransactions:
             for run in self.nailgun.get_task_runs(transaction, request.batch.node_ids)
         )
 
-    def start(self, batch: Batch, services: Mapping[str, frozenset[str]], masker: Masker, *, noop: bool) -> OpenBatch:
+    def start(
+        self,
+        batch: Batch,
+        services: Mapping[str, frozenset[str]],
+        masker: Masker,
+        *,
+        noop: bool,
+        has_saved_changes: bool = False,
+    ) -> OpenBatch:
         """Have Nailgun deploy a batch. Raises ``RunRefusedError`` and ``RunOutcomeUnknownError``."""
-        request = OpenBatch(batch, services, noop, self.find_last_id())
+        request = OpenBatch(batch, services, noop, self.find_last_id(), has_saved_changes=has_saved_changes)
         self.save(request)
         failpoints.hit("transaction-recorded")
         try:
@@ -187,6 +192,29 @@ class FuelTransactions:
         on_progress(result)
         failpoints.hit("transaction-ended")
         return result
+
+    def forget(self, request: OpenBatch, history_id: int) -> None:
+        """Delete a transaction that has ended, so that Fuel still takes its saved changes for undeployed (U39).
+
+        ``history_id`` is the result of ``find_history_id``. Raises ``RolloutFailedError`` if Fuel may skip a change
+        all the same.
+        """
+        try:
+            if request.id is None:
+                reason = "its ID was lost"  # The one that was found may be someone else's.
+            else:
+                self.nailgun.delete_transaction(request.id)
+                transactions = self.nailgun.list_transactions(self.environment_id)
+                if not any(other.id > history_id and other.is_real_deployment for other in transactions):
+                    return
+                reason = "another deployment had already begun"
+        except (NailgunError, AccessError) as error:
+            reason = error.message
+        raise RolloutFailedError(
+            f"Fuel may skip changes that were saved before the tasks of {format_node_ids(request.batch.node_ids)},"
+            f" because their transaction could not be deleted in time: {reason}",
+            hint=f"to deploy them everywhere, run `fuel2 env redeploy {self.environment_id}`",
+        )
 
     def _find_transaction(self, request: OpenBatch) -> Transaction | None:
         """Return a request's transaction. If the response was lost, that can only be the next one."""

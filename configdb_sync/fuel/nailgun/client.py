@@ -340,6 +340,14 @@ class NailgunClient:
         transaction = self._get(f"/api/transactions/{transaction_id}", transactions.parse_transaction)
         return transaction and self._end_if_deleted(transaction)
 
+    def delete_transaction(self, transaction_id: int) -> None:
+        """Erase a transaction that has ended, with its children and their history. Does nothing if it does not exist.
+
+        Nailgun then compares each task's data with that of its run before. ``DELETE /tasks/ID`` would only hide it.
+        """
+        path = f"/api/transactions/{transaction_id}"
+        self._send(self._get_session(), ApiCall("DELETE", path, idempotent=True, accept=frozenset({404})))
+
     def _end_if_deleted(self, transaction: Transaction) -> Transaction:
         """Report a transaction as failed if an operator deleted it while it ran. Nailgun leaves it running forever."""
         if not transaction.is_running:
