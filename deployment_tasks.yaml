@@ -1,20 +1,24 @@
 # Astute runs three tasks on the master. docs/design/plugin.md explains their position in the graph.
-# `cmd` must contain no braces except {CLUSTER_ID}, or Nailgun expands nothing in it.
+# They are no shell tasks, which two environments cannot safely run at once; see deployment_scripts/stage.pp.
+# `timeout` includes the wait for the master's Puppet, which lasts up to `puppet_start_timeout`.
+# A string must contain no braces except {CLUSTER_ID}, or Nailgun expands nothing in it.
 # `requires` and `required_for` must name tasks that exist in every release, or Nailgun cannot draw the graph.
 # Only the cross relations accept regular expressions.
 
 # Before the deployment, so that `hiera` and `globals` read the effective data.
 - id: upload_data_to_configdb_pre
-  type: shell
+  type: puppet
   version: 2.1.0
   role: [master]
   requires: [pre_deployment_end]
   required_for: [deploy_start]
   parameters:
-    cmd: ./deployment_scripts/upload_data_to_configdb --stage pre --env {CLUSTER_ID}
+    puppet_manifest: /var/www/nailgun/plugins/configdb-sync-0.1/deployment_scripts/stage.pp
+    puppet_modules: /var/www/nailgun/plugins/configdb-sync-0.1/stage/pre/{CLUSTER_ID}
     cwd: /var/www/nailgun/plugins/configdb-sync-0.1
     retries: 2
-    timeout: 1800
+    puppet_start_timeout: 1800
+    timeout: 3600
 
 # Waits until every node has written its settings or has failed. Any other type of task would fail with that node, and so
 # stop all the others, even if Fuel tolerates the failure.
@@ -29,7 +33,7 @@
 
 # After `globals` on every node, and before all other deployment tasks.
 - id: upload_data_to_configdb
-  type: shell
+  type: puppet
   version: 2.1.0
   role: [master]
   requires: [configdb_globals_end]
@@ -37,23 +41,27 @@
   cross-depended-by:
     - name: logging
   parameters:
-    cmd: ./deployment_scripts/upload_data_to_configdb --stage main --env {CLUSTER_ID}
+    puppet_manifest: /var/www/nailgun/plugins/configdb-sync-0.1/deployment_scripts/stage.pp
+    puppet_modules: /var/www/nailgun/plugins/configdb-sync-0.1/stage/main/{CLUSTER_ID}
     cwd: /var/www/nailgun/plugins/configdb-sync-0.1
     retries: 2
-    timeout: 1800
+    puppet_start_timeout: 1800
+    timeout: 3600
 
 # At the end, for the files that the deployment wrote, and for the options that `create_resources` wrote on new nodes.
 # A relation to that task itself would fail this one with any node whose failure Fuel tolerates.
 - id: upload_data_to_configdb_post
-  type: shell
+  type: puppet
   version: 2.1.0
   role: [master]
   requires: [post_deployment_end]
   parameters:
-    cmd: ./deployment_scripts/upload_data_to_configdb --stage post --env {CLUSTER_ID}
+    puppet_manifest: /var/www/nailgun/plugins/configdb-sync-0.1/deployment_scripts/stage.pp
+    puppet_modules: /var/www/nailgun/plugins/configdb-sync-0.1/stage/post/{CLUSTER_ID}
     cwd: /var/www/nailgun/plugins/configdb-sync-0.1
     retries: 2
-    timeout: 1800
+    puppet_start_timeout: 1800
+    timeout: 3600
 
 # The optional Hiera backend (docs/how-to/hiera-backend.md). Nodes read their files while a deployment writes and uploads the
 # settings, and query ConfigDB once `upload_data_to_configdb` has finished.

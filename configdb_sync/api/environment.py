@@ -159,9 +159,9 @@ class Environment:
         """
         from configdb_sync.api import runs
         from configdb_sync.api.tracking import find_running_batch
-        from configdb_sync.core.sync.run_options import Stage
 
-        session = replace(self.session, run_id=run_id or generate_run_id())
+        settings = runs.limit_waits(self.session.settings, stage)
+        session = replace(self.session, settings=settings, run_id=run_id or generate_run_id())
         options = runs.build_run_options(session.settings, self.id, accept=accept, node_changes=node_changes)
         options = replace(
             options, plan_digest=digest, stage=stage, within=None if within is None else frozenset(within)
@@ -173,13 +173,20 @@ class Environment:
                 selection = parse_selection(find_running_batch(session, self.id), None)
             with runs.open_run(session, source, options, listener, on_note, selection=selection) as run:
                 report = replace(job.execute(run), default_source=self._format_default_source(source))
-        if stage is Stage.POST:
-            from configdb_sync.api.rollout import finish_new_nodes
-
-            finish_new_nodes(session, self.id, source, job.node_statuses or {}, job.deadline)
+        job.report_missed_stages()
         report = replace(report, deployment=job.summarize_deployment(report))
         job.update_dashboard_link()
         return runs.PrintableReport(**vars(report))
+
+    def finish_new_nodes(self) -> list[str]:
+        """Have the nodes that Fuel has just installed read their service options, and return those that have (U38).
+
+        The plugin starts this after the stage ``post``. It restarts no controller, and does nothing during a rollout.
+        Raises ``RolloutFailedError`` if a service stays down, and the errors of ``plan_rollout``.
+        """
+        from configdb_sync.api import rollout
+
+        return rollout.finish_new_nodes(self.session, self.id, self._get_source_or_last_used())
 
     def plan_rollout(
         self,

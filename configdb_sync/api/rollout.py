@@ -17,13 +17,13 @@ from configdb_sync.api.override_access import open_editor, open_view
 from configdb_sync.api.readers import load_reader_map
 from configdb_sync.api.session import Session
 from configdb_sync.api.sources import get_provider
-from configdb_sync.api.tracking import check_interrupted_batch, find_running_batch, notify_fuel
+from configdb_sync.api.tracking import check_interrupted_batch, check_stages, notify_fuel
 from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.deploy.changes import ChangeFinder
 from configdb_sync.core.deploy.clusters import parse_clusters
-from configdb_sync.core.deploy.health import SETTLE_SECONDS, HealthMonitor
+from configdb_sync.core.deploy.health import HealthMonitor
 from configdb_sync.core.deploy.interruption import Interruption
 from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.deploy.new_nodes import NewNodeFinisher
@@ -41,15 +41,12 @@ from configdb_sync.core.deploy.way_back import find_causes
 from configdb_sync.core.inventory.nodes import select_nodes
 from configdb_sync.core.overrides.editor import ChangeRequest
 from configdb_sync.core.overrides.rules import Change, Failure
-from configdb_sync.core.sync.limits import Deadline
 from configdb_sync.core.sync.report import Report
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
-from configdb_sync.fuel.mcollective.outcomes import Rpc
 from configdb_sync.fuel.nailgun.roster import FAILED_STATUSES
-from configdb_sync.fuel.nodes.services import NodeServices
 from configdb_sync.fuel.plugin.fuel_settings import build_no_nailgun_error
 from configdb_sync.infrastructure.store.database import Database
-from configdb_sync.infrastructure.store.lease import lock_rollout
+from configdb_sync.infrastructure.store.lease import Lease, lock_rollout
 from configdb_sync.operations.findings.lifecycle import record_deployments, record_outages
 from configdb_sync.operations.findings.model import FindingKind
 from configdb_sync.operations.findings.store import FindingStore
@@ -123,14 +120,7 @@ def deploy(
     with (
         _open_target(session, request, source, dry_run=False) as target,
         _record_findings_at_exit(session, target.finder.tracker.database, request.environment_id),
-        lock_rollout(
-            target.finder.tracker.database,
-            session.state.path,
-            request.environment_id,
-            holder=generate_run_id(),
-            host=socket.gethostname(),
-            clock=session.clock,
-        ) as lease,
+        _lock_rollout(session, target.finder.tracker.database, request.environment_id) as lease,
     ):
         assert target.transactions is not None
         open_batch = target.transactions.journal.load().open_batch
@@ -159,8 +149,9 @@ def deploy(
             interruption=interruption,
         )
         report = run_rollout(rollout)
-    if report.failures:
-        notify_fuel(session, request.environment_id, {FindingKind.VALUE_FAILED})
+    if report.problems:
+        check_stages(session, request.environment_id)
+        notify_fuel(session, request.environment_id, {FindingKind.VALUE_FAILED, FindingKind.STAGE_MISSED})
     return report
 
 
@@ -175,54 +166,37 @@ def _record_findings_at_exit(session: Session, database: Database, environment_i
             record_outages(FindingStore(database, session.clock), RolloutJournal(database, environment_id))
 
 
-def finish_new_nodes(
-    session: Session, environment_id: int, source: str | Path, statuses: Mapping[str, str], deadline: Deadline
-) -> None:
-    """Have the nodes that this deployment has installed read their options. See ``core.deploy.new_nodes``.
-
-    ``statuses`` are Nailgun's by node ID, as far as they are known. Failures are only logged, because this is a part
-    of the stage ``post``. The options then wait for ``deploy``.
-    """
-    try:
-        with closing(session.open_database()) as database:
-            tracker, journal = DeploymentTracker(database, environment_id), RolloutJournal(database, environment_id)
-            node_ids = [node_id for node_id in tracker.pop_new_nodes() if statuses.get(node_id) not in FAILED_STATUSES]
-            if not node_ids:
-                return
-            services = get_provider(source).get_services(session)
-            if services is None or find_running_batch(session, environment_id):
-                return
-            with open_view(session, environment_id) as view:
-                nodes = ChangeFinder(tracker, None, None).find(view, dict.fromkeys(node_ids, NodeCondition()))
-            services = _limit_time(services, deadline)
-            health = HealthMonitor(services, session.clock)
-            try:
-                finisher = NewNodeFinisher(
-                    tracker,
-                    journal,
-                    ServiceSupervisor(services),
-                    health,
-                    partial(_change_failures, session, environment_id),
-                )
-                finisher.finish({changes.node.id: changes for changes in nodes})
-            finally:
-                record_outages(FindingStore(database, session.clock), journal)
-    except ConfigDBSyncError as error:
-        _LOG.warning("the service options of a new node are not deployed: %s", error.message)
-    except Exception as error:
-        # A stage's log is world-readable, and the message of an unexpected error may contain a secret.
-        _LOG.warning("the service options of a new node are not deployed: %s", type(error).__name__)
+def finish_new_nodes(session: Session, environment_id: int, source: str | Path) -> list[str]:
+    """See ``Environment.finish_new_nodes``."""
+    with closing(session.open_database()) as database:
+        tracker, journal = DeploymentTracker(database, environment_id), RolloutJournal(database, environment_id)
+        node_ids = set(tracker.pop_new_nodes())
+        services = get_provider(source).get_services(session) if node_ids else None
+        if services is None:
+            return []
+        if nailgun := session.connect_nailgun():
+            with nailgun:
+                node_ids -= {node.uid for node in nailgun.list_nodes(environment_id) if node.status in FAILED_STATUSES}
+        finisher = NewNodeFinisher(
+            tracker,
+            journal,
+            ServiceSupervisor(services),
+            HealthMonitor(services, session.clock),
+            partial(_change_failures, session, environment_id),
+        )
+        try:
+            with _lock_rollout(session, database, environment_id):
+                with open_view(session, environment_id) as view:
+                    nodes = ChangeFinder(tracker, None, None).find(view, dict.fromkeys(node_ids, NodeCondition()))
+                return finisher.finish({changes.node.id: changes for changes in nodes})
+        finally:
+            record_outages(FindingStore(database, session.clock), journal)
+            notify_fuel(session, environment_id, {FindingKind.VALUE_FAILED, FindingKind.SERVICE_DOWN})
 
 
-def _limit_time(services: NodeServices, deadline: Deadline) -> NodeServices:
-    """Return a client that raises ``OutOfTimeError`` rather than start a command that might outlast the deadline."""
-
-    def connect() -> AbstractContextManager[Rpc]:
-        if deadline.remaining_seconds < services.long_timeout + SETTLE_SECONDS:
-            raise deadline.build_error()
-        return services.connect()
-
-    return replace(services, connect=connect)
+def _lock_rollout(session: Session, database: Database, environment_id: int) -> AbstractContextManager[Lease]:
+    holder, host = generate_run_id(), socket.gethostname()
+    return lock_rollout(database, session.state.path, environment_id, holder=holder, host=host, clock=session.clock)
 
 
 @dataclass(frozen=True)

@@ -9,12 +9,21 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import closing, contextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
+from typing import Any
 
 from configdb_sync.api.arguments import Selection
 from configdb_sync.api.node_selection import select_node_ids
 from configdb_sync.api.session import Session
 from configdb_sync.api.sources import can_forget_nodes, get_provider, open_source
-from configdb_sync.api.tracking import SyncTracker, log_tracking_errors, refresh_deployments, summarize_deployments
+from configdb_sync.api.tracking import (
+    SyncTracker,
+    check_stages,
+    find_running_deployment,
+    log_tracking_errors,
+    notify_fuel,
+    refresh_deployments,
+    summarize_deployments,
+)
 from configdb_sync.basics.common.masking import is_secret_path
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.settings.loader import Settings
@@ -27,11 +36,13 @@ from configdb_sync.core.sync.render.text import render_plan_text, render_report_
 from configdb_sync.core.sync.report import NullListener, ProgressListener, Report, RunProgress
 from configdb_sync.core.sync.run import Run, RunSession
 from configdb_sync.core.sync.run_options import ChangeHandling, RunOptions, Stage
+from configdb_sync.core.sync.stages import FailureKind
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.fuel.nailgun.roster import Roster
 from configdb_sync.fuel.plugin.dashboard_link import get_page_url, update_link
 from configdb_sync.infrastructure.store.runs import RunInfo
 from configdb_sync.operations.findings.lifecycle import record_sync
+from configdb_sync.operations.findings.model import FindingKind
 from configdb_sync.tenants.task import TaskOwners
 
 _LOG = logging.getLogger(__name__)
@@ -39,6 +50,7 @@ _LINK_UPDATE_SECONDS = 75.0
 """The longest that a dashboard link update can take: seven requests to a slow Keystone and a slow Nailgun."""
 _REFRESH_SECONDS = 120.0
 """The time to allow for reading a large environment's history."""
+_POST_LIMITS: Mapping[str, Any] = {"mco_attempts": 1, "mco_timeout": 10.0}
 _ACCEPT_BY_NAME = {None: Accept.NEITHER, "node": Accept.NODE, "configdb": Accept.CONFIGDB}
 
 
@@ -80,6 +92,17 @@ def build_run_options(
     )
     options.check()
     return options
+
+
+def limit_waits(settings: Settings, stage: Stage | None) -> Settings:
+    """Return the settings with which the stage ``post`` waits only briefly for a silent node (F10).
+
+    It holds up the tasks of all other environments on the master, and no task of its own deployment depends on it.
+    """
+    if stage is not Stage.POST or FailureKind.POST.value in settings.failure_policy:
+        return settings
+    limits = {name: value for name, value in _POST_LIMITS.items() if settings.origins[name] == "default"}
+    return replace(settings, **limits)
 
 
 def check_source(session: Session, source: str | Path, options: RunOptions) -> None:
@@ -181,6 +204,7 @@ class SyncJob:
             host=socket.gethostname(),
             pid=os.getpid(),
             stage=self._stage_name,
+            deployment=find_running_deployment(session, self._options.environment) if self._stage_name else None,
             environment_name=None if run.roster is None else run.roster.environment_name,
         )
         self._run_session = RunSession(
@@ -221,6 +245,13 @@ class SyncJob:
             else:
                 summary = summarize_deployments(self._session, environment_id, "there was no time left to ask Nailgun")
         return summary
+
+    def report_missed_stages(self) -> None:
+        """At the end of a deployment, tell Fuel's users at once if one of its stages has not run (F10)."""
+        if self._options.stage is Stage.POST and self.deadline.remaining_seconds >= _LINK_UPDATE_SECONDS:
+            environment_id = self._options.environment
+            if check_stages(self._session, environment_id):
+                notify_fuel(self._session, environment_id, {FindingKind.STAGE_MISSED})
 
     def update_dashboard_link(self) -> None:
         """During a deployment, make the link in the Fuel UI lead to the status page. Failures are only logged.

@@ -11,6 +11,7 @@ from configdb_sync.api.service import ServiceApi
 from configdb_sync.api.session import Session
 from configdb_sync.api.tracking import (
     check_interrupted_batch,
+    check_stages,
     is_deleted_in_fuel,
     log_tracking_errors,
     refresh_deployments,
@@ -43,6 +44,7 @@ def export_status(session: Session, environment_id: int | None, *, with_html: bo
         for synced_id in deployments:
             with log_tracking_errors():
                 check_interrupted_batch(session, registry.database, synced_id)
+            check_stages(session, synced_id)
         history = StatusHistory(registry.database, session.clock, session.settings.levels)
         service_api = ServiceApi(session, lambda: client)
         export = build_export(registry, history, service_api, environment_id, with_html=with_html)

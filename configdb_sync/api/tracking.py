@@ -13,7 +13,8 @@ from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.core.deploy.count_stamp import CountStamp
 from configdb_sync.core.deploy.journal import OpenBatch, RolloutJournal
-from configdb_sync.core.deploy.tracker import Deployments, DeploymentTracker, find_first_usable_id
+from configdb_sync.core.deploy.stage_runs import StageRuns, describe_missed_stages
+from configdb_sync.core.deploy.tracker import Deployments, DeploymentTracker, find_first_usable_id, find_running_id
 from configdb_sync.core.deploy.tracking import add_sync
 from configdb_sync.core.overrides.editor import WriteAccess
 from configdb_sync.core.overrides.progress import DeploymentSummary, KeyCheck
@@ -21,7 +22,7 @@ from configdb_sync.core.overrides.rules import Failure
 from configdb_sync.core.overrides.storage import OverrideStorage
 from configdb_sync.core.sync.observations import NodeObservation
 from configdb_sync.core.sync.run_options import Stage
-from configdb_sync.errors import ConfigDBSyncError
+from configdb_sync.errors import AccessError, ConfigDBSyncError, NailgunError
 from configdb_sync.fuel.plugin.fuel_settings import build_no_nailgun_error
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.lease import is_rollout_locked
@@ -31,6 +32,7 @@ from configdb_sync.operations.findings.lifecycle import (
     record_existence,
     record_failed_values,
     record_interrupted_batch,
+    record_missed_stages,
 )
 from configdb_sync.operations.findings.model import FindingKind
 from configdb_sync.operations.findings.notifications import update_notifications
@@ -82,6 +84,36 @@ def check_interrupted_batch(session: Session, database: Database, environment_id
     """Open or resolve the findings for the result of ``find_interrupted_batch``. Raises ``StateError``."""
     request = find_interrupted_batch(session, database, environment_id)
     record_interrupted_batch(FindingStore(database, session.clock), environment_id, request)
+
+
+def find_running_deployment(session: Session, environment_id: int) -> int | None:
+    """Return the value of ``RunInfo.deployment`` for a stage that begins now."""
+    try:
+        if nailgun := session.connect_nailgun(fail_fast=True):
+            with nailgun:
+                return find_running_id(nailgun.list_transactions(environment_id))
+    except ConfigDBSyncError as error:
+        _LOG.info("cannot tell which deployment this stage belongs to: %s", error)
+    return None
+
+
+def check_stages(session: Session, environment_id: int) -> bool:
+    """Open or resolve the finding that Fuel has passed over a stage, and return whether it has (F10).
+
+    A failure is only logged, and leaves the finding as it is.
+    """
+    missed = None
+    with log_tracking_errors(), closing(session.open_database()) as database:
+        stage_runs = StageRuns.load(database, environment_id)
+        if not any(deployment_id for _, deployment_id in stage_runs.runs):
+            return False
+        with suppress(NailgunError, AccessError):  # The commands that call this report Nailgun's outage themselves.
+            if nailgun := session.for_environment(environment_id, offline=True).connect_nailgun(fail_fast=True):
+                with nailgun:
+                    missed = stage_runs.find_missed(nailgun, nailgun.list_transactions(environment_id))
+                text = describe_missed_stages(*missed) if missed else None
+                record_missed_stages(FindingStore(database, session.clock), environment_id, text)
+    return missed is not None
 
 
 def load_checks(session: Session, environment_id: int) -> Mapping[str, KeyCheck]:

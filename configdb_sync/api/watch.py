@@ -19,6 +19,7 @@ from configdb_sync.api.session import Session
 from configdb_sync.api.sources import MCOLLECTIVE, find_last_source, get_provider, read_environment_ids
 from configdb_sync.api.tracking import (
     check_interrupted_batch,
+    check_stages,
     is_deleted_in_fuel,
     log_tracking_errors,
     refresh_deployments,
@@ -38,7 +39,7 @@ from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.runs import RunStore
 from configdb_sync.operations.findings.detection import get_findings_exit_code
 from configdb_sync.operations.findings.lifecycle import record_outages
-from configdb_sync.operations.findings.model import JOURNAL_KINDS, Finding
+from configdb_sync.operations.findings.model import JOURNAL_KINDS, Finding, FindingKind
 from configdb_sync.operations.findings.notifications import update_notifications
 from configdb_sync.operations.findings.store import FORGOTTEN, SKIPPED, FindingStore, WatchRound
 from configdb_sync.operations.status.gauges import render_gauges
@@ -137,6 +138,7 @@ class Watcher:
                         continue
                     with log_tracking_errors():  # The round is skipped while that batch's transaction runs.
                         check_interrupted_batch(self.session, database, environment_id)
+                    check_stages(self.session, environment_id)
                     checks.append(self._check_and_sync_if_needed(watch, environment_id))
                     if self.notify:
                         self._notify_fuel(database, environment_id, len(checks[-1].result.findings))
@@ -239,7 +241,8 @@ class Watcher:
             record_outages(store, journal)
         except ConfigDBSyncError as error:
             _LOG.warning("cannot check the services of environment %s: %s", environment_id, error)
-        return [finding for finding in store.list_open(environment_id) if finding.kind in JOURNAL_KINDS]
+        kinds = {*JOURNAL_KINDS, FindingKind.STAGE_MISSED}
+        return [finding for finding in store.list_open(environment_id) if finding.kind in kinds]
 
     def _check_options(self, database: Database, environment_id: int, node_ids: Collection[str]) -> None:
         """Look for edits in the services' files. A failure is only logged, because the next round retries (U38)."""

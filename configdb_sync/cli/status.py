@@ -94,7 +94,7 @@ def status(
     for summary in export.environments:
         notes = (f"Environment {summary.environment}: {note}" for note in _explain_nodes(summary))
         show_notes(add_environment(note, summary.environment) for note in notes)
-    show_notes(_explain_failed_values(export))
+    show_notes(_explain_findings(export))
     _explain_missing_status(export)
     _explain_undeployed_keys(export)
     if html_file is not None and export.html is not None:
@@ -120,11 +120,13 @@ def _explain_nodes(environment: EnvironmentStatus) -> Iterator[str]:
         )
 
 
-def _explain_failed_values(export: StatusExport) -> Iterator[str]:
+def _explain_findings(export: StatusExport) -> Iterator[str]:
     for finding in export.findings:
         if finding.kind is FindingKind.VALUE_FAILED:
             note = f"Environment {finding.environment}: {finding.text}. No further node gets it; {FAILURE_HINT}."
             yield add_environment(note, finding.environment)
+        elif finding.kind is FindingKind.STAGE_MISSED:
+            yield f"Environment {finding.environment}: {finding.text}."
 
 
 def _explain_undeployed_keys(export: StatusExport) -> None:

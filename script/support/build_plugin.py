@@ -45,7 +45,7 @@ RPM_FEATURES = {
 }
 REQUIRED_FILES = (
     *("metadata.yaml", "environment_config.yaml", "deployment_tasks.yaml", "repositories/ubuntu/Packages.gz"),
-    *("deployment_scripts/upload_data_to_configdb", "deployment_scripts/configdb-sync"),
+    *("deployment_scripts/upload_data_to_configdb", "deployment_scripts/configdb-sync", "deployment_scripts/stage.pp"),
     *("deployment_scripts/hiera_backend", "deployment_scripts/puppet/configdb/lib/configdb_hiera.rb"),
     *("configdb_sync/cli/main.py", "vendor/click/__init__.py", "vendor/psycopg/__init__.py"),
     *("runtime/bin/python3", "bom.cdx.json", "licenses"),

@@ -76,7 +76,7 @@ class ServiceNode:
     unmanaged: set[str] = field(default_factory=set)
     crashing: set[str] = field(default_factory=set)
     items: set[str] = field(default_factory=set)
-    bad_values: dict[str, str] = field(default_factory=dict)
+    bad_values: dict[Any, str] = field(default_factory=dict)
     fatal_values: dict[str, str] = field(default_factory=dict)
     is_respawning: Callable[[], bool] = lambda: False
     quorum_policy: str | None = None

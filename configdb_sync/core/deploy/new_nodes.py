@@ -1,7 +1,7 @@
 """Have the services of a node that Fuel has just installed read their options (U38).
 
 Fuel writes an option that no manifest declares after it has started the service. On a node that is in use, only
-``deploy`` may restart that service. A new node has no instances yet, so the last stage does it. A new controller
+``deploy`` may restart that service. A new node has no instances yet, so the last stage starts this. A new controller
 already serves requests, so it waits for ``deploy``, which checks its peers first.
 """
 
@@ -36,8 +36,8 @@ class NewNodeFinisher:
     health: HealthMonitor
     change_failures: Callable[[ChangeRequest], object]
 
-    def finish(self, nodes: Mapping[str, NodeChanges]) -> None:
-        """Take one node, and then the others. Raises ``RolloutFailedError`` and ``BusError``."""
+    def finish(self, nodes: Mapping[str, NodeChanges]) -> list[str]:
+        """Take one node, and then the others. Return their IDs. Raises ``RolloutFailedError`` and ``BusError``."""
         keys = {
             node_id: tuple(key for key in changes.keys if not find_key_obstacle([key], changes.wanted_options))
             for node_id, changes in nodes.items()
@@ -51,6 +51,7 @@ class NewNodeFinisher:
         for group in (node_ids[:1], node_ids[1:]):
             if group:
                 self._restart(batch.select(group))
+        return node_ids
 
     def _restart(self, batch: Batch) -> None:
         baseline = self.health.take_baseline(batch.node_ids, {})

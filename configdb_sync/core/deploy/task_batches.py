@@ -22,6 +22,8 @@ from configdb_sync.core.deploy.report import (
     TransactionResult,
 )
 from configdb_sync.core.deploy.rollout import Rollout
+from configdb_sync.core.deploy.stage_runs import StageRuns, describe_missed_stages
+from configdb_sync.core.sync.run_options import Stage
 
 
 def finish_transaction(rollout: Rollout, request: OpenBatch, *, is_resumed: bool) -> None:
@@ -40,6 +42,7 @@ def finish_transaction(rollout: Rollout, request: OpenBatch, *, is_resumed: bool
     if result is not None and request.id is not None:
         offline_ids = [node_id for node_id, condition in conditions.items() if not condition.is_online]
         rollout.add_errors(*result.find_failures(offline_ids))
+        _check_stages_have_run(rollout, result)
         if request.is_noop and not result.is_noop:
             rollout.add_errors(
                 RolloutFailedError(
@@ -78,6 +81,16 @@ def finish_transaction(rollout: Rollout, request: OpenBatch, *, is_resumed: bool
     close_batch(rollout, request.batch, verdict.down)
     rollout.services.discard_saved_options(leftover_ids)
     report_outcome(rollout, request.batch, verdict.healthy_ids, verdict.unread)
+
+
+def _check_stages_have_run(rollout: Rollout, result: TransactionResult) -> None:
+    """Report an error unless the stages that precede the tasks have run. The batch's own sync replaces ``post``."""
+    if result.is_noop or rollout.report.errors:
+        return
+    history_id, tracker = rollout.transactions.find_history_id(result.id), rollout.tracker
+    absent = StageRuns.load(tracker.database, tracker.environment_id).list_absent(history_id)
+    if missed := [stage for stage in absent if stage is not Stage.POST]:
+        rollout.add_errors(RolloutFailedError(describe_missed_stages(history_id, missed), hint=RETRY_HINT))
 
 
 def _keep_saved_changes(rollout: Rollout, request: OpenBatch, history_id: int) -> None:

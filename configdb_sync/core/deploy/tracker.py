@@ -17,6 +17,7 @@ from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.deploy import tracking
 from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.deploy.plan import Batch
+from configdb_sync.core.deploy.stage_runs import StageRuns
 from configdb_sync.core.deploy.tracking import NodeHistory, NodeKeys
 from configdb_sync.core.overrides.ledger import KeyDigest
 from configdb_sync.core.overrides.progress import DeploymentSummary, KeyCheck, KeyProgress, KeyState
@@ -288,6 +289,7 @@ class DeploymentTracker:
         histories = dict.fromkeys(nodes, NodeHistory(next_id, min(unsettled_ids, default=next_id)))
 
         first_ids = _find_first_unexamined_ids(nodes, next_id)
+        stage_runs = StageRuns.load(self.database, self.environment_id) if first_ids else StageRuns(())
         for transaction in deployments:
             node_ids = {node_id for node_id, first_id in first_ids.items() if first_id <= transaction.id}
             if not node_ids or (transaction is own and not transaction.is_running):
@@ -298,7 +300,7 @@ class DeploymentTracker:
             elif transaction.is_running:
                 for node_id in _find_completely_deployed(nailgun, transaction, node_ids):
                     histories[node_id] = histories[node_id]._replace(running_id=transaction.id)
-            elif transaction.has_succeeded:
+            elif transaction.has_succeeded and set(stage_runs.list_absent(transaction.id)) <= {Stage.POST}:
                 for node_id in _find_completely_deployed(nailgun, transaction, node_ids):
                     histories[node_id] = histories[node_id]._replace(completed_id=transaction.id)
         return histories
@@ -334,12 +336,16 @@ def find_first_usable_id(transactions: Sequence[Transaction], stage: Stage | Non
 
     Only the stage ``pre`` precedes ``globals``, so only it can count for the transaction that runs it.
     """
-    running = [entry for entry in transactions if entry.has_history and entry.is_running]
-    if stage is not Stage.PRE or not running:
-        return get_next_id(transactions)
+    running_id = find_running_id(transactions) if stage is Stage.PRE else 0
+    return running_id or get_next_id(transactions)
+
+
+def find_running_id(transactions: Sequence[Transaction]) -> int:
+    """Return the transaction whose tasks are running now, or 0."""
+    running = [entry.id for entry in transactions if entry.has_history and entry.is_running]
     # The later graphs of a transaction wait as "pending". Fuel 9.0 may also call the one that runs so.
-    started = [entry for entry in running if entry.status == "running"]
-    return (started[-1] if started else running[0]).id
+    started = [entry.id for entry in transactions if entry.id in running and entry.status == "running"]
+    return started[-1] if started else next(iter(running), 0)
 
 
 def _find_first_unexamined_ids(nodes: Deployments, next_id: int) -> dict[str, int]:

@@ -205,7 +205,7 @@ def check_proposal(proposal: Proposal, inventory: Inventory, data_sources: Colle
 
 def check_services(proposals: Iterable[Proposal], nodes: Sequence[NodeData]) -> None:
     """Raise ``InvalidRuleError`` for an option whose service none of the nodes selected for it has (F10)."""
-    pairs_by_key = defaultdict(list)
+    pairs_by_key: dict[KeyPath, list[tuple[NodeData, Rule]]] = defaultdict(list)
     for proposal in proposals:
         if not proposal.new_node:
             rule = proposal.rule

@@ -19,8 +19,8 @@ _SAFETY_FACTOR = 1.5
 def get_stage_limit(fuel_release: str | None) -> float:
     """Return a stage's default time limit in seconds on a master of this release, such as ``9.2`` (F5).
 
-    From Fuel 9.2 on, Astute allows the 1800 seconds of ``deployment_tasks.yaml``, which include starting Puppet. Before
-    that, and so for an unknown release, it ignores them and kills the command after 300 seconds.
+    ``stage.pp`` allows 1800 seconds. Before Fuel 9.2, and so for an unknown release, a stage takes less of them: there,
+    another environment's task fails once it has waited some minutes for the master's Puppet.
     """
     return 1740.0 if _RELEASES_WITH_TASK_TIMEOUT.fullmatch(fuel_release or "") else 280.0
 

@@ -54,6 +54,7 @@ class RunInfo:
     """The facts about a run that are known when it starts.
 
     ``stage`` is the stage that started it, if any. ``environment_name`` is the name in the Fuel UI, if Nailgun is used.
+    ``deployment`` is the transaction that was running when a stage began: 0 if there was none, and None if unknown.
     """
 
     id: str
@@ -65,6 +66,7 @@ class RunInfo:
     kind: str = "sync"
     stage: str | None = None
     environment_name: str | None = None
+    deployment: int | None = None
 
 
 @dataclass(frozen=True)
@@ -338,6 +340,11 @@ class RunStore:
         if since is not None:
             query = query.where(RUNS.c.started >= since.timestamp())
         return self._fetch_runs(query)
+
+    def list_stages(self, environment_id: int) -> list[StoredRun]:
+        """Return the stored runs of an environment's stages, oldest first."""
+        is_stage = sa.and_(RUNS.c.environment == environment_id, RUNS.c.stage.is_not(None))
+        return self._fetch_runs(sa.select(RUNS).where(is_stage).order_by(RUNS.c.number))
 
     def get_latest_by_environment(self, environment_ids: Collection[int]) -> dict[int, StoredRun]:
         """Return the latest run of each of these environments that has one."""

@@ -45,6 +45,7 @@ RUNS = sa.Table(
     sa.Column("digest", EncryptedText),
     sa.Column("bytes", sa.BigInteger),
     sa.Column("number", sa.BigInteger, nullable=False, server_default="0"),
+    sa.Column("deployment", sa.BigInteger),
     sa.Index("runs_by_environment", "environment", "number"),
     sa.Index("runs_by_number", "number"),
 )

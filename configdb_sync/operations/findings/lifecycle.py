@@ -169,6 +169,19 @@ def record_failed_values(
     store.save(environment_id, [build_failure_finding(environment_id, failure) for failure in failures], was_examined)
 
 
+def record_missed_stages(store: FindingStore, environment_id: int, text: str | None) -> None:
+    """Open the finding that the last deployment lacked a stage, or resolve it if ``text`` is None (F10)."""
+    if text is None:
+        store.resolve(environment_id, lambda finding: finding.kind is FindingKind.STAGE_MISSED)
+        return
+    advice = (
+        "run `configdb-sync sync`, and then `configdb-sync deploy`, or press Deploy Changes if that has nothing to do"
+    )
+    store.save(
+        environment_id, [Finding(environment_id, FindingKind.STAGE_MISSED, f"{text}; {advice}")], lambda _: False
+    )
+
+
 def record_forgotten_nodes(store: FindingStore, environment_id: int, node_ids: Collection[str]) -> None:
     """Resolve the findings of nodes whose data was deleted."""
     store.resolve(environment_id, lambda finding: finding.node in node_ids)
@@ -207,7 +220,7 @@ def build_recheck_filter(plan: Plan | None) -> Callable[[Finding], bool]:
         if finding.kind in _PLAN_FAILURE_KINDS or finding.kind in _RUN_KINDS:
             return True
         # A plan says nothing about deployments. Their findings follow Nailgun's history and the rollouts' journal.
-        if plan is None or finding.kind in {FindingKind.NOT_DEPLOYED, *JOURNAL_KINDS}:
+        if plan is None or finding.kind in {FindingKind.NOT_DEPLOYED, FindingKind.STAGE_MISSED, *JOURNAL_KINDS}:
             return False
         # ConfigDB shows which overridden keys are pending, even for a node that cannot be read.
         if finding.kind in DIFFERING_FILE_KINDS or finding.is_pending_without_keys:

@@ -30,6 +30,7 @@ class FindingKind(StrEnum):
     NOT_DEPLOYED = "not-deployed"
     SERVICE_DOWN = "service-down"
     ROLLOUT_INTERRUPTED = "rollout-interrupted"
+    STAGE_MISSED = "stage-missed"
     RUN_FAILED = "run-failed"
     RUN_MISSING = "run-missing"
     CONFIGDB_UNAVAILABLE = "configdb-unavailable"
@@ -63,6 +64,7 @@ HEADLINES = {
     FindingKind.NOT_DEPLOYED: "changes are synced but not deployed",
     FindingKind.SERVICE_DOWN: "a rollout has left services down",
     FindingKind.ROLLOUT_INTERRUPTED: "a rollout was interrupted",
+    FindingKind.STAGE_MISSED: "a deployment ran without one of the plugin's stages",
     FindingKind.RUN_FAILED: "the last run failed",
     FindingKind.RUN_MISSING: "there has been no recent run",
     FindingKind.CONFIGDB_UNAVAILABLE: "ConfigDB is unavailable",

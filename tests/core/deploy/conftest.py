@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
@@ -17,6 +17,7 @@ from configdb_sync.api import Environment, Report, RolloutListener, RolloutRepor
 from configdb_sync.basics.hiera.keys import OPTION_PARAMETERS
 from configdb_sync.basics.hiera.option_files import OPTION_PATHS
 from configdb_sync.core.sync.run_options import Stage
+from configdb_sync.errors import ConfigDBSyncError
 from tests.core.deploy.memory_cloud import MemoryCloud, open_memory_cloud
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
 from tests.support.command_line import CommandLine
@@ -180,6 +181,9 @@ class FuelCloud:
     def run_stage(self, stage: Stage, _node_id: str) -> None:
         """Run a stage. Like a tolerated failure, a problem does not fail the task."""
         self.stage_reports.append(self.env.sync(stage=stage))
+        if stage is Stage.POST:
+            with suppress(ConfigDBSyncError):  # It runs in the background, so Fuel never sees its outcome.
+                self.env.finish_new_nodes()
 
     def run_task(self, task: str, node_id: str) -> None:
         """Do on a node what one of ``TASKS`` does."""

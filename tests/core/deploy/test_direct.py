@@ -395,9 +395,8 @@ class TestInterruption:
 
 @pytest.mark.parametrize("node_count", [6])
 class TestNewNodes:
-    def install(self, fuel: FuelCloud, *node_ids: int, time_limit: int = 1740) -> None:
+    def install(self, fuel: FuelCloud, *node_ids: int) -> None:
         """Deploy all nodes. Fuel has not yet run ``globals`` on those that are named, as on a new node."""
-        fuel.cloud.settings["time_limit"] = time_limit
         fuel.env.overrides.set(NEW_KEY, "long", all_nodes=True)
         for node_id in node_ids:
             fuel.cloud.path(node_id, "globals").unlink()
@@ -427,11 +426,13 @@ class TestNewNodes:
             self.install(fuel, 5, 6)
         assert {"5", "6"} <= set(fuel.list_remaining())
 
-    def test_stage_without_time_leaves_the_node_to_deploy_for_good(self, fuel: FuelCloud) -> None:
-        self.install(fuel, 6, time_limit=280)
-        fuel.cloud.settings["time_limit"] = 1740
-        fuel.engine.deploy_changes()
-        assert (NEW_OPTION in fuel.read_nova(6), "6" in fuel.list_remaining()) == (False, True)
+    def test_stage_itself_restarts_nothing(self, fuel: FuelCloud) -> None:
+        """F10: it would hold the master's Puppet meanwhile."""
+        with mock.patch.object(type(fuel.env), "finish_new_nodes"):
+            self.install(fuel, 6)
+        assert NEW_OPTION not in fuel.read_nova(6)
+        assert "checked the services of node 6" in fuel.cloud.cli("admin", "finish-nodes").out
+        assert fuel.read_nova(6)[NEW_OPTION] == "long"
 
     def test_node_is_no_longer_new_if_its_deployment_ended_early(self, fuel: FuelCloud) -> None:
         with pytest.MonkeyPatch.context() as patch:

@@ -1,4 +1,4 @@
-"""U38: the last stage restarts the services of new nodes, but risks only one of them, and never a controller."""
+"""U38: the services of new nodes are restarted, but only one node is at risk, and never a controller."""
 
 from __future__ import annotations
 

@@ -64,8 +64,8 @@ class RolloutMachine(RuleBasedStateMachine):
             self.fuel.add_task(task, ("primary-controller", "controller", "compute"), TASKS[task][1], "")
             for node_id in "12":
                 self.fuel.run_task(task, node_id)
-        for node_id in range(1, MAX_NODES + 1):
-            self.fuel.get_node(node_id).bad_values = {BAD: NOVA}
+        for number in range(1, MAX_NODES + 1):
+            self.fuel.get_node(number).bad_values = {BAD: NOVA}
         self.holders: dict[tuple[str, int], set[int]] = defaultdict(set)
 
     def teardown(self) -> None:

@@ -34,9 +34,9 @@ def enable_plugin(
 
 
 def build_task_command(stage: str, env: int) -> str:
-    """Return a stage's shell command as Astute runs it."""
-    task = TASKS[STAGES[stage]]["parameters"]
-    return f"cd {task['cwd']} && {task['cmd'].replace('{CLUSTER_ID}', str(env))}"
+    """Return the command that ``stage.pp`` runs. ``test_stage_manifest.py`` checks that with Puppet."""
+    directory = TASKS[STAGES[stage]]["parameters"]["cwd"]
+    return f"cd {directory} && {directory}/deployment_scripts/upload_data_to_configdb --stage {stage} --env {env}"
 
 
 def run_stage(master: Jail, stage: str, env: int, *options: str) -> subprocess.CompletedProcess[str]:

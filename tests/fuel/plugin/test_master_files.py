@@ -11,6 +11,7 @@ import yaml
 
 import configdb_sync
 from configdb_sync.basics.settings.loader import PARSERS, read_settings
+from configdb_sync.core.sync.limits import get_stage_limit
 from configdb_sync.fuel.plugin.fuel_settings import Master, build_layer
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -138,10 +139,13 @@ def test_hiera_backend_tasks_run_only_if_the_setting_is_or_was_enabled() -> None
 )
 def test_master_task_runs_the_launcher_with_its_stage_and_environment(task: dict[str, Any]) -> None:
     stage = {"_pre": "pre", "_post": "post"}.get(task["id"].removeprefix("upload_data_to_configdb"), "main")
-    command = task["parameters"]["cmd"]
-    assert command == f"./deployment_scripts/upload_data_to_configdb --stage {stage} --env {{CLUSTER_ID}}"
-    assert (task["type"], task["version"], task["role"]) == ("shell", "2.1.0", ["master"])
-    assert task["parameters"]["timeout"] >= 300
+    parameters = task["parameters"]
+    assert parameters["puppet_manifest"] == f"{parameters['cwd']}/deployment_scripts/stage.pp"
+    assert parameters["puppet_modules"] == f"{parameters['cwd']}/stage/{stage}/{{CLUSTER_ID}}"
+    # F10: a shell task could run another environment's script, and would give up waiting for Puppet after ten seconds.
+    assert (task["type"], task["version"], task["role"]) == ("puppet", "2.1.0", ["master"])
+    assert parameters["puppet_start_timeout"] >= get_stage_limit("9.2")
+    assert parameters["timeout"] >= parameters["puppet_start_timeout"] + get_stage_limit("9.2")
 
 
 @pytest.mark.parametrize("option", ["--update", "--downgrade"])

@@ -1,0 +1,23 @@
+"""``configdb-sync admin finish-nodes`` (U38, F10)."""
+
+from __future__ import annotations
+
+from configdb_sync.api.environment import Environment
+from configdb_sync.basics.common.wording import format_node_ids
+from configdb_sync.cli.help import command
+from configdb_sync.cli.options import PLAN_SETTINGS, with_environment
+from configdb_sync.cli.output import show_message
+from configdb_sync.core.overrides.expiry import format_time
+
+
+@command("finish-nodes", example="configdb-sync admin finish-nodes --env 1")
+@with_environment(*PLAN_SETTINGS, "wait", source=True)
+def finish_nodes(env: Environment) -> None:
+    """Have newly installed nodes read their service options.
+
+    The plugin starts this in the background at the end of each deployment. It restarts and checks the services of the
+    nodes that Fuel has just installed, except controllers. Otherwise it does nothing.
+    """
+    if node_ids := env.finish_new_nodes():
+        time = format_time(env.session.clock.now())
+        show_message(f"{time}, environment {env.id}: checked the services of {format_node_ids(node_ids)}.")

@@ -1,0 +1,82 @@
+"""Tell whether the plugin's stages have really run in one of Fuel's deployments (F10).
+
+Nailgun's history cannot. Astute takes the result of whichever Puppet run on the master ends next, so a task can become
+``ready`` although its stage has never begun, or was killed. Each stage therefore notes its deployment with its run.
+"""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+from configdb_sync.basics.common.clock import SystemClock
+from configdb_sync.core.sync.run_options import STAGE_TASKS, Stage
+from configdb_sync.fuel.nailgun.model import MASTER_UID
+from configdb_sync.fuel.nailgun.transactions import TaskStatus, Transaction
+from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.runs import DIED, INTERRUPTED, RunStore
+
+if TYPE_CHECKING:
+    from configdb_sync.fuel.nailgun.client import NailgunClient
+
+_MAX_EXAMINED_DEPLOYMENTS = 3
+"""Tasks that are run by hand have no stages. Looking further back past them would slow down every status."""
+
+
+@dataclass(frozen=True)
+class StageRuns:
+    """The stages that have run in an environment, oldest first, each with its ``RunInfo.deployment``."""
+
+    runs: Sequence[tuple[Stage, int | None]]
+
+    @classmethod
+    def load(cls, database: Database, environment_id: int) -> StageRuns:
+        """Read the stored runs. Raises ``StateError``."""
+        runs = RunStore(database, SystemClock()).list_stages(environment_id)
+        return cls([(Stage(str(run.stage)), run.deployment) for run in runs if run.outcome not in {DIED, INTERRUPTED}])
+
+    def list_absent(self, deployment_id: int) -> list[Stage]:
+        """Return the stages that are known not to have run in a deployment.
+
+        Nothing is known unless a stage of an earlier deployment is stored: old runs are deleted, and stages may run on
+        another master. A stage that could not ask Nailgun counts for any deployment between its neighbors.
+        """
+        earlier = [index for index, (_, run_id) in enumerate(self.runs) if run_id and run_id < deployment_id]
+        if not earlier:
+            return []
+        candidates = itertools.takewhile(lambda run: (run[1] or 0) <= deployment_id, self.runs[earlier[-1] + 1 :])
+        present = {stage for stage, run_id in candidates if run_id in {None, deployment_id}}
+        return [stage for stage in Stage if stage not in present]
+
+    def find_missed(
+        self, nailgun: NailgunClient, transactions: Sequence[Transaction]
+    ) -> tuple[int, list[Stage]] | None:
+        """Return the latest deployment with stages, and those that Fuel wrongly calls ready, if there are any."""
+        deployments = [transaction for transaction in transactions if transaction.is_real_deployment]
+        for deployment in reversed(deployments[-_MAX_EXAMINED_DEPLOYMENTS:]):
+            absent = self.list_absent(deployment.id)
+            if not absent:
+                return None
+            ready = _fetch_ready_stages(nailgun, deployment)
+            if missed := [stage for stage in absent if stage in ready]:
+                return deployment.id, missed
+            if Stage.MAIN in ready:
+                return None
+        return None
+
+
+def _fetch_ready_stages(nailgun: NailgunClient, deployment: Transaction) -> Collection[Stage]:
+    runs = nailgun.get_task_runs(deployment, [MASTER_UID], list(STAGE_TASKS.values()))
+    ready_tasks = {run.task for run in runs if run.node == MASTER_UID and run.status == TaskStatus.READY}
+    return {stage for stage, task in STAGE_TASKS.items() if task in ready_tasks}
+
+
+def describe_missed_stages(deployment_id: int, stages: Sequence[Stage]) -> str:
+    """Return what has happened, for a finding or an error."""
+    subject = f"the stage{'s' if stages[1:] else ''} {' and '.join(stage.value for stage in stages)}"
+    return (
+        f"Fuel reports success for {subject} of transaction {deployment_id}, but no such sync has ended, so its tasks"
+        " may have read files without the overrides"
+    )

@@ -1,0 +1,35 @@
+# Runs one of the plugin's stages on the master (F10).
+#
+# Astute would write a shell task to a script that is named after the task alone, so that the deployment of another
+# environment could replace it before it is read. A Puppet task has no script. It has no arguments either, but its
+# module path is a part of Puppet's own command line. So that path, which need not exist, names the stage and the
+# environment.
+if "${settings::modulepath}" =~ /^(\/[\w.\/-]+)\/stage\/(pre|main|post)\/([0-9]+)$/ {
+  $scripts = "${1}/deployment_scripts"
+  $stage_name = $2
+  $environment_id = $3
+} else {
+  fail("the module path ${settings::modulepath} does not end in /stage/STAGE/ENVIRONMENT")
+}
+
+Exec {
+  path => '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin',
+}
+
+exec { 'configdb-sync':
+  command   => "${scripts}/upload_data_to_configdb --stage ${stage_name} --env ${environment_id}",
+  logoutput => true,
+  timeout   => 1800,
+}
+
+# The master runs one Puppet at a time, and Fuel's own tasks wait only ten seconds for it. Restarting services and
+# watching them takes longer, so that goes on after this task has ended.
+if $stage_name == 'post' {
+  $arguments = "admin finish-nodes --from mcollective --env ${environment_id}"
+
+  exec { 'configdb-sync-new-nodes':
+    command  => "setsid ${scripts}/configdb-sync ${arguments} </dev/null >>/var/log/configdb-sync/new-nodes.log 2>&1 &",
+    provider => shell,
+    require  => Exec['configdb-sync'],
+  }
+}
