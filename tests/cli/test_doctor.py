@@ -101,7 +101,7 @@ def test_failed_checks_have_hints_and_do_not_stop_the_others(cli: CommandLine, m
     assert "ok    ConfigDB" in result.out
     assert "FAIL  Nailgun" in result.out
     assert "--nailgun" in result.out
-    assert "2 of 9 checks failed." in result.out
+    assert "2 of 10 checks failed." in result.out
 
 
 def test_unused_keystone_is_skipped(cli: CommandLine, monkeypatch: pytest.MonkeyPatch) -> None:

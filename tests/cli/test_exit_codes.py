@@ -52,6 +52,7 @@ COMMANDS: dict[str, tuple[str, ...]] = {
 """The commands that work on an environment in ConfigDB, with their other required arguments."""
 EXEMPT_COMMANDS = {
     *("admin load", "tenant move"),  # They need a dump, or a second tenant.
+    "admin finish-nodes",  # It needs ConfigDB only if a node is new.
     *("status", "doctor", "tenant show", "watch"),  # They report problems, or work without ConfigDB.
 }
 ACCEPT_NEW_ENVIRONMENT = {"plan", "node restore", "sync", "admin hiera-backend remove"}

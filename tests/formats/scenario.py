@@ -15,11 +15,16 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from configdb_sync.api import session
+from configdb_sync.api import Workspace, session
+from configdb_sync.api.override_access import open_editor
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.core.deploy.journal import JournalEntry, OpenBatch, RolloutJournal
 from configdb_sync.core.deploy.plan import Batch, ChangedKey
+from configdb_sync.core.overrides.editor import ChangeRequest
+from configdb_sync.core.overrides.failures import FAILURE_ACTION
+from configdb_sync.core.overrides.rules import ALL_NODES, Failure, Rule
 from configdb_sync.core.overrides.service_options import ServiceOption
+from configdb_sync.core.overrides.stopping import digest_leaf
 from configdb_sync.infrastructure.http.transport import HttpResponse
 from configdb_sync.infrastructure.store.bootstrap import open_store
 from configdb_sync.tenants.usage import UsageEntry
@@ -70,6 +75,7 @@ def build_generation(target: Path, scratch: Path) -> None:
         _add_overrides(run)
         run("override export --name tuning --output", target / "overrides.yaml")
         run("admin dump", target / "dump")
+        _add_failed_value(run)
         _add_tenants(run)
         _add_interrupted_rollout(run)
         _freeze_state(run.cli.state, target / "state", nodes)
@@ -111,6 +117,27 @@ def _add_overrides(run: Master) -> None:
     run("watch", code=ExitCode.DRIFT)
     run("sync --parallel 1")
     run("sync --parallel 1")
+
+
+def _add_failed_value(run: Master) -> None:
+    """Store the record directly, because ``deploy`` needs a Nailgun."""
+    key, now = ("workers_max",), run.clock.now()
+    fallback = Rule(scope=ALL_NODES, key=key, value=4, author="olga", created_at=now)
+    failure = Failure(
+        key=key,
+        leaves=(digest_leaf(key, 999),),
+        label="workers_max = 999",
+        node_ids=("2",),
+        reason="down: nova-compute",
+        time=now,
+        allowed_ids=("1",),
+        fallbacks=(fallback,),
+    )
+    request = ChangeRequest(
+        FAILURE_ACTION, lambda current: current.rules, edit_failures=lambda _: (failure,), failed_keys=frozenset(key)
+    )
+    with Workspace(run.cli.state, clock=run.clock) as workspace, open_editor(workspace.session, 1) as editor:
+        editor.change(request)
 
 
 def _add_tenants(run: Master) -> None:

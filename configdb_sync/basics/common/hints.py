@@ -14,7 +14,8 @@ from configdb_sync.basics.common.names import sanitize_line
 MAX_MESSAGE_LENGTH = 600
 SUGGESTED_COMMAND = re.compile(r"`(?P<command>configdb-sync\s(?P<arguments>[^`]+))`")
 _COMMAND_FOR_ONE_ENVIRONMENT = re.compile(
-    r"(plan|sync|deploy|watch|doctor|lookup|find|diff|override|history|node|config|admin (dump|hiera-backend))\b"
+    r"(plan|sync|deploy|watch|doctor|lookup|find|diff|override|history|node|config"
+    r"|admin (dump|hiera-backend|finish-nodes))\b"
 )
 """The other commands have no ``--env``, or are suggested for what they say about all environments."""
 _MESSAGE_FIELDS = frozenset({"message", "hint", "notes", "warnings", "errors", "left_out", "unevaluated", "way_back"})

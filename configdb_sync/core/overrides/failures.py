@@ -43,7 +43,7 @@ Failures: TypeAlias = tuple[Failure, ...]
 FAILURE_ACTION, RETRY_ACTION = ROLLOUT_ACTIONS = "failure", "retry"
 """The actions of the history entries in which a rollout changes the failures."""
 
-_MAX_LABEL_LENGTH = 200
+_MAX_LABEL_LENGTH = 160
 
 
 class FailedKey(NamedTuple):

@@ -113,7 +113,8 @@ def find_failure_warnings(rendering: Rendering) -> Iterator[OverrideWarning]:
     for address, failure in rendering.unstoppable.items():
         message = (
             f"the raw override of {format_key([address.key])} {address.location} has that value, and cannot be held"
-            " back, so Fuel's next deployment would use it; remove it with `configdb-sync config rm-override`"
+            " back, so Fuel's next deployment would use it; remove it with"
+            " `configdb-sync config rm-override --node NODE --key KEY` (without --node if it is the environment's)"
         )
         yield OverrideWarning(WarningKind.FAILED, failure.key, message, address.levels, address.data_source)
 

@@ -18,6 +18,7 @@ from configdb_sync.operations.findings.store import FindingStore
 
 _MAX_TEXT_LENGTH = 160
 _MAX_FAILED_VALUES = 3
+_MAX_FAILURE_LENGTH = 300
 _DELAYS = {FindingKind.NOT_DEPLOYED: timedelta(hours=1)}
 """How long a finding must last before it is posted. Some time between a sync and its deployment is normal."""
 
@@ -59,7 +60,7 @@ def _format_subjects(findings: Sequence[Finding]) -> str:
     """Return the nodes or keys that the findings concern or, if they name neither, the first finding's text."""
     if findings[0].kind is FindingKind.VALUE_FAILED:
         # Whoever is about to press Deploy Changes sees this and nothing else (U39).
-        return "; ".join(finding.text for finding in findings[:_MAX_FAILED_VALUES])
+        return "; ".join(sanitize_line(entry.text, _MAX_FAILURE_LENGTH) for entry in findings[:_MAX_FAILED_VALUES])
     node_ids = list(dict.fromkeys(finding.node for finding in findings if finding.node))
     description = shorten_message(findings[0].text, _MAX_TEXT_LENGTH)
     if len(node_ids) > 1:

@@ -66,7 +66,11 @@ class TestChangeFinder:
 class TestDirectObstacle:
     @pytest.mark.parametrize(
         ("key", "value"),
-        [("workers", 9), ("configuration.aodh_config", {"a/b": {"value": 1}}), ("nova.conf:a/b", "<SERVICE DEFAULT>")],
+        [
+            ("workers", 9),
+            ("configuration.example_config", {"a/b": {"value": 1}}),
+            ("nova.conf:a/b", "<SERVICE DEFAULT>"),
+        ],
     )
     def test_key_without_a_line_in_a_known_file_needs_tasks(self, computes: MemoryCloud, key: str, value: Any) -> None:
         computes.override(OPTION, 9, "1")

@@ -211,7 +211,7 @@ class TestWayBack:
         assert all(SERVICE in node.processes for node in controllers.nodes.values())
 
     def test_keeps_the_consent_to_restart_an_agent(self, computes: MemoryCloud) -> None:
-        key = "l3_agent.ini:DEFAULT/workers"
+        key = "neutron.conf:DEFAULT/workers"
         for node in computes.nodes.values():
             node.start("neutron-l3-agent")
         computes.override(key, 1, "12")

@@ -65,7 +65,7 @@ class TestRefusal:
 
     def test_protects_a_routing_agent_unless_its_restart_is_allowed(self, computes: MemoryCloud) -> None:
         computes.nodes["1"].start("neutron-l3-agent")
-        computes.override("l3_agent.ini:DEFAULT/debug", True, "1")
+        computes.override("neutron.conf:DEFAULT/debug", True, "1")
         with pytest.raises(UnsafeError, match="neutron-l3-agent"):
             computes.deploy()
         assert computes.deploy(allow_agent_restart=True).deployed_ids == ("1",)

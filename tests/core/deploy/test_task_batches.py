@@ -204,6 +204,6 @@ class TestOptions:
 
     def test_routing_agent_is_not_restarted_after_the_tasks(self, computes: MemoryCloud) -> None:
         computes.nodes["1"].start("neutron-l3-agent")
-        computes.override("l3_agent.ini:DEFAULT/debug", True, "1")
+        computes.override("neutron.conf:DEFAULT/debug", True, "1")
         assert list(computes.deploy(redeploy=True).undeployed) == ["1"]
         assert "DEFAULT/debug" not in computes.nodes["1"].processes["neutron-l3-agent"].options

@@ -360,8 +360,10 @@ class DocumentMachine(RuleBasedStateMachine):
             self.own_text, self.is_text_known, self.has_adopted_override = self.file_text, False, True
             decision = self.run_once(Accept.NODE)
         if decision.node_values.unknown_leaves and not decision.node_values.unresolved:
-            # The node's new file lacks a leaf that an override had removed as well.
-            assert all(value is ABSENT for value in decision.node_values.unknown_leaves.values())
+            # The node's new file lacks a leaf that an override had removed as well. Without records, a value may also
+            # be that of an override in the node's former environment. Either way the user is asked.
+            unknown_values = decision.node_values.unknown_leaves.values()
+            assert all(value is ABSENT for value in unknown_values) or (self.has_lost_records and self.has_moved)
             self.run_once(Accept.NODE)
         if decision.node_values.unresolved:
             assert self.has_lost_records
@@ -493,3 +495,13 @@ def test_document_machine_long_run() -> None:
     run_state_machine_as_test(
         DocumentMachine, settings=settings(DocumentMachine.TestCase.settings, max_examples=5000, stateful_step_count=30)
     )
+
+
+def test_edited_override_survives_two_moves_and_the_loss_of_the_records() -> None:
+    machine = DocumentMachine()
+    machine.create_file(keys="both")
+    machine.add_override(key="added")
+    machine.person_edits_an_override()
+    machine.node_edits_other_blocks(edit=(1, False))
+    machine.move_with_override_to_new_master(accept=Accept.NODE, index=None, key="added", moves_back=True)
+    machine.teardown()

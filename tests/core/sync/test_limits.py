@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
-import yaml
 
 from configdb_sync.basics.common.package import PACKAGE_DIRECTORY
 from configdb_sync.core.sync.limits import CircuitBreaker, Deadline, get_stage_limit
@@ -84,8 +85,8 @@ def test_guard_is_called_before_each_step(clock: ManualClock) -> None:
 
 @pytest.mark.parametrize("release", ["9.2", "10.0", "11.0", "11.0.1"])
 def test_stage_limit_is_just_below_the_timeout_of_its_task(release: str) -> None:
-    tasks = yaml.safe_load((PACKAGE_DIRECTORY.parent / "deployment_tasks.yaml").read_text())
-    [timeout] = {task["parameters"]["timeout"] for task in tasks if task.get("role") == ["master"]}
+    manifest = (PACKAGE_DIRECTORY.parent / "deployment_scripts/stage.pp").read_text()
+    [timeout] = map(int, re.findall(r"timeout +=> (\d+)", manifest))
     assert 0.9 * timeout < get_stage_limit(release) < timeout
 
 

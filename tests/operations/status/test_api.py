@@ -88,6 +88,7 @@ def test_overrides_have_value_reason_expiry_and_state(site: StatusSite) -> None:
                 "may_be_shadowed": False,
                 "equals_fuel": False,
                 "hides_list_change": False,
+                "failed": False,
             }
         ],
     }

@@ -122,4 +122,5 @@ def test_notification_is_short_for_every_kind_of_finding(kind: FindingKind) -> N
     text = format_notification(kind, [Finding(5, kind, "x" * 5000)], "lab")
     assert text.startswith("ConfigDB, environment 5 (lab): ")
     assert "`configdb-sync watch --last --env 5`" in text
-    assert len(text) < 330
+    # A failed value comes with where, when and why it failed.
+    assert len(text) < (480 if kind is FindingKind.VALUE_FAILED else 330)
