@@ -17,6 +17,7 @@ from configdb_sync.core.deploy.saved_changes import UndeployedChangesError
 from configdb_sync.core.deploy.tracking import reset_key
 from configdb_sync.core.deploy.transactions import FuelTransactions
 from configdb_sync.errors import NailgunError
+from tests.core.deploy.conftest import NOVA, FuelCloud, on_all_releases
 from tests.core.deploy.memory_cloud import BAD, OPTION, SERVICE, MemoryCloud
 
 Event = Callable[[MemoryCloud], object]
@@ -155,6 +156,22 @@ class TestSavedChanges:
         save_setting(broken)
         (warning,) = broken.transactions.list_warnings(broken.plan())
         assert warning.startswith("the nodes that run tasks also get")
+
+
+@pytest.mark.slow
+@on_all_releases(default="9.2")
+def test_printed_commands_repair_a_node_although_a_node_was_added_in_fuel(fuel: FuelCloud) -> None:
+    fuel.get_node(2).bad_values[BAD] = NOVA
+    fuel.env.overrides.set("workers", BAD, node=2, change_type=True)
+    (way_back,) = (line for line in fuel.cloud.cli("deploy", "--yes").out.splitlines() if "history undo" in line)
+    undo, deploy = (re.findall(rf"`configdb-sync ({name} .*?)`", way_back)[0] for name in ("history undo", "deploy"))
+    fields = {"id": 4, "status": "discover", "roles": [], "pending_roles": ["compute"], "pending_addition": True}
+    fuel.nailgun.nodes.append(fuel.nailgun.get_node("3") | fields)
+    fuel.engine.due = set(due := {(node_id, "update_hosts") for node_id in "123"})
+    assert fuel.cloud.cli(*undo.split()).code == ExitCode.OK
+    result = fuel.cloud.cli(*deploy.split(), "--yes")
+    assert (result.code, "addition of node 4" in " ".join(result.out.split())) == (ExitCode.OK, True), result.out
+    assert (fuel.read_nova(2)["DEFAULT/workers"], fuel.list_remaining(), fuel.engine.due) == (2, [], due)
 
 
 def fail_second_controller(cloud: MemoryCloud) -> None:

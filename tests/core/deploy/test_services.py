@@ -51,7 +51,9 @@ def test_service_that_a_failed_transaction_left_stopped_is_named(fuel: FuelCloud
 
 @pytest.mark.parametrize("node_count", [4])
 def test_service_that_keeps_crashing_fails_only_its_node(fuel: FuelCloud) -> None:
-    fuel.get_node(4).crashing.add(NOVA)
+    fuel.engine.actions["update_hosts"] = lambda node_id: fuel.get_node(node_id).crashing.update(
+        [NOVA] if node_id == "4" else []
+    )
     fuel.env.overrides.set("debug", True, role="compute")
     report = fuel.env.deploy(batch=2)
     assert [type(error) for error in report.errors] == [ServiceStoppedError]
