@@ -161,7 +161,7 @@ def _add_interrupted_rollout(run: Master) -> None:
     key = ChangedKey(path, path, "", ("top-role-compute",), is_removed=True, dropped_options=options)
     batch, services = Batch({"2": (key,)}), frozenset({"nova-compute"})
     entry = JournalEntry(
-        OpenBatch(batch, {"2": services}, is_noop=False, previous_id=7, id=8),
+        OpenBatch(batch, {"2": services}, is_noop=False, previous_id=7, id=8, has_saved_changes=True),
         {"1": services},
     )
     with closing(open_store(f"sqlite:///{run.cli.state}/configdb-sync.sqlite")) as database:
