@@ -36,7 +36,7 @@ def run_promtool(*arguments: object, stdin: bytes = b"") -> str:
 def test_alert_rules_pass_their_unit_tests(tmp_path: Path) -> None:
     shutil.copy(RULES, tmp_path)
     shutil.copy(Path(__file__).with_name("alerts_test.yml"), tmp_path)
-    assert "SUCCESS: 17 rules found" in run_promtool("check", "rules", tmp_path / RULES.name)
+    assert "SUCCESS: 19 rules found" in run_promtool("check", "rules", tmp_path / RULES.name)
     assert "SUCCESS" in run_promtool("test", "rules", tmp_path / "alerts_test.yml")
 
 
