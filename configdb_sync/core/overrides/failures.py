@@ -151,7 +151,7 @@ class FailureEditor:
         allowed_ids = set()
         # Fallbacks end with the rule that they stand in for. If its value comes back, the nodes may have others.
         fallbacks: dict[RuleID, Rule] = {rule.id: rule for rule in failure.fallbacks if nodes and earlier_ids}
-        new_fallbacks = []
+        new_fallbacks, failures = [], (failure, *self.after.failures)
         for data in nodes:
             keys = [override.key for override in self._find_overrides(failure, data, self.after)]
             entries = [
@@ -166,7 +166,7 @@ class FailureEditor:
             if find_overrides_with_value(failure, filter(None, deployed)) or (is_unknown and was_allowed):
                 allowed_ids.add(data.node.id)
             # This includes the allowed nodes, so that a fallback is known for the nodes that are added later.
-            used = (self._identify(data, entry.key, entry.used_digests, unlike=failure) for entry in entries)
+            used = (self._identify(data, entry.key, entry.used_digests, failures) for entry in entries)
             new_fallbacks += [rule for rule in used if isinstance(rule, Rule) and rule not in self.after.rules]
         for rule in sorted(new_fallbacks, key=lambda rule: rule.created_at, reverse=True):
             fallbacks.setdefault(rule.id, rule)
@@ -199,13 +199,13 @@ class FailureEditor:
         )
 
     def _identify(
-        self, data: NodeData, key: KeyPath, digests: Collection[str], unlike: Failure | None = None
+        self, data: NodeData, key: KeyPath, digests: Collection[str], failures: Failures = ()
     ) -> Rule | RawOverride | None:
-        """Return the newest override that gives a key one of these tracked digests, and lacks the value ``unlike``."""
+        """Return the newest override that gives a key one of these tracked digests, and has none of ``failures``."""
         if set(digests) <= {NO_OVERRIDE}:
             return None
         for override, digest in self._iter_overrides(data, key):
-            if digest in digests and not (unlike and find_overrides_with_value(unlike, [override])):
+            if digest in digests and not any(find_overrides_with_value(failure, [override]) for failure in failures):
                 return override
         return None
 

@@ -39,22 +39,22 @@ def _run_controllers(fuel: FuelCloud) -> None:
     fuel.remove_task("create_resources")
 
 
-def go_back(fuel: FuelCloud, output: str) -> None:
+def go_back(fuel: FuelCloud, output: str, exit_code: ExitCode = ExitCode.OK) -> None:
     (line,) = re.findall(r"^To go back[^\n]*?`configdb-sync deploy[^`]*`", output, re.MULTILINE)
     *reverts, deploy = (shlex.split(command) for command in re.findall(r"`configdb-sync ([^`]+)`", line))
     for command in reverts:
         assert fuel.cloud.cli(*command).code == ExitCode.OK
-    assert fuel.cloud.cli(*deploy, "--yes").code == ExitCode.OK
+    assert fuel.cloud.cli(*deploy, "--yes").code == exit_code
 
 
 @pytest.mark.parametrize(("key", "value", "item"), BAD_VALUES)
 def test_bad_value_stops_at_the_first_controller(fuel: FuelCloud, key: str, value: str, item: str) -> None:
     fuel.env.overrides.set(key, value, role="controller")
-    for _ in range(2):
-        result = fuel.cloud.cli("deploy", "--yes")
+    for flags in ([], ["--retry"]):
+        result = fuel.cloud.cli("deploy", "--yes", *flags)
         assert (result.code, list_serving(fuel)) == (ExitCode.PARTIAL, [2, 3])
         assert re.search(rf"^Problem: down on node 1.*{item}", result.out, re.MULTILINE)
-    assert fuel.cloud.cli("deploy", "--yes", "--node", "2").code == ExitCode.UNSAFE
+    assert fuel.cloud.cli("deploy", "--yes", "--retry", "--node", "2").code == ExitCode.UNSAFE
     assert item in list_outages(fuel, "--last")[0]
     go_back(fuel, result.out)
     assert (list_serving(fuel), set(fuel.list_batches()), list_outages(fuel, "--last")) == ([1, 2, 3], {"1"}, [])
@@ -136,8 +136,10 @@ def test_way_back_keeps_a_deployed_value_and_touches_no_other_node(fuel: FuelClo
         output = fuel.cloud.cli("deploy", "--yes", "--check", "false").out
         for revision in re.findall(r"history undo (\d+)", output):
             assert fuel.cloud.cli("history", "undo", revision).code == ExitCode.OK
-    go_back(fuel, output)
+    # The value 4 has failed in the second attempt, so it is left out.
+    go_back(fuel, output, ExitCode.PARTIAL if change == "replaced twice" else ExitCode.OK)
     assert fuel.list_batches()[2:] == ["1"] * 3
+    assert fuel.cloud.read_key("workers") == [3, 3]
     assert [status.value for status in overrides.list()] == [4 if change == "replaced twice" else 3] * 2
 
 
@@ -193,18 +195,17 @@ class TestWeakCluster:
         assert list_serving(fuel) == [1, 2, 3]
 
     @pytest.mark.parametrize("command", ["status", "sync", "watch --apply", "deploy --yes --noop"])
-    def test_retry_does_not_give_the_value_to_a_peer_that_it_has_harmed(self, fuel: FuelCloud, command: str) -> None:
+    def test_second_attempt_does_not_give_the_value_to_a_peer_that_it_has_harmed(
+        self, fuel: FuelCloud, command: str
+    ) -> None:
         fuel.engine.actions["logging"] = lambda _: fuel.get_node(3).stop("nova-scheduler")
         fuel.env.overrides.set("workers", 5, role="controller")
         output = fuel.cloud.cli("deploy", "--yes").out
         del fuel.engine.actions["logging"]
         assert fuel.cloud.cli(*command.split()).code in {ExitCode.OK, ExitCode.PARTIAL}
-        batches = fuel.list_batches()
-        for selection in ([], ["--node", "3"]):
-            assert (fuel.cloud.cli("deploy", "--yes", *selection).code, fuel.list_batches()) == (
-                ExitCode.UNSAFE,
-                batches,
-            )
+        for selection in (["--node", "3"], []):
+            assert fuel.cloud.cli("deploy", "--yes", *selection).code == ExitCode.PARTIAL
+            assert fuel.cloud.read(3)["workers"] == 2
         go_back(fuel, output)
         assert list_serving(fuel) == [1, 2, 3]
 
@@ -217,7 +218,7 @@ class TestWeakCluster:
         set_online(fuel, 3, is_online=False)
         fuel.env.overrides.set(*BAD_VALUES[0][:2], role="controller")
         assert fuel.env.deploy(allow_degraded=True).errors
-        assert fuel.cloud.cli("deploy", "--yes").code == ExitCode.UNSAFE
+        assert fuel.cloud.cli("deploy", "--yes", "--retry").code == ExitCode.UNSAFE
         fuel.env.overrides.unset(BAD_VALUES[0][0], role="controller")
         fuel.deploy()
 
@@ -293,6 +294,7 @@ class TestCause:
         fuel.engine.actions["update_hosts"] = lambda node_id: fuel.get_node(node_id).stop("nova-scheduler")
         fuel.env.overrides.set("workers", 5, node=1)
         assert fuel.env.deploy().errors
+        fuel.env.overrides.set("workers", 6, node=1)
         fuel.engine.deploy_changes(force=True)  # The key is deployed now, and the service is still down.
         del fuel.engine.actions["update_hosts"]
         fuel.cloud.sync()

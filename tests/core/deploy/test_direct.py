@@ -69,7 +69,7 @@ def test_bad_value_is_rolled_back_without_help(fuel: FuelCloud, key: str, value:
     assert (result.code, list_serving(fuel), list_writes(fuel)) == (ExitCode.PARTIAL, [1, 2, 3], ["1"])
     for text in (item, "healthy again: node 1", "The override is still set", "history undo", "Not started: nodes 2, 3"):
         assert text in result.out
-    assert (fuel.get_node(1).options, list_outages(fuel, "--last"), fuel.list_remaining()) == ({}, [], ["1", "2", "3"])
+    assert (fuel.get_node(1).options, list_outages(fuel, "--last"), fuel.list_remaining()) == ({}, [], [])
 
 
 def test_rollback_restores_the_previous_override_and_a_correction_needs_no_task(fuel: FuelCloud) -> None:
@@ -88,7 +88,8 @@ def test_only_the_failed_compute_of_a_batch_is_rolled_back(fuel: FuelCloud) -> N
     fuel.get_node(6).bad_values = {"big": NOVA}
     fuel.env.overrides.set(NEW_KEY, "big", role="compute")
     report = fuel.env.deploy(batch=2)
-    assert (report.deployed_ids, report.rolled_back_ids, fuel.list_remaining()) == (("4", "5"), ("6",), ["6"])
+    assert (report.deployed_ids, report.rolled_back_ids, fuel.list_remaining()) == (("4", "5"), ("6",), [])
+    assert list(fuel.env.plan_rollout(retry=True).keys) == ["6"]
 
 
 def test_controllers_that_must_agree_go_back_together(fuel: FuelCloud) -> None:
@@ -200,6 +201,9 @@ def test_removal_after_a_rollback_needs_tasks_only_if_fuel_may_have_written_the_
         fuel.env.overrides.set(NEW_KEY, value, node=4)
         assert fuel.env.deploy().rolled_back_ids == ("4",)
     if between == "a deployment":
+        # The failed value has left the Hiera files by now, so only a retry can bring it there again.
+        with mock.patch("configdb_sync.core.deploy.runner.remove_from_files"):
+            fuel.env.deploy(retry=True)
         fuel.run_by_hand("4", "create_resources")
     fuel.env.overrides.unset(NEW_KEY, node=4)
     if between != "nothing":
@@ -358,7 +362,7 @@ class TestInterruption:
         fuel.get_node(1).is_reachable = False
         assert fuel.env.deploy().rolled_back_ids == ()
         fuel.get_node(1).is_reachable = True
-        assert (fuel.env.deploy().rolled_back_ids, list_serving(fuel)) == (("1",), [1, 2, 3])
+        assert (fuel.env.deploy(retry=True).rolled_back_ids, list_serving(fuel)) == (("1",), [1, 2, 3])
 
     def test_old_lines_do_not_replace_newer_ones_of_fuel(self, fuel: FuelCloud) -> None:
         fuel.env.overrides.set(MANAGED_KEY, 9, node=4)

@@ -12,6 +12,7 @@ from configdb_sync.api import ExitCode, RolloutListener
 from configdb_sync.core.deploy.health import HealthMonitor
 from configdb_sync.core.deploy.interruption import Interruption
 from configdb_sync.core.deploy.plan import Batch
+from configdb_sync.core.sync.run_options import Stage
 from configdb_sync.errors import BusyError, UnsafeError
 from tests.core.deploy.memory_cloud import BAD, OPTION, SERVICE, TITLE, BeforeBatch, MemoryCloud
 
@@ -45,6 +46,15 @@ class TestOtherNodes:
         computes.override(key, 5, "123")
         computes.sync("123")
         deploy_value(computes, key, BAD)
+        computes.deploy_in_fuel()
+        assert computes.list_values(title) == [4, 4, 4]
+
+    def test_do_not_get_a_value_that_failed_before(self, computes: MemoryCloud, key: str, title: str) -> None:
+        deploy_value(computes, key, 4)
+        for value in (5, 6):
+            computes.override(key, value, "123")
+            computes.sync("123", stage=Stage.MAIN)
+            computes.deploy(check="false")
         computes.deploy_in_fuel()
         assert computes.list_values(title) == [4, 4, 4]
 
