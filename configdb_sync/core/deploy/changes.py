@@ -173,6 +173,7 @@ class ChangeFinder:
                     is_pending=synced_digests.get(entry.key) != entry.digest,
                     options=entry.options,
                     dropped_options=entry.dropped_options - kept_options,
+                    was_read=entry.digest in entry.read_digests,
                 )
 
     def _digest_secrets(

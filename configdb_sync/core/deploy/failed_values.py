@@ -1,6 +1,8 @@
 """What a rollout does about failed values (U39). ``core.overrides.failures`` has their life cycle.
 
 Every key that a failed batch has changed on a node is stopped, because no check can tell which of them did the harm.
+The exception is a key that Fuel had already given to the node, in a batch that also brought a new one. Stopping that
+would take it from all nodes, which probably run it.
 """
 
 from __future__ import annotations
@@ -26,7 +28,8 @@ def build_failure_request(batch: Batch, down: Mapping[str, frozenset[str]]) -> C
     failed_keys = []
     for node_id, keys in batch.keys.items():
         reason = _describe_reason(node_id, down, harmed_peer_ids)
-        new_values = [key for key in keys if not key.is_removed] if reason else []
+        values = [key for key in keys if not key.is_removed] if reason else []
+        new_values = [key for key in values if not key.was_read] or values
         if len(new_values) > 1:
             reason += f"; it was deployed with {format_count(len(new_values) - 1, 'other key')}"
         has_failed_command = PROBE_ITEM in down.get(node_id, ())

@@ -135,14 +135,20 @@ def inspect_batch(
     healthy_ids = set()
     if unread is not None and not has_harmed_peer:
         healthy_ids = node_ids - {*down, *unsynced_ids}
+    down_before = rollout.transactions.journal.load().stopped_services
+    is_repair = any(
+        rollout.health.unstable.get(node_id) or down_before.get(node_id, frozenset()) - {PROBE_ITEM}
+        for node_id in node_ids
+    )
     rollout.health.review_unstable(sorted(healthy_ids, key=natural_sort_key))
     if healthy_ids and not run_probe(rollout, request, healthy_ids, check_interruption):
         down |= dict.fromkeys(healthy_ids, frozenset({PROBE_ITEM}))
         healthy_ids = set()
-    # A command that was not given has said nothing about the values.
-    failed = {node_id: items for node_id, items in down.items() if rollout.probe or items != {PROBE_ITEM}}
+    # A command that was not given says nothing about the values. Neither does one that fails during a repair, while
+    # other nodes may still be broken. To blame the repair would bring the bad value back.
+    can_probe_blame = rollout.probe is not None and not is_repair
+    failed = {node_id: items for node_id, items in down.items() if can_probe_blame or items != {PROBE_ITEM}}
     # A retry that fails before the operator's command has run must not erase that command's earlier verdict.
-    down_before = rollout.transactions.journal.load().stopped_services
     for node_id in node_ids - healthy_ids:
         if PROBE_ITEM in down_before.get(node_id, ()):
             down[node_id] = down.get(node_id, frozenset()) | {PROBE_ITEM}

@@ -67,6 +67,7 @@ class ChangedKey:
         readers: The tasks that may read it, or None without manifests. They only explain the plan.
         is_removed: Its override was removed or has expired.
         is_pending: The change has not been synced yet.
+        was_read: Fuel's tasks have had this override before, although no rollout has confirmed it.
         options: The service options under the key.
         dropped_options: The service options to take out of the services' files.
     """
@@ -79,6 +80,7 @@ class ChangedKey:
     is_pending: bool = False
     options: frozenset[ServiceOption] = frozenset()
     dropped_options: frozenset[ServiceOption] = frozenset()
+    was_read: bool = False
 
     @property
     def effect(self) -> tuple[object, ...]:

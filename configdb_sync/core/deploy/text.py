@@ -155,7 +155,8 @@ def render_rollout_report(report: RolloutReport) -> Iterator[str]:
         yield report.way_back
     if not report.is_declined:
         yield from _render_omissions(report.plan)
-    if report.exit_code is not ExitCode.OK and (report.deployed_ids or report.undeployed or report.errors):
+    is_unfinished = report.problems or report.undeployed or report.plan.left_out or report.is_declined
+    if is_unfinished and (report.deployed_ids or report.undeployed or report.errors):
         yield from _render_node_outcomes(report)
     yield _summarize(report)
 
@@ -224,8 +225,15 @@ def _summarize(report: RolloutReport) -> str:
         return "Stopped." if report.errors else "Not everything was deployed."
     if report.plan.is_noop and report.transactions and report.transactions[-1].is_noop:
         return "This was a noop run, so the keys are not deployed."
-    if report.exit_code is not ExitCode.OK:
+    if report.undeployed or report.plan.left_out:
         return "Not everything was deployed."
+    return _summarize_finished_batches(report)
+
+
+def _summarize_finished_batches(report: RolloutReport) -> str:
+    if report.exit_code is not ExitCode.OK:
+        outcome = f"Deployed {format_node_ids(report.deployed_ids)}" if report.deployed_ids else "Nothing was deployed"
+        return f"{outcome}. The blocked values were left out."
     if not report.deployed_ids:
         return "No task had to run."
     outcome = f"Deployed {format_node_ids(report.deployed_ids)}"

@@ -30,7 +30,6 @@ from configdb_sync.core.overrides.rules import (
     FailedLeaf,
     Failure,
     Rule,
-    RuleID,
     RuleSet,
     select_active_rules,
 )
@@ -110,14 +109,14 @@ class FailureEditor:
     def end_retry(self, node_ids: Collection[str]) -> Failures:
         """Stop the values again on the nodes of a retry's batch that have not passed, and forget those that are good.
 
-        The value must have passed on one of them, and on every node on which it had failed and that would still get it.
-        Passing on a compute says nothing about a controller.
+        The value must have passed on one of them, and on every node on which it had failed and that still exists.
+        Passing on one node says nothing about another, whichever nodes the rule selects today.
         """
 
         def is_disproved(failure: Failure) -> bool:
-            stopped_ids = {data.node.id for data in self._select_stopped_nodes(failure)}
+            unproven_ids = {data.node.id for data in self.nodes}.difference(failure.allowed_ids)
             has_passed = failure.key[0] in self.keys and not set(node_ids).isdisjoint(failure.allowed_ids)
-            return has_passed and stopped_ids.isdisjoint(failure.node_ids)
+            return has_passed and unproven_ids.isdisjoint(failure.node_ids)
 
         def withdraw(failure: Failure) -> Failure:
             allowed_ids = _sort_ids(set(failure.allowed_ids).difference(node_ids))
@@ -146,31 +145,40 @@ class FailureEditor:
     def _update(self, failure: Failure) -> Failure:
         if failure.key[0] not in self.keys:
             return failure
-        nodes = self._select_nodes(failure, self.after)
         earlier_ids = {data.node.id for data in self._select_nodes(failure, self.before)}
-        allowed_ids = set()
+        allowed_ids = [data.node.id for data in self.nodes if self._is_run_by(failure, data, earlier_ids)]
+
         # Fallbacks end with the rule that they stand in for. If its value comes back, the nodes may have others.
-        fallbacks: dict[RuleID, Rule] = {rule.id: rule for rule in failure.fallbacks if nodes and earlier_ids}
-        new_fallbacks, failures = [], (failure, *self.after.failures)
-        for data in nodes:
-            keys = [override.key for override in self._find_overrides(failure, data, self.after)]
-            entries = [
-                entry
-                for entry in self.deployments.get(data.node.id, ())
-                if any(is_overlapping(entry.key, key) for key in keys)
-            ]
-            deployed = [self._identify(data, entry.key, {entry.deployed_digest}) for entry in entries]
+        nodes = self._select_nodes(failure, self.after)
+        old_fallbacks = failure.fallbacks if nodes and earlier_ids else ()
+        # The allowed nodes count too, so that a fallback is known for the nodes that are added later.
+        new_fallbacks = [rule for data in nodes for rule in self._iter_rules_in_use(failure, data)]
+        new_fallbacks.sort(key=lambda rule: rule.created_at, reverse=True)
+        fallbacks = tuple(dict.fromkeys([*old_fallbacks, *new_fallbacks]))
+        return replace(failure, allowed_ids=_sort_ids(allowed_ids), fallbacks=fallbacks)
+
+    def _list_tracked_keys(self, failure: Failure, data: NodeData) -> list[KeyDeployment]:
+        keys = {failure.key, *(override.key for override in self._find_overrides(failure, data, self.after))}
+        entries = self.deployments.get(data.node.id, ())
+        return [entry for entry in entries if any(is_overlapping(entry.key, key) for key in keys)]
+
+    def _is_run_by(self, failure: Failure, data: NodeData, earlier_ids: Collection[str]) -> bool:
+        """Return whether a node runs a failed value. ``earlier_ids`` are those whose overrides had it until now."""
+        entries = self._list_tracked_keys(failure, data)
+        if all(entry.deployed_digest == NO_OVERRIDE for entry in entries):
             # A master that has lost its state, or has never synced the node, must not take the value away.
-            is_unknown = all(entry.deployed_digest == NO_OVERRIDE for entry in entries)
-            was_allowed = data.node.id in earlier_ids and data.node.id in failure.allowed_ids
-            if find_overrides_with_value(failure, filter(None, deployed)) or (is_unknown and was_allowed):
-                allowed_ids.add(data.node.id)
-            # This includes the allowed nodes, so that a fallback is known for the nodes that are added later.
-            used = (self._identify(data, entry.key, entry.used_digests, failures) for entry in entries)
-            new_fallbacks += [rule for rule in used if isinstance(rule, Rule) and rule not in self.after.rules]
-        for rule in sorted(new_fallbacks, key=lambda rule: rule.created_at, reverse=True):
-            fallbacks.setdefault(rule.id, rule)
-        return replace(failure, allowed_ids=_sort_ids(allowed_ids), fallbacks=tuple(fallbacks.values()))
+            return data.node.id in earlier_ids and data.node.id in failure.allowed_ids
+        deployed = (self._identify(data, entry.key, {entry.deployed_digest}) for entry in entries)
+        return bool(find_overrides_with_value(failure, filter(None, deployed)))
+
+    def _iter_rules_in_use(self, failure: Failure, data: NodeData) -> Iterator[Rule]:
+        """Yield the former rules whose values a node has in place of a failed one."""
+        others = (other for other in self.after.failures if data.node.id not in other.allowed_ids)
+        stopped = (failure, *others)
+        for entry in self._list_tracked_keys(failure, data):
+            override = self._identify(data, entry.key, entry.used_digests, stopped)
+            if isinstance(override, Rule) and override not in self.after.rules:
+                yield override
 
     def _build_failure(self, data: NodeData, failed: FailedKey) -> Failure | None:
         """Return the record for a failed key, or None if its override has changed nothing on the node."""

@@ -174,6 +174,8 @@ def render(data: NodeData, rule_set: RuleSet, now: datetime) -> Rendering:
     relevant_rules = (rule for rule in rule_set.rules if data.keys is None or rule.key[0] in data.keys)
     active_rules = [rule for rule in select_active_rules(relevant_rules, data.node, now) if not is_left_out(data, rule)]
     rules, stopped, unstoppable = stop_failed_values(data, active_rules, rule_set.failures, now)
+    stopped = {**stopped, **_stop_fragments(data, rules, stopped)}
+    rules = [rule for rule in rules if rule not in stopped]
     stopped_rules = {rule: describe_stop(failure) for rule, failure in stopped.items() if isinstance(rule, Rule)}
 
     stopped_raw = [override for override in data.raw if override.address in stopped]
@@ -185,6 +187,18 @@ def render(data: NodeData, rule_set: RuleSet, now: datetime) -> Rendering:
     new_blocks, blocked, implied = _build_blocks(usable_data, rules)
     overrides = _omit_needless_blocks(data, covering_blocks | _omit_missing_services(data, new_blocks))
     return Rendering(data, (*rules, *stopped_rules), overrides, blocked | stopped_rules, implied, stopped, unstoppable)
+
+
+def _stop_fragments(
+    data: NodeData, rules: Sequence[Rule], stopped: Mapping[Rule | RawAddress, Failure]
+) -> dict[Rule | RawAddress, Failure]:
+    """Return the rules on leaves that would be all that is left of a stopped mapping, each with its failure."""
+    failures = {rule.key: failure for rule, failure in stopped.items() if isinstance(rule, Rule)}
+    return {
+        rule: failures[rule.key[:1]]
+        for rule in rules
+        if rule.key[:1] in failures and creates_partial_mapping(data, rule, rules)
+    }
 
 
 def is_left_out(data: NodeData, override: Rule | RawOverride) -> bool:

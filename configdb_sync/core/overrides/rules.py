@@ -259,7 +259,7 @@ class Failure:
         node_ids, reason, time: Where, why and when it failed.
         has_failed_command: It was the operator's own command that failed.
         allowed_ids: The nodes that still get the value, because they run it, or because a retry is trying it there.
-        fallbacks: The earlier rules that the other nodes get instead.
+        fallbacks: The earlier rules that the other nodes get instead, the newest first.
     """
 
     key: Annotated[KeyPath, msgspec.Meta(min_length=1)]

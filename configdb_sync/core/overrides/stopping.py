@@ -17,7 +17,7 @@ from configdb_sync.basics.hiera.keys import KeyPath, get_option_title
 from configdb_sync.core.inventory.keys import get_value, is_prefix
 from configdb_sync.core.overrides.ledger import compute_digest
 from configdb_sync.core.overrides.node_data import NodeData, RawAddress, RawOverride
-from configdb_sync.core.overrides.rules import FailedLeaf, Failure, Rule, select_active_rules
+from configdb_sync.core.overrides.rules import FailedLeaf, Failure, Rule, RuleID, select_active_rules
 from configdb_sync.core.overrides.service_options import format_option_texts
 
 FAILURE_HINT = "give it another value, or try it again with `configdb-sync deploy --retry`"
@@ -72,6 +72,7 @@ def stop_failed_values(data: NodeData, rules: Sequence[Rule], failures: Iterable
     rules, raw_overrides = list(rules), data.visible_raw
     stopped: dict[Rule | RawAddress, Failure] = {}
     unstoppable: dict[RawAddress, Failure] = {}
+    fallbacks: list[Rule] = []
     # A fallback may have failed too, so the search starts again after each match. Every match removes an override.
     while failure := next(
         (entry for entry in failures if find_overrides_with_value(entry, [*raw_overrides, *rules])), None
@@ -88,13 +89,19 @@ def stop_failed_values(data: NodeData, rules: Sequence[Rule], failures: Iterable
         position = rules.index(matches[0]) if isinstance(matches[0], Rule) else 0
         raw_overrides = [override for override in raw_overrides if override not in matches]
         rules = [rule for rule in rules if rule not in stopped]
-        rule_ids = {rule.id for rule in rules}
-        rules[position:position] = [
-            rule
-            for rule in select_active_rules(failure.fallbacks, data.node, now)
-            if rule.id not in rule_ids and rule not in stopped
-        ]
+        fallbacks += select_active_rules(failure.fallbacks, data.node, now)
+        rules[position:position] = _choose_fallbacks([rule for rule in fallbacks if rule not in stopped], rules)
     return Stops(rules, stopped, unstoppable)
+
+
+def _choose_fallbacks(fallbacks: Iterable[Rule], rules: Iterable[Rule]) -> list[Rule]:
+    """Return the first fallback for each scope and key that has no rule."""
+    chosen: dict[RuleID, Rule] = {}
+    rule_ids = {rule.id for rule in rules}
+    for rule in fallbacks:
+        if rule.id not in rule_ids:
+            chosen.setdefault(rule.id, rule)
+    return list(chosen.values())
 
 
 def find_covering_block(data: NodeData, override: RawOverride) -> JsonOrAbsent:

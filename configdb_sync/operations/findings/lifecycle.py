@@ -174,9 +174,7 @@ def record_missed_stages(store: FindingStore, environment_id: int, text: str | N
     if text is None:
         store.resolve(environment_id, lambda finding: finding.kind is FindingKind.STAGE_MISSED)
         return
-    advice = (
-        "run `configdb-sync sync`, and then `configdb-sync deploy`, or press Deploy Changes if that has nothing to do"
-    )
+    advice = "press Deploy Changes again, which ends this finding, and then run `configdb-sync deploy`"
     store.save(
         environment_id, [Finding(environment_id, FindingKind.STAGE_MISSED, f"{text}; {advice}")], lambda _: False
     )

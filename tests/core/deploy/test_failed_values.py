@@ -220,3 +220,53 @@ def test_interruption_stops_a_value_only_if_its_service_is_down(
         computes, OPTION, value, interruption=interruption, listener=InterruptingListener(computes, interruption)
     )
     assert (computes.list_values(), len(list_failures(computes))) == ([None] * 3, failure_count)
+
+
+def test_option_that_fuel_has_deployed_is_not_blamed_with_a_new_one(computes: MemoryCloud) -> None:
+    computes.override("nova.conf:DEFAULT/other", 4, "123")
+    computes.deploy_in_fuel()
+    deploy_value(computes, OPTION, BAD)
+    assert list_failures(computes) == [f'{OPTION} = "bad"']
+    assert deploy_value(computes, OPTION, None) == ExitCode.OK
+    assert computes.list_values("DEFAULT/other") == [4, 4, 4]
+
+
+@both_kinds
+def test_retry_with_another_scope_does_not_forget_the_failure(computes: MemoryCloud, key: str, title: str) -> None:
+    computes.nodes["3"].bad_values.clear()
+    for value, node_ids in ((4, "123"), (BAD, "12"), (4, "12"), (BAD, "3")):
+        computes.override(key, value, node_ids)
+        computes.deploy(retry=True)
+    computes.override(key, BAD, "12")
+    computes.deploy_in_fuel()
+    assert computes.list_values(title) == [4, 4, BAD]
+
+
+def test_each_node_keeps_its_value_after_two_different_failures(computes: MemoryCloud) -> None:
+    deploy_value(computes, "workers", 4)
+    computes.nodes["2"].bad_values[5] = SERVICE
+    deploy_value(computes, "workers", 5)
+    computes.deploy()
+    deploy_value(computes, "workers", BAD)
+    computes.deploy_in_fuel()
+    assert computes.list_values("workers") == [5, 4, 5]
+
+
+def test_leaf_does_not_outlast_its_stopped_mapping(computes: MemoryCloud) -> None:
+    computes.override("limits", {"GET": 1, "POST": 1}, "123")
+    computes.override("limits.POST", 5, "3")
+    computes.deploy(check="false")
+    computes.sync("3")
+    assert computes.read_hiera("3", "limits") is None
+
+
+def test_repair_is_not_blamed_for_a_command_that_keeps_failing(controllers: MemoryCloud) -> None:
+    controllers.override("workers", BAD, "123")
+    controllers.deploy_in_fuel()
+    for node in controllers.nodes.values():
+        node.bad_values.clear()
+        node.start(SERVICE)
+        node.crashing.add(SERVICE)
+    controllers.engine.actions["update_hosts"] = lambda node_id: controllers.nodes[node_id].crashing.clear()
+    assert deploy_value(controllers, "workers", 4, check="false") == ExitCode.PARTIAL
+    assert list_failures(controllers) == []

@@ -44,7 +44,8 @@ def nodes(cloud: Cloud, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Inst
 def set_options(cloud: Cloud, values: Mapping[str, Any], role: str | None = "compute") -> list[str]:
     """Set options for a role or all nodes, and return the check's warnings."""
     warnings = cloud.env.overrides.set_many(values, role=role, all_nodes=role is None).warnings
-    messages = [warning.message for warning in warnings if warning.kind is not WarningKind.LOGGED_SECRET]
+    other_kinds = (WarningKind.LOGGED_SECRET, WarningKind.NO_SERVICE)
+    messages = [warning.message for warning in warnings if warning.kind not in other_kinds]
     return [message for message in messages if "for Fuel 9.0" not in message]
 
 
@@ -192,6 +193,8 @@ def test_a_malformed_reply_is_no_verdict(cloud: Cloud, nodes: InstalledServices,
 
 
 def test_a_service_that_is_not_installed_is_no_verdict(cloud: Cloud, nodes: InstalledServices) -> None:
+    cloud.rewrite(1, sahara={"enabled": True})
+    cloud.sync()
     nodes.write(1, "", "sahara/sahara.conf")
     (warning,) = set_options(cloud, {"sahara.conf:DEFAULT/port": 1}, "controller")
     assert "not installed" in warning

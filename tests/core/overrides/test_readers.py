@@ -136,7 +136,7 @@ def test_resource_type_that_the_release_may_name_differently_gives_a_warning(
         manifests = dict.fromkeys(tasks, "$a = hiera_hash('configuration')")
         cloud.settings["manifests"] = str(write_modules(tmp_path / "release", manifests))
     options = {f"configuration.{name}.DEFAULT/debug.value": True for name in ("cinder", "cinder_config", "nova_config")}
-    warnings = cloud.env.overrides.set_many(options, node=2, dry_run=True).warnings
+    warnings = cloud.env.overrides.set_many(options, node=1, dry_run=True).warnings
     assert {(warning.kind, warning.key[1]) for warning in warnings if warning.kind != "option-unchecked"} == {
         (WarningKind.OPTION_NAME, name) for name in doubtful_names
     }
