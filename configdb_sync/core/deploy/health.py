@@ -339,5 +339,5 @@ def describe_stopped(
     for items, node_ids in node_ids_by_items.items():
         yield ServiceStoppedError(
             f"down on {format_node_ids(node_ids)}, {remark}: {format_names(sorted(items))}",
-            hint="see the service's log there. If the stop is intended, name it in `allow_stop`",
+            hint="see the service's log there. If the stop is intended, name it in `allow_stop`, and add `retry`",
         )

@@ -20,15 +20,18 @@ def test_stopped_service_fails_the_first_node_and_no_later_batch_starts(fuel: Fu
     fuel.env.overrides.set("debug", True, all_nodes=True)
     result = fuel.cloud.cli("deploy", "--yes")
     assert (result.code, fuel.list_batches()) == (ExitCode.PARTIAL, ["1", "2"])
-    for text in ("before the deployment: nova-compute", "on node 2", "history undo", "--allow-stop"):
+    for text in (
+        "before the deployment: nova-compute",
+        "on node 2",
+        "history undo",
+        "--allow-stop, and add --retry",
+    ):
         assert text in result.out
     assert result.out.endswith(
         "Has the change: node 1\nMay have a part of the change: debug (node 2)\nNot started: node 3\nStopped.\n"
     )
     # Nailgun's history shows a complete deployment, which must not count.
-    assert [status.progress for status in fuel.env.overrides.list()] == [
-        "deployed on 1 of 3, synced on 1, pending on 1"
-    ]
+    assert [status.progress for status in fuel.env.overrides.list()] == ["deployed on 1 of 3, blocked on 2"]
     assert fuel.cloud.cli("history", "undo", "last").code == ExitCode.OK
     assert fuel.list_remaining() == ["1", "2"]
 
@@ -36,9 +39,9 @@ def test_stopped_service_fails_the_first_node_and_no_later_batch_starts(fuel: Fu
 def test_service_that_an_earlier_attempt_stopped_is_still_expected_until_the_stop_is_accepted(fuel: FuelCloud) -> None:
     plant_task_that_stops_nova(fuel)
     fuel.env.overrides.set("debug", True, node=2)
-    for _ in range(2):
-        assert [type(error) for error in fuel.env.deploy().errors] == [ServiceStoppedError]
-    fuel.deploy(allow_stop="nova-*")
+    for retry in (False, True):
+        assert [type(error) for error in fuel.env.deploy(retry=retry).errors] == [ServiceStoppedError]
+    fuel.deploy(retry=True, allow_stop="nova-*")
     fuel.env.overrides.unset("debug", node=2)
     fuel.deploy()
 
