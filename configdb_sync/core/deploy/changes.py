@@ -174,6 +174,7 @@ class ChangeFinder:
                     options=entry.options,
                     dropped_options=entry.dropped_options - kept_options,
                     was_read=entry.digest in entry.read_digests,
+                    was_deployed=entry.digest == entry.deployed_digest,
                 )
 
     def _digest_secrets(

@@ -75,8 +75,9 @@ class PlanOptionCheck:
 def _may_be_way_back(changes: NodeChanges, question: OptionQuestion, facts: OptionFacts) -> bool:
     """Return whether a node needs a repair, or has had a rejected value all along. A service may never use the option.
 
-    Once the key is synced, the line proves nothing: Fuel may have written it without restarting the service.
+    Once the key is synced, the line proves nothing: Fuel may have written it without restarting the service. That does
+    not apply to the value that was last deployed, which is synced again as soon as its successor has failed.
     """
-    is_pending = any(key.is_pending for key in changes.keys if question.name in key.options)
+    is_line_proof = any(key.is_pending or key.was_deployed for key in changes.keys if question.name in key.options)
     has_value = is_same_option(facts.lines.get(question.title, ()), question.texts)
-    return bool(changes.condition.down) or (is_pending and has_value)
+    return bool(changes.condition.down) or (is_line_proof and has_value)

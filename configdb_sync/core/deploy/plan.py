@@ -68,6 +68,7 @@ class ChangedKey:
         is_removed: Its override was removed or has expired.
         is_pending: The change has not been synced yet.
         was_read: Fuel's tasks have had this override before, although no rollout has confirmed it.
+        was_deployed: This is what the node last had deployed, before a change that has been taken back.
         options: The service options under the key.
         dropped_options: The service options to take out of the services' files.
     """
@@ -81,6 +82,7 @@ class ChangedKey:
     options: frozenset[ServiceOption] = frozenset()
     dropped_options: frozenset[ServiceOption] = frozenset()
     was_read: bool = False
+    was_deployed: bool = False
 
     @property
     def effect(self) -> tuple[object, ...]:
