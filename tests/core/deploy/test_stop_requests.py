@@ -119,7 +119,7 @@ def test_request_at_any_call_to_a_node_leaves_no_batch_open(
             is_down = SERVICE not in cloud.nodes["1"].processes
             assert is_down == bool(report.still_open)
             assert not is_down or key == "workers"
-            assert (report.exit_code is ExitCode.OK) == (cloud.list_undeployed() == "")
+            assert (report.exit_code is ExitCode.OK) == (cloud.list_undeployed() == "" and value != BAD)
         if interruption.cause is None:
             break
 
