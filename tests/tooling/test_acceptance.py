@@ -16,6 +16,7 @@ import sys
 import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -200,8 +201,8 @@ def run_task(
     (tmp_path / "settings.yaml").write_text(yaml.safe_dump(settings))
     monkeypatch.setenv("CONFIGDB_SYNC_SETTINGS", str(tmp_path / "settings.yaml"))
 
-    def run_stage(_node_id: str = MASTER) -> object:
-        return cli("sync", "--env", 5, "--from", "mcollective", "--node", node_id, "--stage", "main")
+    def run_stage(_node_id: str = MASTER, stage: str = "main") -> object:
+        return cli("sync", "--env", 5, "--from", "mcollective", "--node", node_id, "--stage", stage)
 
     def read_values() -> dict[str, Any]:
         values: dict[str, Any] = yaml.safe_load((node.hiera / "astute.yaml").read_text())
@@ -221,7 +222,7 @@ def run_task(
     nailgun.engine.load_tasks(modules)
     nailgun.engine.add_task("update_hosts", ["/.*/"])
     nailgun.engine.actions = {
-        STAGE_TASKS["main"]: run_stage,
+        **{task: partial(run_stage, stage=stage) for stage, task in STAGE_TASKS.items()},
         acceptance.READER: configure_nova,
         STARTER: lambda _: nova.start(),
         "create_resources": create_resources,
