@@ -14,7 +14,6 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from hypothesis import HealthCheck, Phase, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import (
     RuleBasedStateMachine,
@@ -22,12 +21,12 @@ from hypothesis.stateful import (
     invariant,
     precondition,
     rule,
-    run_state_machine_as_test,
 )
 
 from configdb_sync.api import ConfigDBSyncError, ExitCode, Interruption, RolloutReport
 from tests.core.deploy.conftest import MANAGED_OPTION, NEW_OPTION, NOVA, TASKS, format_option_key, open_fuel_cloud
 from tests.support.command_line import CommandLine
+from tests.support.state_machines import run_slow_machine
 
 pytestmark = pytest.mark.slow
 
@@ -216,13 +215,4 @@ class RolloutMachine(RuleBasedStateMachine):
     [pytest.param(3, True, id="short"), pytest.param(40, False, id="long", marks=pytest.mark.long)],
 )
 def test_failed_value_never_spreads_and_no_task_fails(tmp_path: Path, examples: int, derandomize: bool) -> None:
-    options = settings(
-        max_examples=examples,
-        stateful_step_count=15,
-        derandomize=derandomize,
-        database=None,
-        phases=[Phase.generate],  # Shrinking would repeat the slow steps for many minutes.
-        report_multiple_bugs=False,
-        suppress_health_check=list(HealthCheck),
-    )
-    run_state_machine_as_test(lambda: RolloutMachine(tmp_path), settings=options)  # type: ignore[arg-type]
+    run_slow_machine(lambda: RolloutMachine(tmp_path), examples=examples, steps=15, derandomize=derandomize)

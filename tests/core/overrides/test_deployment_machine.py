@@ -16,7 +16,6 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from hypothesis import HealthCheck, Phase, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import (
     RuleBasedStateMachine,
@@ -24,7 +23,6 @@ from hypothesis.stateful import (
     invariant,
     precondition,
     rule,
-    run_state_machine_as_test,
 )
 
 from configdb_sync.basics.common.exit_codes import ExitCode
@@ -45,6 +43,7 @@ from tests.core.overrides.deployments import (
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
 from tests.support.command_line import CommandLine, Result
 from tests.support.overview import assert_overview_is_sum_of_nodes
+from tests.support.state_machines import run_slow_machine
 
 pytestmark = pytest.mark.slow
 
@@ -246,13 +245,4 @@ class DeploymentMachine(RuleBasedStateMachine):
     [pytest.param(3, True, id="short"), pytest.param(40, False, id="long", marks=pytest.mark.long)],
 )
 def test_no_stage_fails_without_a_fault(tmp_path: Path, examples: int, derandomize: bool) -> None:
-    options = settings(
-        max_examples=examples,
-        stateful_step_count=15,
-        derandomize=derandomize,
-        database=None,
-        phases=[Phase.generate],  # Shrinking would repeat the slow steps for many minutes.
-        report_multiple_bugs=False,
-        suppress_health_check=list(HealthCheck),
-    )
-    run_state_machine_as_test(lambda: DeploymentMachine(tmp_path), settings=options)  # type: ignore[arg-type]
+    run_slow_machine(lambda: DeploymentMachine(tmp_path), examples=examples, steps=15, derandomize=derandomize)

@@ -15,7 +15,6 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from hypothesis import HealthCheck, Phase, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import (
     RuleBasedStateMachine,
@@ -23,7 +22,6 @@ from hypothesis.stateful import (
     invariant,
     precondition,
     rule,
-    run_state_machine_as_test,
 )
 
 from configdb_sync.api import REMOVE, embedded
@@ -44,6 +42,7 @@ from tests.core.overrides.outputs import Outputs
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
 from tests.support.command_line import CommandLine
 from tests.support.nailgun import create_nailgun, serve_with_login
+from tests.support.state_machines import run_slow_machine
 
 pytestmark = pytest.mark.slow
 
@@ -557,16 +556,7 @@ class OverridesMachine(RuleBasedStateMachine):
     [pytest.param(4, True, id="short"), pytest.param(100, False, id="long", marks=pytest.mark.long)],
 )
 def test_node_files_match_the_model_after_random_operations(tmp_path: Path, examples: int, derandomize: bool) -> None:
-    options = settings(
-        max_examples=examples,
-        stateful_step_count=20,
-        derandomize=derandomize,
-        database=None,
-        phases=[Phase.generate],  # Shrinking would repeat the slow steps for many minutes.
-        report_multiple_bugs=False,
-        suppress_health_check=list(HealthCheck),
-    )
-    run_state_machine_as_test(lambda: OverridesMachine(tmp_path), settings=options)  # type: ignore[arg-type]
+    run_slow_machine(lambda: OverridesMachine(tmp_path), examples=examples, steps=20, derandomize=derandomize)
 
 
 @pytest.mark.parametrize("step", [1, -1])
