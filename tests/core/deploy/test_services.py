@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from unittest import mock
+
 import pytest
 
 from configdb_sync.api import ExitCode, RolloutFailedError, ServiceStoppedError, sources
@@ -91,17 +93,18 @@ def test_node_that_does_not_respond_to_the_check_fails(fuel: FuelCloud) -> None:
     assert ("cannot check the services on node 2" in error.message, fuel.list_remaining()) == (True, ["2"])
 
 
-def test_check_that_cannot_run_is_reported(fuel: FuelCloud, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_check_that_cannot_run_is_reported(fuel: FuelCloud) -> None:
     fuel.get_node(2).init_system = "none"
     fuel.env.overrides.set("debug", True, node=2)
     text = fuel.cloud.cli("deploy", "--yes").out
     assert "Note: services were not checked: neither Upstart" in text
     assert text.endswith("Deployed node 2, but not everything could be checked.\n")
-    monkeypatch.setattr(type(sources.get_provider(fuel.cloud.root)), "get_services", lambda *_: None)
-    fuel.env.overrides.set(format_option_key(NEW_OPTION), 600, node=3)
-    report = fuel.env.deploy()
-    assert report.notes == ("services were not checked: that needs MCollective (node 3)",)
-    assert (report.exit_code, fuel.list_remaining()) == (ExitCode.PARTIAL, ["3"])
+    # The fixture ``monkeypatch`` outlives ``fuel``, so it would put that one's patch back for all later tests.
+    with mock.patch.object(type(sources.get_provider(fuel.cloud.root)), "get_services", return_value=None):
+        fuel.env.overrides.set(format_option_key(NEW_OPTION), 600, node=3)
+        report = fuel.env.deploy()
+        assert report.notes == ("services were not checked: that needs MCollective (node 3)",)
+        assert (report.exit_code, fuel.list_remaining()) == (ExitCode.PARTIAL, ["3"])
 
 
 def test_new_option_is_read_by_the_service_and_leaves_the_file_when_it_expires(fuel: FuelCloud) -> None:
