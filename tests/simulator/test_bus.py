@@ -158,7 +158,8 @@ def test_failed_write_leaves_the_tree_unchanged(lab: Laboratory, fault: str, tex
 def test_silent_nodes_are_reported_in_a_large_environment(lab: Laboratory) -> None:
     silent_ids = [str(number) for number in range(7, 300, 60)]
     node_ids = [str(number) for number in range(1, 301)]
-    with simulate_nodes(lab, 300, f"{','.join(silent_ids)}=silent"), connect_nodes(lab) as nodes:
+    # One thread answers for all nodes, so on a busy machine the last reply takes far longer than a single node's.
+    with simulate_nodes(lab, 300, f"{','.join(silent_ids)}=silent"), connect_nodes(lab, timeout=90) as nodes:
         outcomes = list(nodes.read(node_ids))
     assert sorted(get_error_messages(outcomes), key=int) == silent_ids
     assert len(outcomes) == 300
