@@ -303,11 +303,18 @@ def test_service_must_run_be_enabled_and_have_started_after_its_file_changed(
     assert list_problems() == ["is not enabled at boot", "is not running"]
 
 
-def test_acceptance_fails_if_the_deployment_skips_the_sync_task(
+def test_acceptance_fails_if_the_deployment_skips_the_sync_tasks(
     master: FakeMaster, run_task: Callable[[], object], cli: CommandLine
 ) -> None:
-    stages: list[Callable[[], object]] = [run_task, lambda: None]
-    master.nailgun.engine.actions[STAGE_TASKS["main"]] = lambda _: stages.pop(0)()
+    del run_task
+    actions = master.nailgun.engine.actions
+    run_last_stage = actions[STAGE_TASKS["post"]]
+
+    def finish_first_deployment(node_id: str) -> object:
+        actions.update(dict.fromkeys(STAGE_TASKS.values(), lambda _: None))
+        return run_last_stage(node_id)
+
+    actions[STAGE_TASKS["post"]] = finish_first_deployment
     result = master.run_acceptance()
     assert result.exit_code == 1
     assert "globals.yaml did not get the override" in result.output
