@@ -52,7 +52,8 @@ def finish_direct(rollout: Rollout, request: OpenBatch) -> None:
         if verdict.healthy_ids == batch.keys.keys():  # A failure is worth recording, and is rolled back anyway.
             check_interruption()
     except RolloutInterruptedError as error:
-        rollout.add_errors(error)
+        # Running the same command again would not continue with a value that is about to be blocked.
+        rollout.add_errors(replace(error, hint=None) if error.unwell else error)
         stop_values(rollout, batch, error.unwell)
         interrupted = replace(request, is_rolling_back=True)
         rollout.transactions.save(interrupted)

@@ -31,7 +31,7 @@ from configdb_sync.core.deploy.report import (
     unwrap_results,
 )
 from configdb_sync.errors import NodeError
-from configdb_sync.fuel.nodes.health import HealthSample, get_program
+from configdb_sync.fuel.nodes.health import HealthSample, get_program, is_daemon
 from configdb_sync.fuel.nodes.services import NodeServices
 
 SETTLE_SECONDS = 22.0
@@ -40,6 +40,9 @@ Pacemaker looks at it only every 20 seconds."""
 
 MAX_WAIT_SECONDS = 150.0
 """How long an item may take to become healthy. HAProxy takes Keystone back only after a minute of good replies."""
+
+_STARTUP_SECONDS = 90.0
+"""How long a daemon with good settings may take to reach RabbitMQ, or to get back into HAProxy."""
 
 _MAX_PERIODS_BEFORE = 2
 """How often an item is watched for ``SETTLE_SECONDS`` before a batch. A single restart must not make it unstable."""
@@ -140,13 +143,14 @@ class HealthMonitor:
         """
         if self.nodes is None or not expected:
             return dict.fromkeys(expected, NodeError("that needs MCollective"))
-        deadline = self.clock.monotonic() + MAX_WAIT_SECONDS
-        previous = self._sample(expected)
+        began = self.clock.monotonic()
+        deadline = began + MAX_WAIT_SECONDS
+        first = previous = self._sample(expected)
         while True:
             try:
                 self._settle(check_interruption)
             except RolloutInterruptedError as error:
-                error.unwell = self._find_unwell(expected, previous)
+                error.unwell = self._find_unwell(expected, {node_id: first[node_id] for node_id in previous}, began)
                 raise
             current = self._sample(previous)
             stopped = {}
@@ -163,14 +167,26 @@ class HealthMonitor:
             previous = {node_id: current[node_id] for node_id in stopped}
 
     def _find_unwell(
-        self, expected: Mapping[str, frozenset[str]], previous: Mapping[str, HealthSample | NodeError]
+        self, expected: Mapping[str, frozenset[str]], first: Mapping[str, HealthSample | NodeError], began: float
     ) -> dict[str, frozenset[str]]:
-        """Return the items that have not been stable since the ``previous`` samples, by node ID."""
+        """Return, by node ID, the items that a wait has shown to be broken, although it is cut short.
+
+        A daemon must be running, and must not have been started again since the ``first`` sample. What follows from a
+        running daemon, such as its connection, is missing after every restart, and so gets ``_STARTUP_SECONDS``.
+        """
+        is_starting = self.clock.monotonic() < began + _STARTUP_SECONDS
         unwell = {}
-        for node_id, health in self._sample(previous).items():
-            items = _find_missing(self.drop_ignored(expected[node_id]), _combine([previous[node_id], health]))
-            if items and not isinstance(items, NodeError):
-                unwell[node_id] = items
+        for node_id, current in self._sample(first).items():
+            if isinstance(current, NodeError):
+                continue
+            earlier = first[node_id]
+            old_marks = current.healthy if isinstance(earlier, NodeError) else earlier.healthy
+            restarted = {item for item, mark in current.healthy.items() if old_marks.get(item, mark) != mark}
+            items = self.drop_ignored(expected[node_id])
+            missing = items.difference(current.healthy)
+            broken_daemons = frozenset(filter(is_daemon, missing | (items & restarted)))
+            if broken := broken_daemons if is_starting else broken_daemons | missing:
+                unwell[node_id] = broken
         return unwell
 
     def _settle(self, check_interruption: Callable[[], None] | None) -> None:

@@ -28,8 +28,8 @@ POLL_SECONDS = 1.0
 class RolloutInterruptedError(ConfigDBSyncError):
     """A rollout has stopped on request.
 
-    ``unwell`` has, by node ID, the health items that a check was still waiting for. That is the likeliest reason to
-    press Ctrl-C, so the batch's values then count as failed.
+    ``unwell`` has, by node ID, the health items that a check had already found broken. That is the likeliest reason
+    to press Ctrl-C, so the batch's values then count as failed.
     """
 
     unwell: Mapping[str, frozenset[str]] = field(default_factory=dict)

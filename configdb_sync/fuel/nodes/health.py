@@ -118,6 +118,11 @@ def get_program(item: str) -> str:
             return item
 
 
+def is_daemon(item: str) -> bool:
+    """Return whether an item is a process under an init system or Pacemaker, and not something that one provides."""
+    return ":" not in item or item.startswith("pacemaker:")
+
+
 def parse_health(outputs: Mapping[str, CommandOutput]) -> HealthSample:
     """Combine the outputs of all checks, by name. Raises ``ValueError``, or ``NodeError`` if a required one failed."""
     healthy: dict[str, str] = {}

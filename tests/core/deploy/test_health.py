@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 import pytest
 
 from configdb_sync.core.deploy.health import MAX_WAIT_SECONDS, SETTLE_SECONDS, HealthMonitor
+from configdb_sync.core.deploy.interruption import RolloutInterruptedError
 from configdb_sync.core.deploy.journal import JournalEntry
 from configdb_sync.core.deploy.plan import Batch, ChangedKey, NodeCondition
 from configdb_sync.core.deploy.report import DegradedClusterError
@@ -68,6 +69,41 @@ class TestFindStopped:
 
     def test_nothing_passes_without_the_bus(self) -> None:
         assert isinstance(HealthMonitor(None, ManualClock()).find_stopped({"1": ITEMS}, "1")["1"], NodeError)
+
+
+class TestInterruptedWait:
+    """U39: only what a daemon with good settings never does counts against a value."""
+
+    def interrupt(self, bus: ServiceBus, items: set[str], seconds: float, action: Callable[[], object]) -> set[str]:
+        """Return what is blamed on node 1 after some seconds. The action happens right after the first sample."""
+        actions = [action]
+        clock = EventClock(action=lambda: actions and actions.pop()())
+
+        def check_interruption() -> None:
+            if clock.elapsed >= seconds:
+                raise RolloutInterruptedError("a test")
+
+        with pytest.raises(RolloutInterruptedError) as raised:
+            HealthMonitor(bus.services, clock).find_stopped({"1": frozenset(items)}, "1", check_interruption)
+        return set(raised.value.unwell.get("1", ()))
+
+    @pytest.mark.parametrize("item", [f"rabbitmq:{SERVICE}", f"haproxy:{SERVICE}", f"pacemaker:p_{SERVICE}"])
+    def test_item_that_has_just_come_up_is_not_blamed(self, bus: ServiceBus, item: str) -> None:
+        assert self.interrupt(bus, {item}, 15, lambda: bus.nodes["1"].items.add(item)) == set()
+
+    @pytest.mark.parametrize("item", [f"rabbitmq:{SERVICE}", f"haproxy:{SERVICE}"])
+    @pytest.mark.parametrize(("seconds", "is_blamed"), [(5, False), (70, False), (100, True)])
+    def test_what_a_daemon_provides_may_be_missing_while_it_starts(
+        self, bus: ServiceBus, item: str, seconds: int, is_blamed: bool
+    ) -> None:
+        bus.nodes["1"].items.add(item)  # HAProxy notices a restart only with its next check.
+        blamed = self.interrupt(bus, {SERVICE, item}, seconds, bus.nodes["1"].items.clear)
+        assert blamed == ({item} if is_blamed else set())
+
+    @pytest.mark.parametrize("event", ["stop", "restart"])
+    @pytest.mark.parametrize("seconds", [5, SETTLE_SECONDS + 1])
+    def test_daemon_that_has_stopped_or_crashed_is_blamed(self, bus: ServiceBus, event: str, seconds: float) -> None:
+        assert self.interrupt(bus, {SERVICE}, seconds, lambda: getattr(bus.nodes["1"], event)(SERVICE)) == {SERVICE}
 
 
 class TestCheckPeers:
