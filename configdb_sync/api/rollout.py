@@ -48,7 +48,6 @@ from configdb_sync.fuel.plugin.fuel_settings import build_no_nailgun_error
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.lease import Lease, lock_rollout
 from configdb_sync.operations.findings.lifecycle import record_deployments, record_outages
-from configdb_sync.operations.findings.model import FindingKind
 from configdb_sync.operations.findings.store import FindingStore
 
 SyncNodes = Callable[[Collection[str]], Report]
@@ -151,7 +150,8 @@ def deploy(
         report = run_rollout(rollout)
     if report.problems:
         check_stages(session, request.environment_id)
-        notify_fuel(session, request.environment_id, {FindingKind.VALUE_FAILED, FindingKind.STAGE_MISSED})
+    if report.has_started:
+        notify_fuel(session, request.environment_id)
     return report
 
 
@@ -191,7 +191,7 @@ def finish_new_nodes(session: Session, environment_id: int, source: str | Path) 
                 return finisher.finish({changes.node.id: changes for changes in nodes})
         finally:
             record_outages(FindingStore(database, session.clock), journal)
-            notify_fuel(session, environment_id, {FindingKind.VALUE_FAILED, FindingKind.SERVICE_DOWN})
+            notify_fuel(session, environment_id)
 
 
 def _lock_rollout(session: Session, database: Database, environment_id: int) -> AbstractContextManager[Lease]:

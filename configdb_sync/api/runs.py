@@ -42,7 +42,6 @@ from configdb_sync.fuel.nailgun.roster import Roster
 from configdb_sync.fuel.plugin.dashboard_link import get_page_url, update_link
 from configdb_sync.infrastructure.store.runs import RunInfo
 from configdb_sync.operations.findings.lifecycle import record_sync
-from configdb_sync.operations.findings.model import FindingKind
 from configdb_sync.tenants.task import TaskOwners
 
 _LOG = logging.getLogger(__name__)
@@ -251,7 +250,7 @@ class SyncJob:
         if self._options.stage is Stage.POST and self.deadline.remaining_seconds >= _LINK_UPDATE_SECONDS:
             environment_id = self._options.environment
             if check_stages(self._session, environment_id):
-                notify_fuel(self._session, environment_id, {FindingKind.STAGE_MISSED})
+                notify_fuel(self._session, environment_id)
 
     def update_dashboard_link(self) -> None:
         """During a deployment, make the link in the Fuel UI lead to the status page. Failures are only logged.

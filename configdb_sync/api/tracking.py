@@ -34,7 +34,7 @@ from configdb_sync.operations.findings.lifecycle import (
     record_interrupted_batch,
     record_missed_stages,
 )
-from configdb_sync.operations.findings.model import FindingKind
+from configdb_sync.operations.findings.model import ROLLOUT_KINDS
 from configdb_sync.operations.findings.notifications import update_notifications
 from configdb_sync.operations.findings.store import FindingStore
 
@@ -177,12 +177,12 @@ def refresh_deployments(session: Session, environment_id: int) -> DeploymentSumm
         return summary
 
 
-def notify_fuel(session: Session, environment_id: int, kinds: Collection[FindingKind]) -> None:
-    """Post the findings that cannot wait for the next round of the watch. A failure is only logged."""
+def notify_fuel(session: Session, environment_id: int) -> None:
+    """Post the findings that cannot wait for the watch, and mark resolved ones as read. A failure is only logged."""
     try:
         if nailgun := session.connect_nailgun(fail_fast=True):
             with nailgun, closing(session.open_database()) as database:
-                update_notifications(FindingStore(database, session.clock), nailgun, environment_id, kinds)
+                update_notifications(FindingStore(database, session.clock), nailgun, environment_id, ROLLOUT_KINDS)
     except ConfigDBSyncError as error:
         _LOG.warning("cannot notify the Fuel UI: %s", error)
 

@@ -45,6 +45,8 @@ DIFFERING_FILE_KINDS = FILE_KINDS - {FindingKind.PENDING}
 """The kinds that say that a file has values which ConfigDB does not know."""
 JOURNAL_KINDS = frozenset({FindingKind.SERVICE_DOWN, FindingKind.ROLLOUT_INTERRUPTED})
 """The kinds that follow the journal of rollouts. They make an environment's status ``ERROR``."""
+ROLLOUT_KINDS = JOURNAL_KINDS | {FindingKind.VALUE_FAILED, FindingKind.STAGE_MISSED}
+"""The kinds that a deployment leaves behind. They are found and posted without the watch, and ``status`` shows them."""
 EVENT_KINDS = frozenset({FindingKind.EDIT_UPLOADED})
 """The kinds that only record what has happened. They are stored as resolved, so they raise no alert."""
 HEADLINES = {

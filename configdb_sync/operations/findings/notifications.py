@@ -13,7 +13,7 @@ from configdb_sync.basics.common.hints import add_environment, shorten_message
 from configdb_sync.basics.common.names import sanitize_line
 from configdb_sync.fuel.nailgun.client import NailgunClient
 from configdb_sync.operations.findings.detection import abbreviate_names
-from configdb_sync.operations.findings.model import HEADLINES, Finding, FindingKind
+from configdb_sync.operations.findings.model import HEADLINES, ROLLOUT_KINDS, Finding, FindingKind
 from configdb_sync.operations.findings.store import FindingStore
 
 _MAX_TEXT_LENGTH = 160
@@ -52,7 +52,8 @@ def format_notification(kind: FindingKind, findings: Sequence[Finding], environm
     """
     environment_id = findings[0].environment
     name = f" ({abbreviate_names([environment_name])})" if environment_name else ""
-    advice = add_environment("Run `configdb-sync watch --last` for details.", environment_id)
+    command = "status" if kind in ROLLOUT_KINDS else "watch --last"
+    advice = add_environment(f"Run `configdb-sync {command}` for details.", environment_id)
     return f"ConfigDB, environment {environment_id}{name}: {HEADLINES[kind]}: {_format_subjects(findings)}. {advice}"
 
 

@@ -97,6 +97,22 @@ def test_every_overview_says_which_value_failed_where_why_and_when(fuel: FuelClo
     assert "failed" not in cli("status").err + cli("watch", "--last").out
 
 
+def test_notification_needs_no_watch_to_be_explained_or_ended(fuel: FuelCloud) -> None:
+    fail_value(fuel)
+    (notification,) = fuel.nailgun.notifications
+    assert "`configdb-sync status`" in notification["message"]
+    break_nova_with(fuel, "another value")
+    assert fuel.env.deploy(retry=True).exit_code == ExitCode.OK
+    assert [entry["status"] for entry in fuel.nailgun.notifications] == ["read"]
+
+
+def test_service_that_is_left_down_is_posted_at_once(fuel: FuelCloud) -> None:
+    break_nova_with(fuel, BAD)
+    fuel.env.overrides.set(KEY, BAD, role="compute")
+    fuel.env.deploy(redeploy=True)
+    assert "a rollout has left services down: node 2" in str(fuel.nailgun.notifications)
+
+
 def test_secret_is_masked_wherever_its_failure_is_shown(fuel: FuelCloud) -> None:
     secret = "Tr0ub4dor-and-more"
     break_nova_with(fuel, secret)

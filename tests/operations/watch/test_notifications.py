@@ -12,7 +12,7 @@ from werkzeug.wrappers import Response
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.fuel.nailgun.connect import connect
 from configdb_sync.fuel.plugin.dashboard_link import update_link
-from configdb_sync.operations.findings.model import Finding, FindingKind
+from configdb_sync.operations.findings.model import ROLLOUT_KINDS, Finding, FindingKind
 from configdb_sync.operations.findings.notifications import format_notification
 from tests.operations.watch.conftest import create_matching_nailgun, edit_node_file
 from tests.support.command_line import CommandLine
@@ -121,6 +121,6 @@ def test_notification_names_a_limited_number_of_nodes_or_keys(findings: list[Fin
 def test_notification_is_short_for_every_kind_of_finding(kind: FindingKind) -> None:
     text = format_notification(kind, [Finding(5, kind, "x" * 5000)], "lab")
     assert text.startswith("ConfigDB, environment 5 (lab): ")
-    assert "`configdb-sync watch --last --env 5`" in text
+    assert ("`configdb-sync status`" if kind in ROLLOUT_KINDS else "`configdb-sync watch --last --env 5`") in text
     # A failed value comes with where, when and why it failed.
     assert len(text) < (480 if kind is FindingKind.VALUE_FAILED else 330)
