@@ -8,6 +8,7 @@ from enum import StrEnum
 
 import msgspec
 
+from configdb_sync.basics.common.hints import add_environment
 from configdb_sync.basics.common.jsonvalues import dumps_canonical
 
 
@@ -118,8 +119,13 @@ class Finding(msgspec.Struct, frozen=True):
 
     @property
     def id(self) -> str:
-        """A stable ID, computed from the kind and location of the finding."""
+        """A stable ID, computed from the kind and location of the finding.
+
+        A key can have several failed values, at once or in turn, and each needs its own notification (U39).
+        """
         id_fields = [self.environment, self.kind.value, *self.location.values()]
+        if self.kind is FindingKind.VALUE_FAILED:
+            id_fields.append(add_environment(self.text, self.environment))  # That is how the store returns it.
         return hashlib.sha256(dumps_canonical(id_fields).encode("ascii")).hexdigest()[:32]
 
 

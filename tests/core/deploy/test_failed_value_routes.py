@@ -106,6 +106,22 @@ def test_notification_needs_no_watch_to_be_explained_or_ended(fuel: FuelCloud) -
     assert [entry["status"] for entry in fuel.nailgun.notifications] == ["read"]
 
 
+@pytest.mark.parametrize(("scope", "first_status"), [({"role": "compute"}, "read"), ({"node": 3}, "unread")])
+def test_each_failed_value_of_a_key_has_its_own_finding_and_notification(
+    fuel: FuelCloud, scope: dict[str, Any], first_status: str
+) -> None:
+    fail_value(fuel)
+    break_nova_with(fuel, 777)
+    fuel.env.overrides.set(KEY, 777, **scope)
+    fuel.env.deploy()
+    first, second = fuel.nailgun.notifications
+    assert (first["status"], second["status"], "= 777 failed" in second["message"]) == (first_status, "unread", True)
+    status = fuel.cloud.cli("status").err
+    assert ("= 666 failed" in status, "= 777 failed" in status) == (first_status == "unread", True)
+    fuel.cloud.cli("watch")
+    assert sum("= 777 failed" in entry["message"] for entry in fuel.nailgun.notifications) == 1
+
+
 def test_service_that_is_left_down_is_posted_at_once(fuel: FuelCloud) -> None:
     break_nova_with(fuel, BAD)
     fuel.env.overrides.set(KEY, BAD, role="compute")
