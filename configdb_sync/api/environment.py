@@ -181,7 +181,8 @@ class Environment:
     def finish_new_nodes(self) -> list[str]:
         """Have the nodes that Fuel has just installed read their service options, and return those that have (U38).
 
-        The plugin starts this after the stage ``post``. It restarts no controller, and does nothing during a rollout.
+        The plugin starts this after the stage ``post``. It restarts no controller, and does nothing while a rollout
+        runs or has left a batch open.
         Raises ``RolloutFailedError`` if a service stays down, and the errors of ``plan_rollout``.
         """
         from configdb_sync.api import rollout

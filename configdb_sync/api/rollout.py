@@ -171,7 +171,9 @@ def finish_new_nodes(session: Session, environment_id: int, source: str | Path) 
     with closing(session.open_database()) as database:
         tracker, journal = DeploymentTracker(database, environment_id), RolloutJournal(database, environment_id)
         node_ids = set(tracker.pop_new_nodes())
-        services = get_provider(source).get_services(session) if node_ids else None
+        # Under this job's lock, an interrupted batch would look attended, and its repair would be refused.
+        has_work = node_ids and journal.load().open_batch is None
+        services = get_provider(source).get_services(session) if has_work else None
         if services is None:
             return []
         if nailgun := session.connect_nailgun():

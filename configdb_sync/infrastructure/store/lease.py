@@ -225,7 +225,8 @@ def lock_rollout(
             lease.acquire(0.0)
         except BusyError:
             raise BusyError(
-                f"another call is deploying environment {environment_id}", hint="try again when it has finished"
+                f"another call is deploying environment {environment_id}",
+                hint="try again when it has finished; it may be the plugin's job for newly added nodes",
             ) from None
         with lease.keep_alive():
             yield lease

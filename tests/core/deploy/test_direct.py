@@ -430,6 +430,15 @@ class TestNewNodes:
             self.install(fuel, 5, 6)
         assert {"5", "6"} <= set(fuel.list_remaining())
 
+    def test_interrupted_batch_is_not_hidden_behind_new_nodes(self, fuel: FuelCloud) -> None:
+        fuel.env.overrides.set(NEW_KEY, "long", node=4)
+        interrupt_after(fuel, "ensure_options")
+        with mock.patch("configdb_sync.api.rollout.lock_rollout") as lock_rollout:
+            self.install(fuel, 6)
+        assert (lock_rollout.called, "6" in fuel.list_remaining()) == (False, True)
+        fuel.deploy()
+        assert fuel.read_nova(6)[NEW_OPTION] == "long"
+
     def test_stage_itself_restarts_nothing(self, fuel: FuelCloud) -> None:
         """F10: it would hold the master's Puppet meanwhile."""
         with mock.patch.object(type(fuel.env), "finish_new_nodes"):
