@@ -52,8 +52,8 @@ def format_notification(kind: FindingKind, findings: Sequence[Finding], environm
     """
     environment_id = findings[0].environment
     name = f" ({abbreviate_names([environment_name])})" if environment_name else ""
-    command = "status" if kind in ROLLOUT_KINDS else "watch --last"
-    advice = add_environment(f"Run `configdb-sync {command}` for details.", environment_id)
+    command = "`configdb-sync status`" if kind in ROLLOUT_KINDS else "`configdb-sync watch --last`"
+    advice = add_environment(f"Run {command} for details.", environment_id)
     return f"ConfigDB, environment {environment_id}{name}: {HEADLINES[kind]}: {_format_subjects(findings)}. {advice}"
 
 
