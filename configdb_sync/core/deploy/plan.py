@@ -206,6 +206,7 @@ class RolloutPlan:
         listed_options: The options that get several values, each with one of its nodes.
         failures: The failed values that the selected nodes lack (U39). They are deployed only if ``is_retry``.
         repair_ids: The planned nodes that have failed, and any that were selected together with one, as in a way back.
+        restarts: The daemons that restart to read changed options, by ID of the nodes that could be asked (U40).
     """
 
     environment: int
@@ -224,6 +225,7 @@ class RolloutPlan:
     failures: tuple[Failure, ...] = ()
     is_retry: bool = False
     repair_ids: frozenset[str] = frozenset()
+    restarts: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
 
     @property
     def runs_tasks(self) -> bool:
