@@ -84,7 +84,10 @@ class FailedValueOutput(KeyedOutput, frozen=True):
 
 
 class RolloutPlanOutput(Struct, frozen=True):
-    """What ``deploy`` would do. The fields from ``together`` to ``left_out`` have reasons by node ID."""
+    """What ``deploy`` would do. The fields from ``together`` to ``left_out`` have reasons by node ID.
+
+    The ``interruptions`` are those of the ``warnings`` that the cloud's users may notice.
+    """
 
     environment: int
     noop: bool
@@ -97,6 +100,7 @@ class RolloutPlanOutput(Struct, frozen=True):
     postponed: list[str]
     retry: bool
     failed_values: list[FailedValueOutput]
+    interruptions: list[str]
     warnings: list[str]
     errors: list[str]
 
@@ -119,7 +123,8 @@ class RolloutPlanOutput(Struct, frozen=True):
             postponed=list(plan.postponed_ids),
             retry=plan.is_retry,
             failed_values=list(map(FailedValueOutput.from_failure, plan.failures)),
-            warnings=list(plan.warnings),
+            interruptions=list(plan.interruptions),
+            warnings=[*plan.interruptions, *plan.warnings],
             errors=list(plan.errors),
         )
 

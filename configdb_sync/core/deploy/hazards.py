@@ -16,6 +16,7 @@ class Hazard(NamedTuple):
     roles: tuple[str, ...]
     keys: tuple[str, ...]
     consequence: str
+    is_interruption: bool = True
 
 
 _NETWORK_ROLES = ("controller", "neutron")
@@ -59,6 +60,7 @@ HAZARDS = (
         ("*_config[[]*", "*_ini[[]*"),
         "cannot be checked, because it is unknown which service reads that file. Deploy one controller with --node, and"
         " restart the service there, before you deploy the others",
+        is_interruption=False,
     ),
     # These should agree, but a wrong value takes the service down. So it is the operator who chooses the risk.
     Hazard(

@@ -207,6 +207,7 @@ class RolloutPlan:
         failures: The failed values that the selected nodes lack (U39). They are deployed only if ``is_retry``.
         repair_ids: The planned nodes that have failed, and any that were selected together with one, as in a way back.
         restarts: The daemons that restart to read changed options, by ID of the nodes that could be asked (U40).
+        interruptions: What the cloud's users may notice, even if all goes well. ``warnings`` has everything else.
     """
 
     environment: int
@@ -226,6 +227,7 @@ class RolloutPlan:
     is_retry: bool = False
     repair_ids: frozenset[str] = frozenset()
     restarts: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    interruptions: tuple[str, ...] = ()
 
     @property
     def runs_tasks(self) -> bool:
@@ -239,8 +241,9 @@ class RolloutPlan:
         return {node_id: keys[node_id] for node_id in sorted(keys, key=natural_sort_key)}
 
     def exceeds(self, confirmed: RolloutPlan) -> bool:
-        """Return whether this plan has a change, a kind of batch or a warning that a confirmed one lacks."""
-        return not (self._list_effects() <= confirmed._list_effects() and set(self.warnings) <= set(confirmed.warnings))
+        """Return whether this plan has a change, a kind of batch or a caveat that a confirmed one lacks."""
+        new_caveats = {*self.interruptions, *self.warnings} - {*confirmed.interruptions, *confirmed.warnings}
+        return bool(new_caveats or self._list_effects() - confirmed._list_effects())
 
     def _list_effects(self) -> set[tuple[str, object]]:
         kinds: set[tuple[str, object]] = {

@@ -24,13 +24,21 @@ def list_warnings(plan: RolloutPlan, nodes: Sequence[NodeChanges], selected: Seq
     warnings = group_by_line((changes.node.id, warning) for changes in selected for warning in changes.warnings)
     warnings += _warn_about_outages(nodes)
     if not plan.is_noop:
-        planned_ids = plan.keys.keys()
-        warnings += _warn_about_split_secrets(nodes, plan.batches)
-        warnings += _warn_about_clusters(nodes, plan.batches, plan.members)
-        warnings += _warn_about_hazards([changes for changes in selected if changes.node.id in planned_ids])
+        warnings += _warn_about_hazards(plan, nodes, is_interruption=False)
     elif plan.batches:
         warnings.append(f"in a noop run {GLOBALS_TASK} writes nothing, so changes to the values it derives are missed")
     return warnings
+
+
+def list_interruptions(plan: RolloutPlan, nodes: Sequence[NodeChanges]) -> list[str]:
+    """Return what the cloud's users may notice of a plan even if all goes well, given all nodes of the environment."""
+    if plan.is_noop:
+        return []
+    return [
+        *_warn_about_split_secrets(nodes, plan.batches),
+        *_warn_about_clusters(nodes, plan.batches, plan.members),
+        *_warn_about_hazards(plan, nodes, is_interruption=True),
+    ]
 
 
 def _warn_about_outages(nodes: Sequence[NodeChanges]) -> list[str]:
@@ -60,8 +68,10 @@ def _warn_about_clusters(
         )
 
 
-def _warn_about_hazards(nodes: Sequence[NodeChanges]) -> Iterator[str]:
-    for hazard in HAZARDS:
+def _warn_about_hazards(plan: RolloutPlan, nodes: Sequence[NodeChanges], *, is_interruption: bool) -> Iterator[str]:
+    planned_ids = plan.keys.keys()
+    nodes = [changes for changes in nodes if changes.node.id in planned_ids]
+    for hazard in (hazard for hazard in HAZARDS if hazard.is_interruption is is_interruption):
         names_by_node = {
             changes.node.id: match_keys(changes.changed_names, hazard.keys)
             for changes in nodes

@@ -21,7 +21,7 @@ from configdb_sync.core.deploy.plan import (
     PlanOptions,
     RolloutPlan,
 )
-from configdb_sync.core.deploy.plan_warnings import list_warnings
+from configdb_sync.core.deploy.plan_warnings import list_interruptions, list_warnings
 from configdb_sync.core.overrides.service_options import ServiceOption
 
 
@@ -96,7 +96,8 @@ def build_plan(
         is_retry=options.is_retry,
         repair_ids=frozenset() if options.is_noop else _find_repair_ids(scope.planned, selected_ids),
     )
-    return replace(plan, warnings=tuple(list_warnings(plan, nodes, scope.selected)))
+    warnings = list_warnings(plan, nodes, scope.selected)
+    return replace(plan, interruptions=tuple(list_interruptions(plan, nodes)), warnings=tuple(warnings))
 
 
 def _find_scope(nodes: Sequence[NodeChanges], selected_ids: Collection[str] | None, options: PlanOptions) -> _Scope:

@@ -57,6 +57,7 @@ def _iter_plan_lines(plan: RolloutPlan) -> Iterator[str]:
         yield from (f"Retry: {failure.label}, which failed {failure.circumstances}" for failure in plan.failures)
     else:
         yield from _render_stopped_values(plan.failures)
+    yield from (f"Interruption: {interruption}" for interruption in plan.interruptions)
     yield from (f"Warning: {warning}" for warning in plan.warnings)
     yield from (f"Refused: {error}" for error in plan.errors)
     if not plan.is_deployed_known:

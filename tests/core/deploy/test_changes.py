@@ -31,7 +31,7 @@ class TestChangeFinder:
     ) -> None:
         computes.override(key, value, "12")
         computes.selected_ids = {"1"}
-        (warning,) = computes.plan().warnings
+        (warning,) = computes.plan().interruptions
         assert "keeps another value on node 2" in warning
 
     @pytest.mark.parametrize("source", ["astute", "globals"])
@@ -43,7 +43,7 @@ class TestChangeFinder:
         for node_id in "12":
             computes.set_fuel_values(node_id, source, password="shared")
         computes.override("password", "new", "1")
-        assert any("keeps another value on node 2" in warning for warning in computes.plan().warnings)
+        assert any("keeps another value on node 2" in warning for warning in computes.plan().interruptions)
 
     def test_option_that_another_key_has_taken_over_is_not_removed(self, computes: MemoryCloud) -> None:
         computes.override(BLOCK, {TITLE: {"value": 1}, "a/b": {"value": 1}}, "1")

@@ -111,12 +111,14 @@ def test_broken_member_goes_before_the_primary() -> None:
     ],
 )
 def test_plan_announces_an_interruption(roles: tuple[str, ...], name: str, text: str) -> None:
-    assert text in "\n".join(plan(build_nodes(roles, name)).warnings)
+    result = plan(build_nodes(roles, name))
+    assert text in "\n".join(result.warnings if "cannot be checked" in text else result.interruptions)
 
 
 @pytest.mark.parametrize(("roles", "name"), [(CONTROLLERS, "nova.conf:DEFAULT/debug"), (("compute",), "debug")])
 def test_harmless_plan_has_no_warning(roles: tuple[str, ...], name: str) -> None:
-    assert plan(build_nodes(roles, name)).warnings == ()
+    result = plan(build_nodes(roles, name))
+    assert (result.interruptions, result.warnings) == ((), ())
 
 
 def parse_health(text: str) -> HealthSample:
@@ -166,4 +168,4 @@ def test_plan_announces_that_a_node_keeps_the_old_value_of_a_shared_secret(
         replace(deployed, secrets={("password",): SecretDigests(frozenset({"a"}), frozenset({"new"}))}),
         replace(other, keys=(), secrets={("password",): SecretDigests(frozenset({own}), frozenset({effective}))}),
     ]
-    assert any("splits the shared secret" in warning for warning in plan(nodes).warnings) is is_split
+    assert any("splits the shared secret" in warning for warning in plan(nodes).interruptions) is is_split

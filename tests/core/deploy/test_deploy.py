@@ -52,7 +52,7 @@ class AfterSync(RolloutListener):
 
 
 def list_secret_warnings(plan: RolloutPlan) -> tuple[str, ...]:
-    return tuple(warning for warning in plan.warnings if "shared secret" in warning)
+    return tuple(warning for warning in plan.interruptions if "shared secret" in warning)
 
 
 def read_passwords(fuel: FuelCloud) -> set[str]:
@@ -134,7 +134,7 @@ def test_splitting_a_shared_secret_is_warned_about(fuel: FuelCloud) -> None:
     assert list_secret_warnings(fuel.env.plan_rollout(node=1)) == (scope_warning,)
     fuel.nailgun.get_node("3")["online"] = False
     plan = fuel.env.plan_rollout()
-    assert ("on node 3," in plan.warnings[0], plan.left_out) == (True, {"3": "the node is offline"})
+    assert ("on node 3," in plan.interruptions[0], plan.left_out) == (True, {"3": "the node is offline"})
 
 
 @pytest.mark.long

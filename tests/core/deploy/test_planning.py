@@ -144,8 +144,9 @@ def test_batch_is_direct_only_if_none_of_its_nodes_needs_tasks(
         RolloutPlan(1, (Batch({"1": (replace(DEBUG, dropped_options=NOVA_OPTION.options),)}, is_direct=True),)),
         RolloutPlan(1, (Batch({"1": (DEBUG,)}),)),
         RolloutPlan(1, warnings=("a new warning",)),
+        RolloutPlan(1, interruptions=("a new interruption",)),
     ],
-    ids=["other value", "removal of an option", "tasks", "warning"],
+    ids=["other value", "removal of an option", "tasks", "warning", "interruption"],
 )
 def test_plan_with_a_new_effect_exceeds_the_confirmed_one(plan: RolloutPlan) -> None:
     confirmed = RolloutPlan(1, (Batch({"1": (DEBUG,)}, is_direct=True),))
