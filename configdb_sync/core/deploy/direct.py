@@ -23,14 +23,16 @@ from configdb_sync.core.overrides.service_options import (
     parse_option,
 )
 
-_OPTIONS_TASK = "create_resources"
+OPTIONS_TASK = "create_resources"
+"""The task that writes the options that no manifest declares."""
+
 _FILTER_KEY = "configuration_options"
 _ORDINARY_PARAMETERS = frozenset({*OPTION_PARAMETERS, "notify", "subscribe", "require", "before", "tag"})
 
 
 def find_release_obstacle(task_ids: Collection[str]) -> str | None:
     """Judge the release, given the IDs of the environment's tasks."""
-    if _OPTIONS_TASK not in task_ids:
+    if OPTIONS_TASK not in task_ids:
         return "before Fuel 9.2, only some tasks apply service options, and the others may overwrite them"
     return None
 

@@ -21,7 +21,7 @@ from configdb_sync.core.deploy.stage_runs import StageRuns
 from configdb_sync.core.deploy.tracking import NodeHistory, NodeKeys
 from configdb_sync.core.overrides.ledger import KeyDigest
 from configdb_sync.core.overrides.progress import DeploymentSummary, KeyCheck, KeyProgress, KeyState
-from configdb_sync.core.overrides.states import DeploymentState, OriginalLines, State
+from configdb_sync.core.overrides.states import DeploymentState, KeyDeployment, OriginalLines, State
 from configdb_sync.core.sync.observations import NodeObservation
 from configdb_sync.core.sync.run_options import STAGE_TASKS, Stage
 from configdb_sync.fuel.nailgun.model import MASTER_UID
@@ -287,8 +287,10 @@ class DeploymentTracker:
         # Even once our own transaction has ended, it is `deploy` that decides, after a look at the services.
         unsettled_ids = [transaction.id for transaction in deployments if transaction.is_running or transaction is own]
         histories = dict.fromkeys(nodes, NodeHistory(next_id, min(unsettled_ids, default=next_id)))
+        for node_id, task_ids in _fetch_task_ids(nailgun, deployments, nodes, next_id).items():
+            histories[node_id] = histories[node_id]._replace(task_ids=task_ids)
 
-        first_ids = _find_first_unexamined_ids(nodes, next_id)
+        first_ids = _find_first_unexamined_ids(nodes, next_id, lambda entry: entry.state.is_outstanding)
         stage_runs = StageRuns.load(self.database, self.environment_id) if first_ids else StageRuns(())
         for transaction in deployments:
             node_ids = {node_id for node_id, first_id in first_ids.items() if first_id <= transaction.id}
@@ -348,13 +350,32 @@ def find_running_id(transactions: Sequence[Transaction]) -> int:
     return started[-1] if started else next(iter(running), 0)
 
 
-def _find_first_unexamined_ids(nodes: Deployments, next_id: int) -> dict[str, int]:
-    """Return the first transaction that could change the state of a key, by ID of the nodes that have such a key."""
+def _find_first_unexamined_ids(
+    nodes: Deployments, next_id: int, is_open: Callable[[KeyDeployment], bool]
+) -> dict[str, int]:
+    """Return the first transaction that could change a key that ``is_open``, by ID of the nodes that have one."""
     first_ids = {}
     for node_id, keys in nodes.items():
-        if open_keys := [entry for entry in keys if entry.state.is_outstanding]:
+        if open_keys := list(filter(is_open, keys)):
             first_ids[node_id] = min(entry.since or next_id for entry in open_keys)
     return first_ids
+
+
+def _fetch_task_ids(
+    nailgun: NailgunClient, deployments: Sequence[Transaction], nodes: Deployments, next_id: int
+) -> dict[str, dict[str, int]]:
+    """Return ``NodeHistory.task_ids`` by node ID."""
+    first_ids = _find_first_unexamined_ids(nodes, next_id, tracking.depends_on_tasks)
+    task_ids: dict[str, dict[str, int]] = defaultdict(dict)
+    for transaction in deployments:
+        node_ids = {node_id for node_id, first_id in first_ids.items() if first_id <= transaction.id}
+        # A node's whole history has some hundred rows, and a few of them usually give the answer.
+        for tasks in (tracking.NOTED_TASKS, None):
+            for run in nailgun.get_task_runs(transaction, node_ids, tasks) if node_ids else ():
+                if run.status != TaskStatus.SKIPPED:
+                    task_ids[run.node][run.task] = transaction.id
+                    node_ids.discard(run.node)
+    return task_ids
 
 
 def _apply_node_statuses(nodes: Deployments, statuses: Mapping[str, str], next_id: int) -> dict[str, NodeKeys]:

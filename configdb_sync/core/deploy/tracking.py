@@ -6,13 +6,15 @@ comes from Nailgun's transaction IDs, never from a clock. ``tracker`` does the I
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from types import MappingProxyType
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.layers import BASE_SOURCES
+from configdb_sync.core.deploy.direct import OPTIONS_TASK
 from configdb_sync.core.deploy.plan import ChangedKey
 from configdb_sync.core.overrides.states import NOT_WRITTEN, DeploymentState, KeyDeployment, OriginalLines
 from configdb_sync.core.sync.observations import KeyObservation, NodeObservation
@@ -20,6 +22,9 @@ from configdb_sync.core.sync.run_options import Stage
 
 NodeKeys = tuple[KeyDeployment, ...]
 """The tracked keys of one node."""
+
+NOTED_TASKS = (OPTIONS_TASK,)
+"""The tasks that ``NodeHistory.task_ids`` never omits. Nearly every deployment runs the first on every node."""
 
 
 class NodeHistory(NamedTuple):
@@ -31,6 +36,9 @@ class NodeHistory(NamedTuple):
         completed_id: The last one that deployed the node completely, apart from those of ``deploy``.
         running_id: One that is deploying the node completely now.
         batch_id: The transaction of ``deploy`` that is running on the node now.
+        task_ids: The last transaction that has run a task on the node, or is about to, by the task's name. If a
+            transaction has run one of the ``NOTED_TASKS``, its other tasks are omitted. This is filled only for a node
+            with a key that ``depends_on_tasks``.
     """
 
     next_id: int
@@ -38,6 +46,12 @@ class NodeHistory(NamedTuple):
     completed_id: int = 0
     running_id: int = 0
     batch_id: int = 0
+    task_ids: Mapping[str, int] = MappingProxyType({})
+
+
+def depends_on_tasks(entry: KeyDeployment) -> bool:
+    """Return whether a single task on the node may change what is known about a key."""
+    return bool(entry.original_lines or entry.kept_options)
 
 
 def add_sync(keys: NodeKeys, observation: NodeObservation, stage: Stage | None, since: int | None) -> NodeKeys:
@@ -89,13 +103,17 @@ def _remember_values_in_use(entry: KeyDeployment, old: KeyDeployment) -> KeyDepl
 
 
 def _follow_original_lines(old: KeyDeployment | None, entry: KeyDeployment, observed: KeyObservation) -> KeyDeployment:
-    """Return a key that a sync outside a deployment has changed, with its ``original_lines``."""
+    """Return a key that a sync outside a deployment has changed, with what is known about its original lines."""
     if old is None and entry.options and observed.changed_sources and not entry.is_removed:
         return replace(entry, original_lines=OriginalLines.PRESERVED)
-    if old is not None and old.original_lines and old.digest != entry.digest:
+    if old is not None and (old.original_lines or old.kept_options) and old.digest != entry.digest:
         # Fuel may have written the previous value, so the transactions since its sync must still be examined.
-        return replace(entry, original_lines=old.original_lines, since=old.since)
+        return replace(entry, original_lines=old.original_lines, kept_options=old.kept_options, since=old.since)
     return entry
+
+
+def _forget_original_lines(entry: KeyDeployment) -> KeyDeployment:
+    return replace(entry, original_lines=None, kept_options=frozenset())
 
 
 def _was_removed_by_task(old: KeyDeployment, observed: KeyObservation) -> bool:
@@ -119,6 +137,8 @@ def _was_lost(observed: KeyObservation, stage: Stage | None) -> bool:
 def reset_key(entry: KeyDeployment, since: int | None) -> KeyDeployment:
     """Return a key as undeployed, until the transaction ``since`` or a later one deploys it."""
     state = DeploymentState.UNKNOWN if since is None else DeploymentState.WAITING
+    if since is None or since > (entry.since or 0):  # The transactions in between will never be examined.
+        entry = _forget_original_lines(entry)
     return _remember_values_in_use(replace(entry, state=state, since=since), entry)
 
 
@@ -128,9 +148,9 @@ def apply_history(keys: NodeKeys, history: NodeHistory) -> NodeKeys:
 
 
 def _apply_history_to_key(entry: KeyDeployment, history: NodeHistory) -> KeyDeployment:
-    # Any transaction may have written the override to a service's file, even one that has failed.
-    if entry.since != history.next_id:
-        entry = replace(entry, original_lines=None)
+    # Any task may have written to a service's file, even one that has failed.
+    if not max(history.task_ids.values(), default=0) < (entry.since or 0) <= history.next_id:
+        entry = _forget_original_lines(entry)
     # A restored master has lost transactions, and uses their IDs again.
     since = min(entry.since or history.next_id, history.next_id)
     # Fuel writes a new service option after it has started the service, and never removes one.
@@ -161,7 +181,7 @@ def apply_batch(
             new_keys.append(entry)
             continue
         change = changes_by_key.get((entry.key, entry.digest))
-        new_entry = replace(entry, since=transaction_id + 1, original_lines=None)
+        new_entry = replace(_forget_original_lines(entry), since=transaction_id + 1)
         if change is not None and not change.option_types.isdisjoint(unread):
             # Removing the options again would change the file again, so the service could never catch up.
             new_entry = replace(new_entry, options=entry.options | entry.dropped_options, dropped_options=frozenset())

@@ -76,7 +76,7 @@ class DeploymentState(StrEnum):
 class OriginalLines(StrEnum):
     """Where the lines are that a service's file had before a key was first overridden (U38).
 
-    This is known only from the key's first sync until it is deployed, or until Fuel runs any transaction.
+    This is known only from the key's first sync until a direct batch has passed, or until Fuel runs a task on the node.
     """
 
     PRESERVED = "preserved"
@@ -96,7 +96,9 @@ class KeyDeployment(msgspec.Struct, frozen=True, omit_defaults=True):
         options: The service options under the key.
         dropped_options: The service options that it no longer has, but that may still be in a service's file.
         is_initial: It has options, and was synced for the node's first deployment, which has not ended (U38).
-        original_lines: None if Fuel or a rollout may have replaced them for good.
+        original_lines: None if Fuel or a rollout may have replaced them.
+        kept_options: The options whose original lines a direct batch has replaced, and left in a copy on the node. They
+            are forgotten when Fuel runs a task there, because it might have written other lines (U40).
         former_digest: While the key is not deployed, the ``digest`` that last was.
         read_digests: While the key is not deployed, the digests that Fuel's tasks may have read since.
     """
@@ -110,6 +112,7 @@ class KeyDeployment(msgspec.Struct, frozen=True, omit_defaults=True):
     dropped_options: frozenset[ServiceOption] = frozenset()
     is_initial: bool = False
     original_lines: OriginalLines | None = None
+    kept_options: frozenset[ServiceOption] = frozenset()
     former_digest: str = NO_OVERRIDE
     read_digests: frozenset[str] = frozenset()
 

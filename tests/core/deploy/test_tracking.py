@@ -220,10 +220,10 @@ def test_original_lines_are_known_only_from_the_first_write_of_an_option(
         replace(WAITING, key=("configuration", "nova_config")),
         replace(WAITING, since=6, digest=NO_OVERRIDE, original_lines=OriginalLines.RESTORED),
     ],
-    ids=["not written", "option", "rolled back before a transaction"],
+    ids=["not written", "option", "rolled back before a task"],
 )
 def test_key_that_fuel_cannot_have_deployed_keeps_waiting(entry: KeyDeployment) -> None:
-    (result,) = tracking.apply_history((entry,), NodeHistory(7, 7, completed_id=5))
+    (result,) = tracking.apply_history((entry,), NodeHistory(7, 7, completed_id=5, task_ids={"nova": 6}))
     assert result.state is DeploymentState.WAITING
 
 
