@@ -214,7 +214,7 @@ class _Target:
     checker: OptionChecker
 
     def plan(self) -> RolloutPlan:
-        nodes = dict(self.find_changes(None, is_retry=self.request.options.is_retry))
+        nodes = dict(self.find_changes(None, is_retry=self.request.options.is_retry, with_values=True))
         plan = self._build_plan(nodes)
         option_keys = {node_id: keys for node_id, keys in plan.keys.items() if nodes[node_id].wanted_options}
         if unread := ServiceSupervisor(self.checker.services).find_unread_types(Batch(option_keys)):
@@ -227,7 +227,9 @@ class _Target:
         request = self.request
         return build_plan(request.environment_id, list(nodes.values()), self.node_ids, request.options)
 
-    def find_changes(self, node_ids: Collection[str] | None, *, is_retry: bool = False) -> Mapping[str, NodeChanges]:
+    def find_changes(
+        self, node_ids: Collection[str] | None, *, is_retry: bool = False, with_values: bool = False
+    ) -> Mapping[str, NodeChanges]:
         with open_view(self.session, self.request.environment_id) as view:
             if self.transactions is None:
                 inventory = view.inventory
@@ -237,7 +239,8 @@ class _Target:
                 conditions = self.transactions.find_conditions()
             if node_ids is not None:
                 conditions = {node_id: conditions[node_id] for node_id in node_ids if node_id in conditions}
-            return {changes.node.id: changes for changes in self.finder.find(view, conditions, is_retry=is_retry)}
+            nodes = self.finder.find(view, conditions, is_retry=is_retry, with_values=with_values)
+            return {changes.node.id: changes for changes in nodes}
 
     def find_causes(self, keys: Collection[tuple[str, KeyPath]]) -> list[Change]:
         with open_view(self.session, self.request.environment_id) as view:

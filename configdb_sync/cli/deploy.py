@@ -7,6 +7,7 @@ import signal
 import threading
 from contextlib import ExitStack, suppress
 from datetime import datetime
+from itertools import starmap
 from typing import Self
 
 import click
@@ -15,6 +16,7 @@ from msgspec import Struct
 from configdb_sync.api.arguments import DEFAULT_BATCH_SIZE, REMOVED_DEPLOY_ARGUMENTS
 from configdb_sync.api.environment import Environment
 from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.basics.common.jsonvalues import ABSENT, Json
 from configdb_sync.basics.common.wording import format_count, format_node_ids
 from configdb_sync.basics.hiera.keys import KeyedOutput
 from configdb_sync.cli.help import command, replace_parameter_names_in_error
@@ -36,13 +38,13 @@ from configdb_sync.cli.output import (
     show_notes,
 )
 from configdb_sync.core.deploy.interruption import Interruption
-from configdb_sync.core.deploy.plan import Batch, RolloutPlan
+from configdb_sync.core.deploy.plan import Batch, PlannedValue, RolloutPlan, ValueKind
+from configdb_sync.core.deploy.plan_text import format_batch, render_rollout_plan
+from configdb_sync.core.deploy.plan_values import group_values
 from configdb_sync.core.deploy.report import RolloutReport, TransactionResult
 from configdb_sync.core.deploy.rollout import RolloutListener
 from configdb_sync.core.deploy.text import (
-    format_batch,
     format_progress,
-    render_rollout_plan,
     render_rollout_report,
 )
 from configdb_sync.core.overrides.rules import Failure
@@ -59,6 +61,27 @@ class ChangedKeyOutput(KeyedOutput, frozen=True):
     removed: bool
     pending: bool
     readers: tuple[str, ...] | None
+
+
+class ValueOutput(KeyedOutput, frozen=True):
+    """What some nodes run for a leaf or a service option, and what they will run. Secrets are masked.
+
+    A value is null unless its kind is ``value``, or ``default`` for an option that has no line in its file. The kind
+    ``fuel`` stands for whatever Fuel's tasks will write.
+    """
+
+    key: list[str]
+    nodes: list[str]
+    before: Json
+    before_kind: ValueKind
+    after: Json
+    after_kind: ValueKind
+
+    @classmethod
+    def from_value(cls, leaf: PlannedValue, node_ids: list[str]) -> Self:
+        """Convert a change that these nodes have in common."""
+        before, after = (None if shown.value is ABSENT else shown.value for shown in (leaf.before, leaf.after))
+        return cls(list(leaf.key), node_ids, before, leaf.before.kind, after, leaf.after.kind)
 
 
 class BatchOutput(Struct, frozen=True):
@@ -86,6 +109,7 @@ class FailedValueOutput(KeyedOutput, frozen=True):
 class RolloutPlanOutput(Struct, frozen=True):
     """What ``deploy`` would do. The fields from ``together`` to ``left_out`` have reasons by node ID.
 
+    ``restarts`` has the daemons that restart to read changed options, by ID of the nodes that could be asked.
     The ``interruptions`` are those of the ``warnings`` that the cloud's users may notice.
     """
 
@@ -93,7 +117,9 @@ class RolloutPlanOutput(Struct, frozen=True):
     noop: bool
     deployed_known: bool
     keys: list[ChangedKeyOutput]
+    values: list[ValueOutput]
     batches: list[BatchOutput]
+    restarts: dict[str, list[str]]
     together: dict[str, str]
     needs_tasks: dict[str, str]
     left_out: dict[str, str]
@@ -116,7 +142,9 @@ class RolloutPlanOutput(Struct, frozen=True):
                 for node_id, keys in plan.keys.items()
                 for key in keys
             ],
+            values=list(starmap(ValueOutput.from_value, group_values(plan))),
             batches=[BatchOutput(batch.node_ids, batch.is_direct) for batch in plan.batches],
+            restarts={node_id: list(daemons) for node_id, daemons in plan.restarts.items()},
             together=dict(plan.together_reasons),
             needs_tasks=dict(plan.task_reasons),
             left_out=dict(plan.left_out),

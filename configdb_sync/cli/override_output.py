@@ -13,7 +13,7 @@ from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import Note, format_names, sanitize_line
 from configdb_sync.basics.common.value_format import format_distinct_values, format_value
 from configdb_sync.basics.common.wording import format_count, format_node_ids, format_problems
-from configdb_sync.basics.hiera.keys import format_key
+from configdb_sync.basics.hiera.keys import format_key, format_option_key
 from configdb_sync.cli.help import replace_parameter_names
 from configdb_sync.cli.output import show_error, show_escaped_lines, show_message, show_notes
 from configdb_sync.core.overrides.expiry import format_time
@@ -21,6 +21,7 @@ from configdb_sync.core.overrides.node_data import RawOverride
 from configdb_sync.core.overrides.raw_documents import RawResult
 from configdb_sync.core.overrides.results import ChangeResult, OverrideStatus, RemovedOverride, ValueChange
 from configdb_sync.core.overrides.rules import Rule, Scope
+from configdb_sync.core.overrides.service_options import describe_ensure_change
 from configdb_sync.core.overrides.states import NodeState, State
 from configdb_sync.core.overrides.warnings import WarningKind
 
@@ -140,6 +141,9 @@ def _format_changed_rules(result: ChangeResult, *, syncing: bool = False) -> Ite
         origin = f" (from the file {rules[0].manager})" if rules[0].manager else ""
         yield f"Unset {_format_rules(rules, result.masker)}{origin}"
         yield from _format_readers(rules, result)
+
+    if any(rule.expires_at and not statuses[rule].is_expired for rule in new_rules):
+        yield Note("An expiry restarts nothing: services change back only at the next `configdb-sync deploy`.")
 
 
 def _find_successors(removed_rules: Iterable[Rule], new_rules: Iterable[Rule]) -> dict[Rule, Rule]:
@@ -261,10 +265,13 @@ def _format_readers(rules: Iterable[Rule], result: ChangeResult) -> Iterator[Not
     """Yield one line for each group of nodes on which the same tasks may read the rules' key."""
     node_ids_by_tasks = defaultdict(list)
     for rule in rules:
+        # An option of a known file usually needs no task, and the tasks that read `configuration` say nothing about it.
+        if format_option_key(rule.key):
+            continue
         for node_id, tasks in result.readers.get(rule, {}).items():
             node_ids_by_tasks[tasks].append(node_id)
     if not any(node_ids_by_tasks):
-        return  # A warning says so.
+        return  # If no task reads the key, a warning says so.
     for tasks, node_ids in node_ids_by_tasks.items():
         readers = f"may be read by {format_names(tasks)}" if tasks else "no reader found"
         yield Note(f"  {format_node_ids(node_ids)}: {readers}")
@@ -276,18 +283,24 @@ def _format_value_changes(changes: Sequence[ValueChange]) -> Iterator[str]:
         changes_by_target[change.data_source, tuple(change.node_ids)].append(change)
     for (data_source, node_ids), target_changes in changes_by_target.items():
         yield f"Changes in {data_source} on {format_node_ids(node_ids)}:"
-        for change in target_changes:
-            if change.before is ABSENT:
-                sign = "+"
-            elif change.after is ABSENT:
-                sign = "-"
-            else:
-                sign = "~"
-            before, after = format_distinct_values([change.before, change.after])
-            if change.before_origin == "default":
-                before += " (default)"
-            elif change.before_origin == "unknown":
-                before = "(unknown)"
-            yield f"    {sign} {format_key(change.key)}: {before} -> {after}"
+        yield from (f"    {_format_value_change(change)}" for change in target_changes)
     if len(changes) > _MAX_VALUE_CHANGES:
         yield f"... and {format_count(len(changes) - _MAX_VALUE_CHANGES, 'more change')}"
+
+
+def _format_value_change(change: ValueChange) -> str:
+    was_absent, is_absent = (value == "absent" for value in (change.before, change.after))
+    if line := describe_ensure_change(change.key, was_absent=was_absent, is_absent=is_absent):
+        return line
+    if change.before is ABSENT:
+        sign = "+"
+    elif change.after is ABSENT:
+        sign = "-"
+    else:
+        sign = "~"
+    before, after = format_distinct_values([change.before, change.after])
+    if change.before_origin == "default":
+        before += " (default)"
+    elif change.before_origin == "unknown":
+        before = "(unknown)"
+    return f"{sign} {format_key(change.key)}: {before} -> {after}"

@@ -13,6 +13,7 @@ from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.basics.hiera.option_files import OPTION_FILES
 from configdb_sync.core.deploy import direct
 from configdb_sync.core.deploy.plan import ChangedKey, NodeChanges, NodeCondition, SecretDigests
+from configdb_sync.core.deploy.plan_values import ValueFinder
 from configdb_sync.core.deploy.tracker import DeploymentTracker
 from configdb_sync.core.deploy.tracking import NodeKeys, add_sync
 from configdb_sync.core.inventory.keys import get_value, is_overlapping
@@ -62,12 +63,17 @@ class ChangeFinder:
         ]
 
     def find(
-        self, view: OverrideView, conditions: Mapping[str, NodeCondition], *, is_retry: bool = False
+        self,
+        view: OverrideView,
+        conditions: Mapping[str, NodeCondition],
+        *,
+        is_retry: bool = False,
+        with_values: bool = False,
     ) -> list[NodeChanges]:
         """Return the changes of the nodes in ``conditions``. Raises ``ConfigDBSyncError``.
 
         A node that ConfigDB has no values for is pending: only a sync can tell which overrides it needs, or still has.
-        With ``is_retry``, the changes include the failed values (U39).
+        With ``is_retry``, the changes include the failed values (U39). Only a plan needs ``with_values``.
         """
         nodes = [node for node in view.inventory.nodes if node.id in conditions]
         rule_set = view.read_rules()
@@ -78,6 +84,7 @@ class ChangeFinder:
         changes = {node.id: NodeChanges(node, (), condition=conditions[node.id], is_pending=True) for node in nodes}
         secret_keys: set[KeyPath] = set()
         wanted_rules = replace(rule_set, failures=()) if is_retry else rule_set
+        value_finder = ValueFinder(rule_set, view.now, masker)
         for present in _render(view, rule_set, nodes):
             node = present.data.node
             rendering = render(present.data, wanted_rules, view.now) if is_retry and present.failures else present
@@ -97,6 +104,7 @@ class ChangeFinder:
                 is_pending=bool(pending_keys) or any(key.is_pending for key in keys),
                 warnings=tuple(warning.message for warning in find_state_warnings(rendering)),
                 changed_names=tuple(name for key in keys for name in _name_changes(rendering, key, masker)),
+                values=value_finder.find(rendering, keys, tracked.get(node.id, ())) if with_values else (),
             )
             changes[node.id] = self._add_options(node_changes, rendering, masker)
 

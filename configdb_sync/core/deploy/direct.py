@@ -42,9 +42,9 @@ def find_key_obstacle(keys: Collection[ChangedKey], wanted: Mapping[ServiceOptio
     for key in keys:
         name = format_key(key.key)
         if key.is_removed or key.dropped_options:
-            return f"Fuel may have to compute its own value of {name}"
+            return f"only Fuel's tasks know which value {name} has without the override"
         if not key.options or not all(option in wanted and wanted[option].texts for option in key.options):
-            return f"{name} is not the value of an option in a known file"
+            return f"only Fuel's tasks can apply {name}"
     return None
 
 

@@ -10,6 +10,7 @@ from typing import NamedTuple
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.wording import group_by_line
 from configdb_sync.core.deploy.plan import NodeChanges, RolloutPlan
+from configdb_sync.core.deploy.plan_values import add_option_facts
 from configdb_sync.core.overrides.option_cache import update_name_problems
 from configdb_sync.core.overrides.option_check import collect_warnings, describe_rejection
 from configdb_sync.core.overrides.service_options import ServiceOption, is_same_option
@@ -23,6 +24,7 @@ class _OptionVerdict(NamedTuple):
     questions: OptionQuestions
     warnings: Sequence[str] = ()
     errors: Sequence[str] = ()
+    survey: Survey | None = None
 
 
 @dataclass
@@ -47,7 +49,8 @@ class PlanOptionCheck:
         # A rollout plans again after its first sync, usually with the same options.
         if questions != self._verdict.questions:
             self._verdict = self._judge(questions, planned)
-        _, warnings, errors = self._verdict
+        _, warnings, errors, survey = self._verdict
+        plan = add_option_facts(plan, survey, self.load_masker()) if survey else plan
         return replace(plan, warnings=(*plan.warnings, *warnings), errors=(*plan.errors, *errors))
 
     def _judge(self, questions: OptionQuestions, nodes: Mapping[str, NodeChanges]) -> _OptionVerdict:
@@ -69,7 +72,7 @@ class PlanOptionCheck:
                     warnings.append((node_id, message))
                 else:
                     errors.append((node_id, f"{message}; {_REJECTION_HINT}"))
-        return _OptionVerdict(questions, list(group_by_line(warnings)), list(group_by_line(errors)))
+        return _OptionVerdict(questions, list(group_by_line(warnings)), list(group_by_line(errors)), survey)
 
 
 def _may_be_way_back(changes: NodeChanges, question: OptionQuestion, facts: OptionFacts) -> bool:

@@ -6,8 +6,9 @@ import math
 import re
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Literal, NamedTuple, TypeAlias
 
+from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent, is_json_equal
 from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.nodes import Node
@@ -97,6 +98,42 @@ class ChangedKey:
         )
 
 
+ValueKind: TypeAlias = Literal["value", "default", "absent", "unknown", "fuel"]
+"""An option without a line has its service's ``default``. ``fuel`` stands for whatever Fuel's tasks will write."""
+
+
+@dataclass(frozen=True)
+class ShownValue:
+    """One side of a change. ``value`` is masked, and is ``ABSENT`` unless the kind is "value" or "default"."""
+
+    kind: ValueKind
+    value: JsonOrAbsent = field(default=ABSENT, repr=False)
+
+    @classmethod
+    def build(cls, value: JsonOrAbsent) -> ShownValue:
+        """Return a value that is known, or known to be missing."""
+        return cls("absent" if value is ABSENT else "value", value)
+
+
+@dataclass(frozen=True)
+class PlannedValue:
+    """What a node runs for one leaf or service ``option``, and what it will run (U40). It is never stored.
+
+    ``cause`` is the ``ChangedKey.key`` that the leaf's ``key`` belongs to. Both have their secrets masked.
+    """
+
+    key: KeyPath
+    cause: KeyPath
+    before: ShownValue
+    after: ShownValue
+    option: ServiceOption | None = None
+
+    @property
+    def is_unchanged(self) -> bool:
+        """Whether the node is known to have the new value already."""
+        return self.before.kind == self.after.kind and is_json_equal(self.before.value, self.after.value)
+
+
 class SecretDigests(NamedTuple):
     """The digests of a secret on one node: of Fuel's values, and of the values with the overrides."""
 
@@ -135,6 +172,7 @@ class NodeChanges:
         unread_types: The resource types of those options whose file the node has, but of whose readers none runs.
         failures: The failed values that its overrides have, unless it runs them. Only a retry has them in ``keys``.
         has_failed_value_in_files: It needs a sync to lose one of them.
+        values: The old and new values of ``keys``, if they were asked for.
     """
 
     node: Node
@@ -151,6 +189,7 @@ class NodeChanges:
     unread_types: frozenset[str] = frozenset()
     failures: tuple[Failure, ...] = ()
     has_failed_value_in_files: bool = False
+    values: tuple[PlannedValue, ...] = ()
 
     @property
     def file_options(self) -> dict[ServiceOption, OptionTexts]:
@@ -208,6 +247,7 @@ class RolloutPlan:
         repair_ids: The planned nodes that have failed, and any that were selected together with one, as in a way back.
         restarts: The daemons that restart to read changed options, by ID of the nodes that could be asked (U40).
         interruptions: What the cloud's users may notice, even if all goes well. ``warnings`` has everything else.
+        values: The old and new values, by ID of the nodes in the batches (U40).
     """
 
     environment: int
@@ -228,6 +268,7 @@ class RolloutPlan:
     repair_ids: frozenset[str] = frozenset()
     restarts: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     interruptions: tuple[str, ...] = ()
+    values: Mapping[str, tuple[PlannedValue, ...]] = field(default_factory=dict)
 
     @property
     def runs_tasks(self) -> bool:

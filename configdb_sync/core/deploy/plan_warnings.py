@@ -26,7 +26,7 @@ def list_warnings(plan: RolloutPlan, nodes: Sequence[NodeChanges], selected: Seq
     if not plan.is_noop:
         warnings += _warn_about_hazards(plan, nodes, is_interruption=False)
     elif plan.batches:
-        warnings.append(f"in a noop run {GLOBALS_TASK} writes nothing, so changes to the values it derives are missed")
+        warnings.append(f"a noop run misses the changes of the values that Fuel's task {GLOBALS_TASK} computes")
     return warnings
 
 
@@ -58,13 +58,13 @@ def _warn_about_clusters(
         if roles := sorted(role for role, count in batch_counts.items() if online_counts[role] - count < count):
             yield (
                 f"expect an interruption during the deployment of {format_node_ids(batch.node_ids)}: too few other"
-                f" nodes can serve as {format_names(roles)}"
+                f" nodes can take over as {format_names(roles)}"
             )
     peer_ids = list_peers({node_id for batch in batches for node_id in batch.keys}, members)
     if offline_peer_ids := [peer_id for peer_id in peer_ids if peer_id in offline_ids]:
         yield (
             f"a member of the same cluster is offline ({format_node_ids(offline_peer_ids)}), so deploying another may"
-            " cost the quorum or the last replica. Except for a repair, that needs --allow-degraded"
+            " stop the cluster or make its data unavailable. Unless this repairs a node, it needs --allow-degraded"
         )
 
 

@@ -94,6 +94,7 @@ def build_plan(
         listed_options=dict(_iter_listed_options(scope.planned)),
         failures=tuple(dict.fromkeys(failure for changes in scope.selected for failure in changes.failures)),
         is_retry=options.is_retry,
+        values={changes.node.id: changes.values for changes in scope.planned},
         repair_ids=frozenset() if options.is_noop else _find_repair_ids(scope.planned, selected_ids),
     )
     warnings = list_warnings(plan, nodes, scope.selected)
@@ -139,18 +140,18 @@ def _choose_direct_nodes(
     reasons = {}
     for changes in candidates:
         if changes.condition.has_failed:
-            reasons[changes.node.id] = "the last deployment failed"
+            reasons[changes.node.id] = "the last deployment failed, so Fuel's tasks must repair the node"
         elif changes.direct_obstacle:
             reasons[changes.node.id] = changes.direct_obstacle
         elif changes.unread_types:
             # Only the manifests know whether a service should run. If one is down, they start it.
             path = OPTION_FILES[max(changes.unread_types)].path
-            reasons[changes.node.id] = f"no service that reads {path} is running"
+            reasons[changes.node.id] = f"no service that reads {path} is running, and Fuel's tasks may start one"
     direct_ids = {changes.node.id for changes in candidates} - reasons.keys()
     for group in groups:
         node_ids = {changes.node.id for changes in group.nodes}
         if not node_ids <= direct_ids:
-            reasons |= dict.fromkeys(sorted(node_ids & direct_ids), "another node of its batch runs tasks")
+            reasons |= dict.fromkeys(sorted(node_ids & direct_ids), "another node of its batch needs Fuel's tasks")
     return direct_ids - reasons.keys(), reasons
 
 
@@ -186,7 +187,7 @@ def _find_joint_group(cluster: ClusterKind, members: list[NodeChanges], options:
     if options.is_noop:
         return _Group(members)
     if cluster in options.together:
-        return _Group(members, "you have asked for it")
+        return _Group(members, "you have given --together")
     sharing = [changes for changes in members if match_keys(changes.changed_names, cluster.shared_keys)]
     names = sorted({name for changes in sharing for name in changes.changed_names})
     shared_names = match_keys(names, cluster.shared_keys)
@@ -194,8 +195,8 @@ def _find_joint_group(cluster: ClusterKind, members: list[NodeChanges], options:
     # A deployment applies all of a node's changes, so the others would lose their protection.
     if other_names := [name for name in names if name not in shared_names]:
         error = (
-            f"{reason}, so {format_names(other_names)} would reach them all at once too, unchecked. Set and deploy the"
-            f" two kinds one after the other, as separate rules, or accept that with"
+            f"{reason}, so {format_names(other_names)} would reach them all at once too, without a trial on one. Set"
+            " and deploy the two kinds one after the other, as separate rules, or accept that with"
             f" `configdb-sync deploy --together {cluster.name}`"
         )
         return _Group(sharing, reason, error)

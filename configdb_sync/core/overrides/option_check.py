@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent
@@ -152,6 +152,7 @@ def collect_warnings(
     checked = {
         question for node_facts in survey.values() for question, facts in node_facts.items() if not facts.problem
     }
+    unchecked_files = _list_unchecked_files(survey, checked)
     node_ids: dict[OverrideWarning, list[str]] = defaultdict(list)
     for node_id, node_facts in survey.items():
         warnings = []
@@ -165,12 +166,23 @@ def collect_warnings(
                 continue
             warnings += find_reference_warnings(question, facts, masker)
             if facts.problem and not OPTION_FILES[question.resource_type].is_paste:
-                message = f"the options of {FILE_NAMES[question.resource_type]} were not checked: {facts.problem}"
+                message = f"the options of {unchecked_files[facts.problem]} were not checked: {facts.problem}"
                 key = (CONFIGURATION_KEY, question.resource_type)
                 warnings.append(OverrideWarning(WarningKind.OPTION_UNCHECKED, key, message))
         for warning in dict.fromkeys(warnings):
             node_ids[warning].append(node_id)
     return dict(node_ids)
+
+
+def _list_unchecked_files(survey: Survey, checked: Collection[OptionQuestion]) -> dict[str, str]:
+    """Return the files that each problem has left unchecked, so that all of them share one message."""
+    names = defaultdict(set)
+    for node_facts in survey.values():
+        for question, facts in node_facts.items():
+            is_checkable = question.texts and not OPTION_FILES[question.resource_type].is_paste
+            if facts.problem and is_checkable and question not in checked:
+                names[facts.problem].add(FILE_NAMES[question.resource_type])
+    return {problem: format_names(sorted(file_names)) for problem, file_names in names.items()}
 
 
 def add_old_values(changes: Sequence[ValueChange], survey: Survey, masker: Masker) -> Iterator[ValueChange]:

@@ -131,6 +131,17 @@ def is_ensure_key(path: KeyPath) -> bool:
     return path[_PARAMETER_DEPTH - 1 :] == ("ensure",) and path[0] == CONFIGURATION_KEY
 
 
+def describe_ensure_change(path: KeyPath, *, was_absent: bool, is_absent: bool) -> str | None:
+    """Return a diff's line for an option that gains or loses ``ensure: absent``, or None for any other change.
+
+    The usual form would show the removal of an option as the addition of a key.
+    """
+    option = parse_option(path)
+    if was_absent == is_absent or not (is_ensure_key(path) and option and is_file_option(option)):
+        return None
+    return f"- {option}: to be removed from its file" if is_absent else f"~ {option}: no longer kept out of its file"
+
+
 def strip_ensure_present(key: KeyPath, value: JsonOrAbsent) -> JsonOrAbsent:
     """Return the value of a key without any ``ensure: present`` inside it, for comparing it with a rule's."""
     for path, leaf in iter_option_leaves(key, value):

@@ -272,7 +272,8 @@ class MemoryCloud:
     # The methods of a RolloutTarget
 
     def plan(self) -> RolloutPlan:
-        nodes = self.finder.find(self.view, self.transactions.find_conditions(), is_retry=self.options.is_retry)
+        conditions = self.transactions.find_conditions()
+        nodes = self.finder.find(self.view, conditions, is_retry=self.options.is_retry, with_values=True)
         return build_plan(ENVIRONMENT_ID, nodes, self.selected_ids, self.options)
 
     def find_changes(self, node_ids: Collection[str]) -> Mapping[str, NodeChanges]:

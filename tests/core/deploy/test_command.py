@@ -20,12 +20,16 @@ def test_plan_is_shown_and_needs_confirmation(fuel: FuelCloud, monkeypatch: pyte
     plan_text = fuel.cloud.cli("deploy", "--node", 2, "--dry-run").out
     assert plan_text == (
         "Rollout plan for environment 5: 1 node in 1 batch\n"
-        "  node 2:\n"
-        "    debug: may be read by globals, logging, top-role-compute\n"
-        "    external_ntp: no reader found\n"
-        "  1. redeploy node 2\n"
-        "Not selected: node 3\n"
-        "The tasks may restart services. The first failure stops the rollout.\n"
+        "\nChanges:\n"
+        "  ~ debug: false -> true (node 2)\n"
+        "      may be read by globals, logging, top-role-compute\n"
+        '  ~ external_ntp: "a" -> "b" (node 2)\n'
+        "      no task seems to read it\n"
+        "\nBatches:\n"
+        "  1. redeploy node 2: may restart any service\n"
+        "\nNotes:\n"
+        "  - the first failure stops the rollout; a redeployment is not rolled back\n"
+        "\nNot selected: node 3\n"
     )
     result = fuel.cloud.cli("deploy", "--node", 2, stdin="y\n")
     assert (result.code, "--yes" in result.err) == (ExitCode.USAGE, True)

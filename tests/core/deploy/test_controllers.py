@@ -90,7 +90,7 @@ def test_shared_password_goes_together_and_takes_no_other_key_along(fuel: FuelCl
         fuel.env.overrides.set("quantum_settings", {"database": {"passwd": NEW_PASSWORD}}, role="controller")
     else:
         fuel.env.overrides.set(PASSWORD_KEY, NEW_PASSWORD, role="controller")
-    assert f"Together: {PASSWORD_KEY} must be the same" in fuel.cloud.cli("deploy", "--dry-run").out
+    assert f"In one batch because {PASSWORD_KEY} must be the same" in fuel.cloud.cli("deploy", "--dry-run").out
     fuel.env.overrides.set(GOOD_OPTION, 7200, role="controller")
     result = fuel.cloud.cli("deploy", "--yes")
     assert (result.code, "--together controller" in result.err, fuel.list_batches()) == (ExitCode.UNSAFE, True, [])

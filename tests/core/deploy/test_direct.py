@@ -174,7 +174,7 @@ def test_other_keys_removals_and_older_releases_run_tasks(fuel: FuelCloud) -> No
     assert "another node of its batch" in fuel.env.plan_rollout(together="controller").task_reasons["3"]
     assert fuel.env.plan_rollout(node=3, noop=True).runs_tasks
     fuel.remove_task("create_resources")
-    assert "Needs tasks: before Fuel 9.2" in fuel.cloud.cli("deploy", "--dry-run").out
+    assert "Redeployed because before Fuel 9.2" in fuel.cloud.cli("deploy", "--dry-run").out
 
 
 def test_unsafe_rollout_is_refused_before_any_write(fuel: FuelCloud) -> None:

@@ -23,8 +23,8 @@ from configdb_sync.core.deploy.plan import (
     PlanOptions,
     RolloutPlan,
 )
+from configdb_sync.core.deploy.plan_text import render_rollout_plan
 from configdb_sync.core.deploy.planning import build_plan
-from configdb_sync.core.deploy.text import render_rollout_plan
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.option_values import WantedOption
 from configdb_sync.core.overrides.service_options import ServiceOption

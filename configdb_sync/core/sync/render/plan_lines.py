@@ -8,6 +8,7 @@ from collections.abc import Iterable
 from configdb_sync.basics.common.names import sanitize_line
 from configdb_sync.basics.common.wording import format_count, group_by_line
 from configdb_sync.basics.hiera.keys import format_printable_key
+from configdb_sync.core.overrides.service_options import describe_ensure_change
 from configdb_sync.core.overrides.warnings import OverrideWarning
 from configdb_sync.core.sync.diff import LeafChange
 from configdb_sync.core.sync.plan import DocumentChange, NodePlan
@@ -18,7 +19,9 @@ _MAX_PROVENANCE_LENGTH = 200
 def format_leaf_change(change: LeafChange) -> str:
     """Return a line such as ``~ debug: false -> true``, followed by the rule that causes the change, if any."""
     values_text = " -> ".join(text for text in (change.before, change.after) if text is not None)
-    line = f"{change.sign} {format_printable_key(change.path)}: {values_text}"
+    was_absent, is_absent = (text == '"absent"' for text in (change.before, change.after))
+    line = describe_ensure_change(change.path, was_absent=was_absent, is_absent=is_absent)
+    line = sanitize_line(line) if line else f"{change.sign} {format_printable_key(change.path)}: {values_text}"
     if change.provenance is not None:
         line += f" (override {sanitize_line(str(change.provenance), _MAX_PROVENANCE_LENGTH)})"
     return line

@@ -1,0 +1,224 @@
+"""The text form of a rollout's plan (U34, U40): the values, the batches, the interruptions and then the notes."""
+
+from __future__ import annotations
+
+import re
+import textwrap
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from itertools import islice
+
+from configdb_sync.basics.common.names import Note, format_names, sanitize_line
+from configdb_sync.basics.common.value_format import format_distinct_values
+from configdb_sync.basics.common.wording import format_count, format_node_ids, group_by_line
+from configdb_sync.basics.hiera.keys import KeyPath, format_key
+from configdb_sync.core.deploy.plan import Batch, ChangedKey, PlannedValue, RolloutPlan, ShownValue
+from configdb_sync.core.deploy.plan_values import group_values
+from configdb_sync.core.overrides.rules import Failure
+from configdb_sync.core.overrides.warnings import describe_failure
+
+_WIDTH = 80
+_MAX_VALUE_LENGTH = 60
+_MAX_LISTED_BATCHES = 8
+_MAX_LISTED_KEYS = 50
+_MAX_LISTED_LEAVES = 10
+_MAX_LISTED_VARIANTS = 5
+_SUBJECT = re.compile(r"(?:rule on|raw override of|does not list|in the value of|shared secret) (\S+?)[,:]? ")
+"""Finds the key in a caveat that is repeated for each key."""
+
+_Variants = list[tuple[PlannedValue, list[str]]]
+"""The distinct changes of one leaf, each with the IDs of its nodes."""
+
+
+def render_rollout_plan(plan: RolloutPlan) -> Iterator[str]:
+    """Yield the lines of a plan, wrapped to 80 columns. Each change is listed once, with its nodes."""
+    for line in _iter_plan_lines(plan):
+        indent = " " * (len(line) - len(line.lstrip()) + 4)
+        parts = textwrap.wrap(sanitize_line(line), _WIDTH, subsequent_indent=indent, break_on_hyphens=False) or [""]
+        yield from map(Note, parts) if isinstance(line, Note) else parts
+
+
+def _iter_plan_lines(plan: RolloutPlan) -> Iterator[str]:
+    yield _summarize(plan)
+    yield from _render_section("Changes:", _describe_changes(plan))
+    yield from _render_section("Batches:", _describe_batches(plan))
+    yield from _render_section("Expect interruptions:", (f"! {line}" for line in _merge_keys(plan.interruptions)))
+    yield from _render_section("Notes:", _describe_notes(plan))
+    outcomes = list(render_omissions(plan))
+    if plan.is_retry:
+        outcomes += (f"Retry: {failure.label}, which failed {failure.circumstances}" for failure in plan.failures)
+    else:
+        outcomes += render_stopped_values(plan.failures)
+    outcomes += (f"Refused: {error}" for error in plan.errors)
+    yield from ["", *outcomes] if outcomes and plan.batches else outcomes
+
+
+def _summarize(plan: RolloutPlan) -> str:
+    if plan.batches:
+        batch_count = f"{len(plan.batches)} batch{'' if len(plan.batches) == 1 else 'es'}"
+        return (
+            f"{'Noop' if plan.is_noop else 'Rollout'} plan for environment {plan.environment}:"
+            f" {format_count(len(plan.keys), 'node')} in {batch_count}"
+        )
+    if plan.pending_ids:
+        return f"Plan for environment {plan.environment}: only a sync, because no task has to run"
+    if plan.left_out or plan.failures:
+        return f"Nothing can be deployed in environment {plan.environment}."
+    return f"Nothing to deploy in environment {plan.environment}."
+
+
+def _render_section(heading: str, lines: Iterable[str]) -> list[str]:
+    """Return the indented lines below their heading. If ``--quiet`` omits all of them, it omits the heading too."""
+    body = [type(line)(f"  {line}") for line in lines]
+    line_type = Note if all(isinstance(line, Note) for line in body) else str
+    return [line_type(""), line_type(heading), *body] if body else []
+
+
+def _describe_changes(plan: RolloutPlan) -> Iterator[str]:
+    leaves: dict[KeyPath, dict[KeyPath, _Variants]] = defaultdict(lambda: defaultdict(list))
+    for leaf, node_ids in group_values(plan):
+        leaves[leaf.cause][leaf.key].append((leaf, node_ids))
+    keys: dict[KeyPath, dict[str, ChangedKey]] = defaultdict(dict)
+    for node_id, node_keys in plan.keys.items():
+        for key in node_keys:
+            keys[key.key][node_id] = key
+    task_ids = {node_id for batch in plan.batches if not batch.is_direct for node_id in batch.keys}
+    for cause, variants_by_leaf in islice(leaves.items(), _MAX_LISTED_KEYS):
+        for variants in islice(variants_by_leaf.values(), _MAX_LISTED_LEAVES):
+            yield from _describe_leaf(variants)
+        if (count := len(variants_by_leaf) - _MAX_LISTED_LEAVES) > 0:
+            yield f"... and {count} more in {format_key(cause)}; --format json lists all"
+        yield from (f"    {line}" for line in _explain_key(keys[cause], task_ids))
+    if (count := len(leaves) - _MAX_LISTED_KEYS) > 0:
+        yield f"... and {format_count(count, 'more key')}; --format json lists all"
+    if idle_ids := [node_id for node_id, node_keys in plan.keys.items() if not node_keys]:
+        yield f"none on {format_node_ids(idle_ids)}; Fuel's tasks run there to start the services that are down"
+
+
+def _describe_leaf(variants: _Variants) -> Iterator[str]:
+    """Yield a line such as ``~ debug: false -> true (node 2)``, or one for each variant below the key."""
+    signs = {_get_sign(leaf) for leaf, _ in variants}
+    label = f"{signs.pop() if len(signs) == 1 else '~'} {format_key(variants[0][0].key)}:"
+    # The change that most nodes get must not be among those that are cut off.
+    variants = sorted(variants, key=lambda variant: -len(variant[1]))
+    lines = [f"{_format_change(leaf)} ({format_node_ids(ids)})" for leaf, ids in variants[:_MAX_LISTED_VARIANTS]]
+    if count := sum(len(node_ids) for _, node_ids in variants[_MAX_LISTED_VARIANTS:]):
+        lines.append(f"... and other values on {format_count(count, 'node')}; --format json lists all")
+    if len(lines) == 1 and len(f"  {label} {lines[0]}") <= _WIDTH:
+        yield f"{label} {lines[0]}"
+    else:
+        yield from (label, *(f"    {line}" for line in lines))
+
+
+def _get_sign(leaf: PlannedValue) -> str:
+    if leaf.is_unchanged:
+        return "="
+    if leaf.after.kind == "absent":
+        return "-"
+    return "+" if leaf.before.kind == "absent" else "~"
+
+
+def _format_change(leaf: PlannedValue) -> str:
+    before_text, after_text = format_distinct_values([leaf.before.value, leaf.after.value], _MAX_VALUE_LENGTH)
+    before, after = _format_side(leaf, leaf.before, before_text), _format_side(leaf, leaf.after, after_text)
+    return f"stays {after}" if leaf.is_unchanged else f"{before} -> {after}"
+
+
+def _format_side(leaf: PlannedValue, shown: ShownValue, text: str) -> str:
+    return {
+        "value": text,
+        "default": f"{text} (default)",
+        "absent": "(not in the file)" if leaf.option else "(not set)",
+        "unknown": "(unknown)",
+        "fuel": "(Fuel's value, or else the default)",
+    }[shown.kind]
+
+
+def _explain_key(keys: Mapping[str, ChangedKey], task_ids: Collection[str]) -> Iterator[str]:
+    """Yield why a key changes back, and who reads it. ``keys`` is by node ID, and ``task_ids`` will run tasks."""
+    node_ids_by_line = defaultdict(list)
+    for node_id, key in keys.items():
+        if key.is_removed:
+            node_ids_by_line["its override was removed or has expired"].append(node_id)
+        if key.readers is not None and node_id in task_ids:
+            line = f"may be read by {format_names(key.readers)}" if key.readers else "no task seems to read it"
+            node_ids_by_line[line].append(node_id)
+    for line, node_ids in node_ids_by_line.items():
+        yield line if len(node_ids) == len(keys) else f"{line} ({format_node_ids(node_ids)})"
+
+
+def _describe_batches(plan: RolloutPlan) -> Iterator[str]:
+    for number, batch in enumerate(plan.batches[:_MAX_LISTED_BATCHES], start=1):
+        yield from _describe_step(f"{number}. {format_batch(batch)}", plan, [batch])
+    if rest := plan.batches[_MAX_LISTED_BATCHES:]:
+        node_count = format_count(sum(len(batch.keys) for batch in rest), "node")
+        yield from _describe_step(f"... and {len(rest)} more, with {node_count}", plan, rest)
+    yield from (f"In one batch because {line}" for line in group_by_line(plan.together_reasons.items()))
+    reasons = group_by_line(plan.task_reasons.items())
+    yield from (f"Redeployed because {line}" for line in reasons[:_MAX_LISTED_VARIANTS])
+    if count := len(reasons[_MAX_LISTED_VARIANTS:]):
+        yield f"... and for {format_count(count, 'more reason')}; --format json lists all"
+
+
+def _describe_step(step: str, plan: RolloutPlan, batches: Sequence[Batch]) -> list[str]:
+    """Return a step with its restarts, which get lines of their own if they differ between its nodes."""
+    if plan.is_noop:
+        return [step]
+    restarts = [
+        (node_id, _describe_restarts(plan.restarts.get(node_id), is_direct=batch.is_direct))
+        for batch in batches
+        for node_id in batch.node_ids
+    ]
+    if len({text for _, text in restarts}) == 1:
+        return [f"{step}: {restarts[0][1]}"]
+    return [f"{step}:", *(f"    {line}" for line in group_by_line(restarts))]
+
+
+def _describe_restarts(daemons: Sequence[str] | None, *, is_direct: bool) -> str:
+    if not is_direct:
+        return f"restarts {', '.join(daemons)}, and may restart any service" if daemons else "may restart any service"
+    if daemons is None:
+        return "restarts the daemons that read them"
+    return f"restarts {', '.join(daemons) or 'nothing'}"
+
+
+def format_batch(batch: Batch) -> str:
+    """Return a line such as ``redeploy node 1 (control plane)``."""
+    action = "write the options on" if batch.is_direct else "redeploy"
+    return f"{action} {format_node_ids(batch.node_ids)}{' (control plane)' if batch.is_control_plane else ''}"
+
+
+def _describe_notes(plan: RolloutPlan) -> Iterator[str]:
+    yield from (f"- {warning}" for warning in _merge_keys(plan.warnings))
+    if not plan.is_deployed_known:
+        yield Note("- without Nailgun, this plan may list changes that are already deployed")
+    if plan.batches and not plan.is_noop:
+        if not plan.runs_tasks:
+            rollback = ", and the failed node gets its old options back"
+        elif any(batch.is_direct for batch in plan.batches):
+            rollback = "; written options are rolled back, but a redeployment is not"
+        else:
+            rollback = "; a redeployment is not rolled back"
+        yield Note(f"- the first failure stops the rollout{rollback}")
+
+
+def _merge_keys(caveats: Iterable[str]) -> Iterator[str]:
+    """Yield the caveats, with one for all that differ only in their key."""
+    names_by_frame = defaultdict(list)
+    for caveat in dict.fromkeys(caveats):
+        start, end = match.span(1) if (match := _SUBJECT.search(caveat)) else (0, 0)
+        names_by_frame[caveat[:start], caveat[end:]].append(caveat[start:end])
+    for (head, tail), (first_name, *other_names) in names_by_frame.items():
+        yield f"{head}{first_name}{tail}{f'; the same for {format_names(other_names)}' if other_names else ''}"
+
+
+def render_omissions(plan: RolloutPlan) -> Iterator[str]:
+    """Yield the lines about the nodes that are due, but in no batch."""
+    yield from (f"Left out: {line}" for line in group_by_line(plan.left_out.items()))
+    if plan.postponed_ids:
+        yield f"Not selected: {format_node_ids(plan.postponed_ids)}"
+
+
+def render_stopped_values(failures: Iterable[Failure]) -> Iterator[str]:
+    """Yield a line for each failed value that is kept from some nodes (U39)."""
+    return (f"Blocked: {describe_failure(failure, failure.label)}" for failure in failures)

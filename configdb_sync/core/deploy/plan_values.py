@@ -1,0 +1,216 @@
+"""The old and new values that a plan shows (U40). This module does no I/O.
+
+The old value is the one that the node runs, so a sync does not change it. The tracker has only its digest. It is
+found again by rendering the present and former rules until they give that digest.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from datetime import datetime
+from functools import cached_property
+from itertools import islice, product
+
+from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent, find_changed_paths, is_json_equal
+from configdb_sync.basics.common.masking import Masker, contains_mask
+from configdb_sync.basics.common.names import CONFIGURATION_KEY
+from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.core.deploy.plan import ChangedKey, PlannedValue, RolloutPlan, ShownValue
+from configdb_sync.core.inventory.keys import get_value, is_overlapping, is_prefix
+from configdb_sync.core.overrides.derived_values import GLOBALS
+from configdb_sync.core.overrides.ledger import compute_digest
+from configdb_sync.core.overrides.node_data import Documents, NodeData
+from configdb_sync.core.overrides.option_check import find_secret_options, mask_option_value
+from configdb_sync.core.overrides.rendering import Rendering, render
+from configdb_sync.core.overrides.rules import NO_RULES, Rule, RuleSet
+from configdb_sync.core.overrides.service_options import (
+    ServiceOption,
+    is_file_option,
+    iter_option_leaves,
+    parse_option,
+)
+from configdb_sync.core.overrides.states import NO_OVERRIDE, KeyDeployment
+from configdb_sync.fuel.nodes.option_survey import OptionFacts, Survey
+
+_UNKNOWN, _FUELS_VALUE = ShownValue("unknown"), ShownValue("fuel")
+_NO_FACTS = OptionFacts(problem="the node was not asked")
+_MAX_RENDERINGS = 50
+"""Many rules inside one mapping have too many combinations to try them all."""
+
+
+@dataclass
+class ValueFinder:
+    """Finds the values of one node after another. ``masker`` learns the secrets of each."""
+
+    rule_set: RuleSet
+    now: datetime
+    masker: Masker
+
+    def find(
+        self, rendering: Rendering, keys: Collection[ChangedKey], tracked: Collection[KeyDeployment]
+    ) -> tuple[PlannedValue, ...]:
+        """Return the leaves that change with a node's ``keys``, masked. A key without one is returned as a whole."""
+        data, paths = rendering.data, {key.path for key in keys}
+        values: list[PlannedValue] = []
+        for key in keys:
+            if any(key.path[:length] in paths for length in range(1, len(key.path))):
+                continue  # The mapping around it has changed too, and includes its leaves.
+            deployed = self._find_deployed(data, key.path, tracked)
+            versions = (data.values, deployed or {}, rendering.effective)
+            self.masker = self.masker.with_secrets_in(document for files in versions for document in files.values())
+            compare = _compare_resources if key.path[0] == CONFIGURATION_KEY else _compare_values
+            reader = _choose_reader(data, key.path, deployed or data.values, rendering.effective)
+            leaves = list(compare(reader, key, deployed, rendering.effective))
+            changed_leaves = [leaf for leaf in leaves if not leaf.is_unchanged]
+            if not changed_leaves and len(leaves) != 1:
+                leaves = list(_compare_values(reader, key, deployed, rendering.effective))
+            values += map(self._mask, changed_leaves or leaves)
+        return tuple(values)
+
+    def _find_deployed(self, data: NodeData, path: KeyPath, tracked: Collection[KeyDeployment]) -> Documents | None:
+        """Return a node's data with the overrides of a key that were last deployed, or None if they are unknown."""
+        entries = [entry for entry in tracked if is_overlapping(entry.key, path)]
+        is_untracked = not entries and any(is_overlapping(entry.key, path) for entry in data.ledger.synced)
+        # After a deployment that has failed, some services may have one value and some another.
+        if is_untracked or any(len(entry.used_digests) > 1 for entry in entries):
+            return None
+        digests = {entry.key: entry.deployed_digest for entry in entries if entry.deployed_digest != NO_OVERRIDE}
+        if not digests:
+            return data.values
+        for rendering in islice(self._render_candidates(data, digests), _MAX_RENDERINGS):
+            if digests == {key: digest for key, digest in rendering.digests.items() if is_overlapping(key, path)}:
+                return rendering.effective
+        return None
+
+    def _render_candidates(self, data: NodeData, keys: Collection[KeyPath]) -> Iterator[Rendering]:
+        """Yield a node's rendering for each choice of one rule per key, with and without its raw overrides."""
+        choices: list[list[Rule | None]] = []
+        for key in keys:
+            rules = (*self._known_rules.get((key, data.node.id), ()), *self._known_rules.get((key, None), ()))
+            choices.append([rule for rule in rules if rule.scope.matches(data.node)])
+            if any(override.key == key for override in data.raw):
+                choices[-1].append(None)
+        for choice in product(*choices):
+            rule_set = replace(NO_RULES, rules=tuple(replace(rule, expires_at=None) for rule in choice if rule))
+            yield render(data, rule_set, self.now)
+            if data.raw:
+                yield render(replace(data, raw=()), rule_set, self.now)
+
+    @cached_property
+    def _known_rules(self) -> Mapping[tuple[KeyPath, str | None], Sequence[Rule]]:
+        """The present and former rules by key and node ID, which is None for the wider scopes."""
+        rules = defaultdict(list)
+        for rule in (*self.rule_set.former_rules, *self.rule_set.rules):
+            rules[rule.key, rule.scope.name if rule.scope.kind == "node" else None].append(rule)
+        return rules
+
+    def _mask(self, leaf: PlannedValue) -> PlannedValue:
+        # A key that holds a copy of a secret on one side is likely to hold an unknown secret on the other.
+        for shown in (leaf.before, leaf.after):
+            self.masker = self.masker.with_keys_of_copies(shown.value, leaf.key)
+        before, after = (
+            replace(shown, value=self.masker.mask(leaf.key, shown.value)) for shown in (leaf.before, leaf.after)
+        )
+        return replace(leaf, key=self.masker.mask_path(leaf.key), before=before, after=after)
+
+
+def _choose_reader(data: NodeData, path: KeyPath, before: Documents, after: Documents) -> NodeData:
+    """Return a node's data as its readers see it. If a key changes only in the file of some classes, that is theirs."""
+    sources = [
+        source
+        for source in data.values
+        if not is_json_equal(get_value(before, (source, *path)), get_value(after, (source, *path)))
+    ]
+    is_special = sources and set(sources).isdisjoint(data.hierarchy)
+    return replace(data, hierarchy=(*sources, *data.hierarchy)) if is_special else data
+
+
+def _look_up(data: NodeData, documents: Documents, path: KeyPath) -> JsonOrAbsent:
+    """Return the value that wins a merging lookup, passing over what ``globals`` has copied from an override."""
+    has_copy = any(is_overlapping(copy.input_key, path) for copy in data.ledger.copied)
+    sources = sorted(data.hierarchy, key=lambda source: has_copy and source == GLOBALS)
+    values = (get_value(documents, (source, *path)) for source in sources)
+    return next((value for value in values if value is not ABSENT), ABSENT)
+
+
+def _compare_values(
+    data: NodeData, key: ChangedKey, deployed: Documents | None, wanted: Documents
+) -> Iterator[PlannedValue]:
+    """Yield the leaves of a key that differ, or else the key itself."""
+    new_value = _look_up(data, wanted, key.path)
+    if deployed is None:
+        yield PlannedValue(key.path, key.key, _UNKNOWN, ShownValue.build(new_value))
+        return
+    old_value = _look_up(data, deployed, key.path)
+    for path in list(find_changed_paths(old_value, new_value)) or [()]:
+        before, after = (ShownValue.build(get_value(value, path)) for value in (old_value, new_value))
+        yield PlannedValue((*key.path, *path), key.key, before, after)
+
+
+def _compare_resources(
+    data: NodeData, key: ChangedKey, deployed: Documents | None, wanted: Documents
+) -> Iterator[PlannedValue]:
+    """Yield each option under a key of ``configuration`` once, and each other parameter of a resource."""
+    documents = (*(deployed or {}).values(), *wanted.values())
+    paths = {path for document in documents for path, _ in iter_option_leaves(key.path, get_value(document, key.path))}
+    options = {option: option.resource_type for option in key.dropped_options if is_file_option(option)}
+    if not paths and (own_option := parse_option(key.path)) and is_file_option(own_option):
+        options[own_option] = key.path[1]
+    for path in sorted(paths):
+        option = parse_option(path)
+        if option and is_file_option(option) and path[3:] in {("value",), ("ensure",)}:
+            options[option] = path[1]  # Fuel 9.0 has other names for some types.
+        elif is_prefix(key.path, path):
+            before = _UNKNOWN if deployed is None else ShownValue.build(_look_up(data, deployed, path))
+            yield PlannedValue(path, key.key, before, ShownValue.build(_look_up(data, wanted, path)))
+    for option, type_name in sorted(options.items()):
+        resource = (CONFIGURATION_KEY, type_name, option.title)
+        before = (deployed is not None and _look_up_option(data, deployed, resource)) or _UNKNOWN
+        after = _look_up_option(data, wanted, resource) or _FUELS_VALUE
+        yield PlannedValue((*resource, "value"), key.key, before, after, option)
+
+
+def _look_up_option(data: NodeData, documents: Documents, resource: KeyPath) -> ShownValue | None:
+    """Return what ``configuration`` says about an option's line, or None if it leaves that to Fuel's manifests."""
+    if _look_up(data, documents, (*resource, "ensure")) == "absent":
+        return ShownValue("absent")
+    value = _look_up(data, documents, (*resource, "value"))
+    return None if value is ABSENT or value is None else ShownValue("value", value)
+
+
+def add_option_facts(plan: RolloutPlan, survey: Survey, masker: Masker) -> RolloutPlan:
+    """Return the plan with what the nodes report as the old values of its options. A service may call one secret."""
+    # What is secret for one node's service is so on the nodes that could not be asked too.
+    masker = masker.with_secrets(keys=find_secret_options(survey, masker))
+    values = {}
+    for node_id, leaves in plan.values.items():
+        facts = {ServiceOption(*question.name): entry for question, entry in survey.get(node_id, {}).items()}
+        values[node_id] = tuple(
+            _apply_facts(leaf, facts.get(leaf.option, _NO_FACTS), masker) if leaf.option else leaf for leaf in leaves
+        )
+    return replace(plan, values=values)
+
+
+def _apply_facts(leaf: PlannedValue, facts: OptionFacts, masker: Masker) -> PlannedValue:
+    before, after = leaf.before, leaf.after
+    if facts.origin != "unknown":
+        before = ShownValue("default", facts.value) if facts.origin == "default" else ShownValue.build(facts.value)
+    if contains_mask([leaf.before.value, after.value, masker.mask(leaf.key, before.value)]):
+        masker = masker.with_secrets(keys=[leaf.key])
+    before, after = (
+        replace(shown, value=mask_option_value(leaf.key, shown.value, facts, masker)) for shown in (before, after)
+    )
+    return replace(leaf, before=before, after=after)
+
+
+def group_values(plan: RolloutPlan) -> list[tuple[PlannedValue, list[str]]]:
+    """Return each distinct change of a plan with the IDs of its nodes, in the order of the nodes."""
+    groups: dict[tuple[object, ...], tuple[PlannedValue, list[str]]] = {}
+    for node_id in plan.keys:
+        for leaf in plan.values.get(node_id, ()):
+            # Digests stand for the values, because lists and mappings are not hashable, and Python takes 1 for true.
+            sides = ((shown.kind, compute_digest(shown.value)) for shown in (leaf.before, leaf.after))
+            groups.setdefault((leaf.cause, leaf.key, *sides), (leaf, []))[1].append(node_id)
+    return list(groups.values())

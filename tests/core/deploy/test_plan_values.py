@@ -1,0 +1,253 @@
+"""U40: a plan shows what each node runs and will run, then the restarts, the interruptions and the notes."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from configdb_sync.core.deploy.plan import Batch, ChangedKey, PlannedValue, RolloutPlan, ShownValue
+from configdb_sync.core.deploy.plan_text import render_rollout_plan
+from configdb_sync.core.deploy.plan_values import add_option_facts
+from configdb_sync.core.overrides.option_check import collect_warnings
+from configdb_sync.core.sync.run_options import Stage
+from configdb_sync.fuel.nodes.option_descriptions import OptionDescription, OptionQuestion
+from configdb_sync.fuel.nodes.option_survey import OptionFacts, build_failed_survey
+from tests.core.deploy.conftest import (
+    MANAGED_OPTION,
+    NEW_PASSWORD,
+    OLD_PASSWORD,
+    PASSWORD_KEY,
+    FuelCloud,
+    format_option_key,
+)
+from tests.core.deploy.memory_cloud import MASKER, OPTION, SECRET, TITLE, MemoryCloud
+
+
+def read_section(plan: RolloutPlan, heading: str = "Changes:") -> str:
+    """Return a section of a plan's text on one line."""
+    sections = "\n".join(render_rollout_plan(plan)).split("\n\n")
+    (section,) = (section for section in sections if section.startswith(heading))
+    return " ".join(section.removeprefix(heading).split())
+
+
+def add_facts(plan: RolloutPlan, facts: OptionFacts) -> RolloutPlan:
+    return add_option_facts(plan, {"1": {OptionQuestion("nova_config", TITLE): facts}}, MASKER)
+
+
+class TestOldValue:
+    def test_is_fuels_until_the_rule_is_deployed(self, computes: MemoryCloud) -> None:
+        computes.override("workers", 4, "12")
+        assert read_section(computes.plan()) == "~ workers: 2 -> 4 (nodes 1, 2)"
+        computes.sync("12")
+        assert read_section(computes.plan()) == "~ workers: 2 -> 4 (nodes 1, 2)"
+
+    def test_is_that_of_the_rule_that_was_last_deployed(self, computes: MemoryCloud) -> None:
+        computes.override("workers", 4, "1")
+        computes.deploy()
+        for value in (5, 6):
+            computes.override("workers", value, "123")
+            computes.sync("123")
+        assert read_section(computes.plan()) == "~ workers: 2 -> 6 (nodes 2, 3) 4 -> 6 (node 1)"
+
+    def test_is_that_of_a_removed_rule(self, computes: MemoryCloud) -> None:
+        computes.override("workers", 4, "1")
+        computes.deploy()
+        computes.override("workers", None, "1")
+        assert read_section(computes.plan()) == "~ workers: 4 -> 2 (node 1) its override was removed or has expired"
+
+    def test_is_unknown_once_the_history_has_lost_its_rule(self, computes: MemoryCloud) -> None:
+        computes.override("workers", 4, "1")
+        computes.deploy()
+        computes.override("workers", 5, "1")
+        computes.view.history.clear()  # type: ignore[attr-defined]
+        assert read_section(computes.plan()) == "~ workers: (unknown) -> 5 (node 1)"
+
+    def test_is_unknown_if_tasks_may_have_used_another_value(self, computes: MemoryCloud) -> None:
+        computes.override("workers", 4, "1")
+        computes.sync("1", stage=Stage.MAIN)
+        computes.override("workers", 5, "1")
+        assert read_section(computes.plan()) == "~ workers: (unknown) -> 5 (node 1)"
+
+    def test_of_a_mapping_includes_the_rules_inside_it(self, computes: MemoryCloud) -> None:
+        computes.set_fuel_values("1", limits={"a": 1, "b": 1, "c": 1})
+        computes.override("limits.a", 2, "1")
+        computes.deploy()
+        computes.override("limits", {"a": 1, "b": 3, "d": True}, "1")
+        computes.override("limits.a", 4, "1")
+        assert read_section(computes.plan()) == (
+            "~ limits.a: 2 -> 4 (node 1) ~ limits.b: 1 -> 3 (node 1) - limits.c: 1 -> (not set) (node 1)"
+            " + limits.d: (not set) -> true (node 1)"
+        )
+
+    def test_is_that_of_the_only_file_that_changes(self, computes: MemoryCloud) -> None:
+        computes.set_fuel_values("1", "class/nova", workers=3)
+        computes.override("workers", 4, "1")
+        rules = computes.view.rules  # type: ignore[attr-defined]
+        rules.update({place: replace(rule, data_source="class/nova") for place, rule in rules.items()})
+        assert read_section(computes.plan()) == "~ workers: 3 -> 4 (node 1)"
+
+    @pytest.mark.slow
+    def test_of_fuel_is_not_the_copy_of_an_override_in_globals(self, fuel: FuelCloud) -> None:
+        fuel.env.overrides.set("debug", True, node=2)
+        fuel.deploy()
+        fuel.env.overrides.unset("debug", node=2)
+        assert read_section(fuel.env.plan_rollout()).startswith("~ debug: true -> false (node 2)")
+
+
+class TestOption:
+    @pytest.mark.parametrize(
+        ("facts", "expected"),
+        [
+            (OptionFacts(lines={TITLE: ("30",)}), f"~ {OPTION}: 30 -> 5"),
+            (OptionFacts(lines={TITLE: ("5",)}), f"= {OPTION}: stays 5"),
+            (OptionFacts(OptionDescription(titles=(TITLE,), default=("60",))), f"~ {OPTION}: 60 (default) -> 5"),
+            (OptionFacts(), f"+ {OPTION}: (not in the file) -> 5"),
+            (OptionFacts(problem="offline"), f"~ {OPTION}: (unknown) -> 5"),
+        ],
+    )
+    def test_has_the_old_value_that_the_node_reports(
+        self, computes: MemoryCloud, facts: OptionFacts, expected: str
+    ) -> None:
+        computes.override(OPTION, 5, "1")
+        assert read_section(add_facts(computes.plan(), facts)) == f"{expected} (node 1)"
+
+    def test_that_is_kept_out_of_its_file_is_shown_as_removed(self, computes: MemoryCloud) -> None:
+        computes.override(f"{OPTION}.ensure", "absent", "1")
+        plan = add_facts(computes.plan(), OptionFacts(lines={TITLE: ("30",)}))
+        assert read_section(plan) == f"- {OPTION}: 30 -> (not in the file) (node 1)"
+
+    def test_that_fuels_tasks_take_back_gets_fuels_value(self, computes: MemoryCloud) -> None:
+        computes.override(OPTION, 5, "1")
+        computes.deploy(redeploy=True)
+        computes.override(OPTION, None, "1")
+        assert read_section(computes.plan()).startswith(f"~ {OPTION}: 5 -> (Fuel's value")
+
+    @pytest.mark.slow
+    def test_is_read_from_the_node_by_the_command(self, fuel: FuelCloud) -> None:
+        key = format_option_key(MANAGED_OPTION)
+        result = fuel.cloud.cli("override", "set", f"{key}=7", "--node", 2)
+        assert "may be read by" not in result.out
+        (value,) = fuel.cloud.cli("deploy", "--dry-run", "-f", "json").json["values"]
+        assert (value["option"], value["nodes"], value["after"]) == (key, ["2"], 7)
+        assert (value["before_kind"], value["before"]) == ("value", fuel.read_nova(2)[MANAGED_OPTION])
+
+
+class TestSecret:
+    @pytest.mark.parametrize(
+        ("key", "old", "new"),
+        [
+            ("db_password", "old-hunter", "new-hunter"),
+            ("login", {"password": "old-hunter"}, {"password": "new-hunter"}),
+            ("login", SECRET, "new-hunter"),
+            ("login", "old-hunter", SECRET),
+            ("login", ["old-hunter"], [SECRET]),
+        ],
+    )
+    def test_is_masked_on_both_sides(self, computes: MemoryCloud, key: str, old: Any, new: Any) -> None:
+        computes.set_fuel_values("1", **{key: old})
+        computes.override(key, new, "1")
+        text = read_section(computes.plan())
+        assert ("hunter" in text, text.count("<masked")) == (False, 2)
+
+    @pytest.mark.parametrize(
+        ("old", "new", "is_secret"),
+        [("old-hunter", "new-hunter", True), ("old-hunter", SECRET, False), (SECRET, "new-hunter", False)],
+    )
+    def test_of_an_option_is_masked_on_both_sides(
+        self, computes: MemoryCloud, old: str, new: str, is_secret: bool
+    ) -> None:
+        computes.override(OPTION, new, "12" if is_secret else "1")  # Node 2 is not asked.
+        plan = computes.plan()
+        facts = OptionFacts(OptionDescription(titles=(TITLE,), is_secret=is_secret), {TITLE: (old,)})
+        assert "hunter" not in repr(plan) + read_section(add_facts(plan, facts))
+
+    @pytest.mark.slow
+    @pytest.mark.parametrize("output_format", ["text", "json"])
+    def test_is_not_in_the_output_of_the_command(self, fuel: FuelCloud, output_format: str) -> None:
+        fuel.env.overrides.set(PASSWORD_KEY, NEW_PASSWORD, all_nodes=True)
+        output = fuel.cloud.cli("deploy", "--dry-run", "-f", output_format).out
+        assert (OLD_PASSWORD in output, NEW_PASSWORD in output, output.count("<masked")) == (False, False, 2)
+
+
+def build_plan(*batches: tuple[str, bool], **fields: Any) -> RolloutPlan:
+    """Return a plan that changes ``debug``. Each batch has one-digit node IDs, and is direct or not."""
+    keys = (ChangedKey(("debug",), ("debug",), "digest", readers=("logging",)),)
+    value = PlannedValue(("debug",), ("debug",), ShownValue.build(False), ShownValue.build(True))
+    plan = RolloutPlan(1, tuple(Batch(dict.fromkeys(ids, keys), is_direct=is_direct) for ids, is_direct in batches))
+    return replace(plan, values=dict.fromkeys(plan.keys, (value,)), **fields)
+
+
+def test_values_come_first_and_interruptions_stand_apart_from_the_notes() -> None:
+    plan = build_plan(
+        ("1", False),
+        ("23", True),
+        ("4", True),
+        restarts={"2": ("nova-api", "nova-compute"), "3": ()},
+        interruptions=("instances lose traffic",),
+        warnings=("it was not checked",),
+    )
+    assert list(render_rollout_plan(plan))[1:-2] == [
+        "",
+        "Changes:",
+        "  ~ debug: false -> true (nodes 1, 2, 3, 4)",
+        "      may be read by logging (node 1)",
+        "",
+        "Batches:",
+        "  1. redeploy node 1: may restart any service",
+        "  2. write the options on nodes 2, 3:",
+        "      restarts nova-api, nova-compute (node 2)",
+        "      restarts nothing (node 3)",
+        "  3. write the options on node 4: restarts the daemons that read them",
+        "",
+        "Expect interruptions:",
+        "  ! instances lose traffic",
+        "",
+        "Notes:",
+        "  - it was not checked",
+    ]
+
+
+def test_restarts_of_the_batches_that_are_not_listed_are_announced() -> None:
+    plan = build_plan(*((node_id, True) for node_id in "123456789"), restarts={"9": ("nova-api",)})
+    assert read_section(plan, "Batches:").endswith("1 more, with 1 node: restarts nova-api")
+
+
+@pytest.mark.parametrize("has_own_key", [False, True])
+def test_plan_stays_short_if_each_of_1000_nodes_has_its_own_value(has_own_key: bool) -> None:
+    keys, values = {}, {}
+    for node_id in map(str, range(1000)):
+        path = ("address", node_id) if has_own_key else ("address",)
+        keys[node_id] = (ChangedKey(path, path, node_id),)
+        values[node_id] = (PlannedValue(path, path, ShownValue.build("a" * 500), ShownValue.build(node_id)),)
+    lines = list(render_rollout_plan(RolloutPlan(1, (Batch(keys),), values=values)))
+    assert len(lines) < (170 if has_own_key else 25)
+    assert max(map(len, lines)) <= 80
+
+
+def test_notes_of_one_kind_are_merged_over_files_keys_and_nodes() -> None:
+    nova, keystone = (OptionQuestion(name, TITLE, ("1",)) for name in ("nova_config", "keystone_config"))
+    survey = build_failed_survey({"1": [nova, keystone], "2": [nova]}, "no reply")
+    messages = {warning.message for warning in collect_warnings(survey, {}, MASKER)}
+    assert messages == {"the options of keystone.conf, nova.conf were not checked: no reply"}
+
+    warnings = [f"the rule on {key} for all nodes is shadowed by {file} (node 1)" for key, file in ("ax", "bx", "cy")]
+    assert read_section(RolloutPlan(1, warnings=tuple(warnings)), "Notes:") == (
+        f"- {warnings[0]}; the same for b - {warnings[2]}"
+    )
+
+
+@pytest.mark.slow
+def test_removal_of_an_option_does_not_look_like_an_addition(fuel: FuelCloud) -> None:
+    key = format_option_key(MANAGED_OPTION)
+    for command in (["override", "set", f"{key}.ensure=absent", "--node", "2"], ["plan"], ["sync"]):
+        assert f"- {key}: to be removed from its file" in fuel.cloud.cli(*command).out
+    assert f"~ {key}: no longer kept out" in fuel.cloud.cli("override", "unset", f"{key}.ensure", "--node", 2).out
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("arguments", [[], ["--for", "2h"], ["--for", "2h", "--sync"]])
+def test_temporary_rule_says_that_its_expiry_needs_a_deploy(fuel: FuelCloud, arguments: list[str]) -> None:
+    output = fuel.cloud.cli("override", "set", "debug=true", "--node", 2, *arguments).out
+    assert ("change back only at the next" in output) is bool(arguments)
