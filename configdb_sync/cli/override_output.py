@@ -143,7 +143,7 @@ def _format_changed_rules(result: ChangeResult, *, syncing: bool = False) -> Ite
         yield from _format_readers(rules, result)
 
     if any(rule.expires_at and not statuses[rule].is_expired for rule in new_rules):
-        yield Note("An expiry restarts nothing: services change back only at the next `configdb-sync deploy`.")
+        yield Note("After the expiry, services change back only at the next `configdb-sync deploy`.")
 
 
 def _find_successors(removed_rules: Iterable[Rule], new_rules: Iterable[Rule]) -> dict[Rule, Rule]:

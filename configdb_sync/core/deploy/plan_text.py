@@ -11,7 +11,7 @@ from itertools import islice
 from configdb_sync.basics.common.names import Note, format_names, sanitize_line
 from configdb_sync.basics.common.value_format import format_distinct_values
 from configdb_sync.basics.common.wording import format_count, format_node_ids, group_by_line
-from configdb_sync.basics.hiera.keys import KeyPath, format_key
+from configdb_sync.basics.hiera.keys import KeyPath, format_key, format_option_key
 from configdb_sync.core.deploy.plan import Batch, ChangedKey, PlannedValue, RolloutPlan, ShownValue
 from configdb_sync.core.deploy.plan_values import group_values
 from configdb_sync.core.overrides.rules import Failure
@@ -22,6 +22,7 @@ _MAX_VALUE_LENGTH = 60
 _MAX_LISTED_BATCHES = 8
 _MAX_LISTED_KEYS = 50
 _MAX_LISTED_LEAVES = 10
+_MAX_LISTED_NODES = 10
 _MAX_LISTED_VARIANTS = 5
 _SUBJECT = re.compile(r"(?:rule on|raw override of|does not list|in the value of|shared secret) (\S+?)[,:]? ")
 """Finds the key in a caveat that is repeated for each key."""
@@ -83,9 +84,10 @@ def _describe_changes(plan: RolloutPlan) -> Iterator[str]:
         for key in node_keys:
             keys[key.key][node_id] = key
     task_ids = {node_id for batch in plan.batches if not batch.is_direct for node_id in batch.keys}
+    node_count = len(plan.keys)
     for cause, variants_by_leaf in islice(leaves.items(), _MAX_LISTED_KEYS):
         for variants in islice(variants_by_leaf.values(), _MAX_LISTED_LEAVES):
-            yield from _describe_leaf(variants)
+            yield from _describe_leaf(variants, node_count)
         if (count := len(variants_by_leaf) - _MAX_LISTED_LEAVES) > 0:
             yield f"... and {count} more in {format_key(cause)}; --format json lists all"
         yield from (f"    {line}" for line in _explain_key(keys[cause], task_ids))
@@ -95,13 +97,17 @@ def _describe_changes(plan: RolloutPlan) -> Iterator[str]:
         yield f"none on {format_node_ids(idle_ids)}; Fuel's tasks run there to start the services that are down"
 
 
-def _describe_leaf(variants: _Variants) -> Iterator[str]:
+def _describe_leaf(variants: _Variants, node_count: int) -> Iterator[str]:
     """Yield a line such as ``~ debug: false -> true (node 2)``, or one for each variant below the key."""
     signs = {_get_sign(leaf) for leaf, _ in variants}
     label = f"{signs.pop() if len(signs) == 1 else '~'} {format_key(variants[0][0].key)}:"
     # The change that most nodes get must not be among those that are cut off.
     variants = sorted(variants, key=lambda variant: -len(variant[1]))
-    lines = [f"{_format_change(leaf)} ({format_node_ids(ids)})" for leaf, ids in variants[:_MAX_LISTED_VARIANTS]]
+    lines = []
+    for leaf, node_ids in variants[:_MAX_LISTED_VARIANTS]:
+        is_everywhere = len(node_ids) == node_count > _MAX_LISTED_NODES
+        nodes = f"all {node_count} planned nodes" if is_everywhere else format_node_ids(node_ids)
+        lines.append(f"{_format_change(leaf)} ({nodes})")
     if count := sum(len(node_ids) for _, node_ids in variants[_MAX_LISTED_VARIANTS:]):
         lines.append(f"... and other values on {format_count(count, 'node')}; --format json lists all")
     if len(lines) == 1 and len(f"  {label} {lines[0]}") <= _WIDTH:
@@ -140,7 +146,8 @@ def _explain_key(keys: Mapping[str, ChangedKey], task_ids: Collection[str]) -> I
     for node_id, key in keys.items():
         if key.is_removed:
             node_ids_by_line["its override was removed or has expired"].append(node_id)
-        if key.readers is not None and node_id in task_ids:
+        # All options have the same readers, which are those of `configuration`.
+        if key.readers is not None and node_id in task_ids and not format_option_key(key.key):
             line = f"may be read by {format_names(key.readers)}" if key.readers else "no task seems to read it"
             node_ids_by_line[line].append(node_id)
     for line, node_ids in node_ids_by_line.items():

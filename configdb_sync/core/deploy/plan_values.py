@@ -7,7 +7,7 @@ found again by rendering the present and former rules until they give that diges
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
 from functools import cached_property
@@ -23,7 +23,7 @@ from configdb_sync.core.overrides.derived_values import GLOBALS
 from configdb_sync.core.overrides.ledger import compute_digest
 from configdb_sync.core.overrides.node_data import Documents, NodeData
 from configdb_sync.core.overrides.option_check import find_secret_options, mask_option_value
-from configdb_sync.core.overrides.rendering import Rendering, render
+from configdb_sync.core.overrides.rendering import Rendering, get_blocks, render
 from configdb_sync.core.overrides.rules import NO_RULES, Rule, RuleSet
 from configdb_sync.core.overrides.service_options import (
     ServiceOption,
@@ -42,7 +42,7 @@ _MAX_RENDERINGS = 50
 
 @dataclass
 class ValueFinder:
-    """Finds the values of one node after another. ``masker`` learns the secrets of each."""
+    """Finds the values of one node after another. ``masker`` learns their secrets on the way."""
 
     rule_set: RuleSet
     now: datetime
@@ -58,8 +58,7 @@ class ValueFinder:
             if any(key.path[:length] in paths for length in range(1, len(key.path))):
                 continue  # The mapping around it has changed too, and includes its leaves.
             deployed = self._find_deployed(data, key.path, tracked)
-            versions = (data.values, deployed or {}, rendering.effective)
-            self.masker = self.masker.with_secrets_in(document for files in versions for document in files.values())
+            self._learn_secrets(key.path[0], (data.values, deployed or {}, rendering.effective))
             compare = _compare_resources if key.path[0] == CONFIGURATION_KEY else _compare_values
             reader = _choose_reader(data, key.path, deployed or data.values, rendering.effective)
             leaves = list(compare(reader, key, deployed, rendering.effective))
@@ -105,6 +104,11 @@ class ValueFinder:
         for rule in (*self.rule_set.former_rules, *self.rule_set.rules):
             rules[rule.key, rule.scope.name if rule.scope.kind == "node" else None].append(rule)
         return rules
+
+    def _learn_secrets(self, top_key: str, versions: Iterable[Documents]) -> None:
+        """Scan only one top-level key. Fuel gives all nodes the same passwords, and the masker knows those of one."""
+        blocks = (block for documents in versions for block in get_blocks(documents, top_key).values())
+        self.masker = self.masker.with_secrets_in({top_key: block} for block in blocks)
 
     def _mask(self, leaf: PlannedValue) -> PlannedValue:
         # A key that holds a copy of a secret on one side is likely to hold an unknown secret on the other.

@@ -151,6 +151,11 @@ class TestSecret:
         text = read_section(computes.plan())
         assert ("hunter" in text, text.count("<masked")) == (False, 2)
 
+    def test_that_only_its_neighbor_labels_is_masked(self, computes: MemoryCloud) -> None:
+        computes.set_fuel_values("1", login={"type": "password", "value": "old-hunter"})
+        computes.override("login.value", "new-hunter", "1")
+        assert "hunter" not in read_section(computes.plan())
+
     @pytest.mark.parametrize(
         ("old", "new", "is_secret"),
         [("old-hunter", "new-hunter", True), ("old-hunter", SECRET, False), (SECRET, "new-hunter", False)],

@@ -65,7 +65,7 @@ def test_quiet_prints_no_notes(cloud: Cloud) -> None:
         "plan": ["not a data source"],
         "sync --verbose": ["not a data source"],
         "sync": ["Not shown"],
-        "deploy --dry-run": ["may restart"],
+        "deploy --dry-run": ["Notes:", "the first failure stops"],
         "find db_password": ["Secrets are masked"],
     }
     for command, notes in notes_by_command.items():
