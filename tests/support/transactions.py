@@ -428,16 +428,26 @@ class TransactionEngine:
                 _set_statuses(transaction.nodes, "deploying")
                 self.on_deployment(transaction)
         if transaction.is_noop or not _is_dry_run(transaction):
-            for index, row in enumerate(transaction.rows):
+            for row in transaction.rows:
                 # Few roles tolerate a failed node, so Astute finishes only what has started.
                 failed_tasks = set() if transaction.is_noop else {task_id for _, task_id in _list_failed(transaction)}
                 if row["status"] in {"pending", "running"} and failed_tasks <= {row["task_name"]}:
                     for owner in filter(None, (transaction, transaction.parent)):
-                        owner.fields["progress"] = 100 * index // len(transaction.rows)
+                        owner.fields["progress"] = self._average_progress(transaction)
                     self._run_task(transaction, row)
                     if row["status"] == "running" or not transaction.is_running:
                         return
         self._finish(transaction)
+
+    def _average_progress(self, transaction: StoredTransaction) -> int:
+        """Like Nailgun, average over the environment's nodes, and leave out those that are at 0."""
+        percentages = []
+        for node in self.get_nodes():
+            statuses = [row["status"] for row in transaction.rows if row["node_id"] == str(node["id"])]
+            ended_count = sum(status not in {"pending", "running"} for status in statuses)
+            percentages.append(100 * ended_count // len(statuses) if statuses else 100)
+        counted = list(filter(None, percentages))
+        return sum(counted) // len(counted) if counted else 0
 
     def _run_task(self, transaction: StoredTransaction, row: JSONObject) -> None:
         node_id, task_id = pair = row["node_id"], row["task_name"]

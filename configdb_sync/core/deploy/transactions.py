@@ -44,6 +44,9 @@ PENDING_SECONDS = 900.0
 
 _POLL_SECONDS = 2.0
 
+_PROGRESS_SECONDS, _PROGRESS_NODE_COUNT = 10.0, 3
+"""How often the history is read for the progress, and for how many nodes. It has hundreds of rows for each."""
+
 
 @dataclass(frozen=True)
 class FuelTransactions:
@@ -160,12 +163,16 @@ class FuelTransactions:
         Raises ``RolloutFailedError`` if it does not start in time. It then stays open, because it still might.
         """
         deadline, has_started = self.clock.monotonic() + PENDING_SECONDS, False
+        progress, next_measurement = 0, self.clock.monotonic()
         while (transaction := self._find_transaction(request)) and transaction.is_running:
-            on_progress(TransactionResult(transaction.id, transaction.status, progress=transaction.progress))
             if not has_started:
                 # From Fuel 9.1 on, the parent is "running" at once, and only its child waits.
                 owner = self.nailgun.find_history_owner(transaction)
                 has_started = owner is not None and owner.status != "pending"
+            if has_started and self.clock.monotonic() >= next_measurement:
+                progress = max(progress, self._measure_progress(transaction, request.batch))
+                next_measurement = self.clock.monotonic() + _PROGRESS_SECONDS
+            on_progress(TransactionResult(transaction.id, transaction.status, progress=progress))
             if not has_started and self.clock.monotonic() > deadline:
                 raise RolloutFailedError(
                     f"transaction {transaction.id} has not started after {PENDING_SECONDS / 60:.0f} minutes",
@@ -192,6 +199,16 @@ class FuelTransactions:
         on_progress(result)
         failpoints.hit("transaction-ended")
         return result
+
+    def _measure_progress(self, transaction: Transaction, batch: Batch) -> int:
+        """Return how many percent of a running transaction's tasks have ended, but at most 99.
+
+        Nailgun's own figure is the average of the whole environment. In that, the nodes outside the batch count as
+        done, and one within it may not count at all until its first task has ended.
+        """
+        runs = self.nailgun.get_task_runs(transaction, batch.node_ids[:_PROGRESS_NODE_COUNT])
+        ended_count = sum(run.status not in {TaskStatus.PENDING, TaskStatus.RUNNING} for run in runs)
+        return min(100 * ended_count // len(runs), 99) if runs else 0
 
     def forget(self, request: OpenBatch, history_id: int) -> None:
         """Delete a transaction that has ended, so that Fuel still takes its saved changes for undeployed (U39).

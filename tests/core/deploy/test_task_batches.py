@@ -36,6 +36,23 @@ LAST_TASK_EVENTS: dict[str, Callable[[MemoryCloud], object]] = {
 """What happens during the last task, by a part of the error that it causes."""
 
 
+def test_progress_rises_with_the_tasks_of_the_batch_alone(computes: MemoryCloud) -> None:
+    percentages: list[int] = []
+    stops = ["globals", "update_hosts"]
+
+    class Listener(RolloutListener):
+        def on_progress(self, transaction: TransactionResult) -> None:
+            percentages.append(transaction.progress)
+            if transaction.is_running and len(percentages) % 6 == 0:
+                computes.engine.hold_at = stops.pop(0) if stops else None
+
+    computes.engine.hold_at = stops.pop(0)
+    computes.override("workers", 9, "1")
+    computes.deploy(listener=Listener())
+    early, late, final = dict.fromkeys(percentages)
+    assert (early < 50, early < late < final == 100) == (True, True)
+
+
 class TestFailure:
     @pytest.mark.parametrize("text", LAST_TASK_EVENTS)
     def test_event_during_the_tasks_leaves_the_node_undeployed(self, cloud: MemoryCloud, text: str) -> None:
