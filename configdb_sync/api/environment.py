@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, field, replace
+from datetime import timedelta
 from pathlib import Path
 from typing import TYPE_CHECKING, Literal, Never
 
@@ -235,6 +236,7 @@ class Environment:
         together: Names | None = None,
         noop: bool = False,
         check: str | None = None,
+        health_timeout: str | timedelta | None = None,
         allow_stop: Names | None = None,
         allow_degraded: bool = False,
         allow_agent_restart: bool = False,
@@ -252,12 +254,13 @@ class Environment:
         that an interrupted call left behind is finished first. In addition to the arguments of ``plan_rollout``:
 
         - ``check``: a shell command to run after each batch. The rollout stops unless it exits with 0 (U37).
+        - ``health_timeout``: how long the services may take to be stable, such as ``10m``, instead of 150 seconds.
         - ``allow_stop``: the services that the change is meant to stop, as names or globs.
         - ``allow_degraded``: deploy a member of a cluster although another one is offline or unhealthy.
         - ``allow_agent_restart``: restart Neutron's L3 and DHCP agents if they lack an option. That loses traffic.
         - ``allow_saved_changes``: run tasks although their nodes then get what was saved in Fuel but not deployed.
         - ``confirm``: gets the plan, and returns whether to proceed. It is called again if the sync adds to the plan.
-        - ``listener``: is notified of each sync and batch, and of the transactions' progress.
+        - ``listener``: is notified of each sync and batch, of the transactions' progress, and of the health waits.
         - ``interruption``: its method ``request`` stops the rollout without leaving a batch open (U39).
 
         Raises what ``plan_rollout`` raises, ``SettingsError`` without Nailgun or if the plugin is not enabled,
@@ -282,6 +285,7 @@ class Environment:
                 allow_agent_restart=allow_agent_restart,
                 allow_saved_changes=allow_saved_changes,
                 check_command=check,
+                health_seconds=rollout.parse_health_timeout(health_timeout),
             ),
             confirm=confirm,
             listener=listener or RolloutListener(),

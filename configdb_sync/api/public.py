@@ -9,6 +9,7 @@ from configdb_sync.api.workspace import Workspace
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.jsonvalues import ABSENT
 from configdb_sync.configdb.client.edits import NoSuchKeyError, NotOverriddenError
+from configdb_sync.core.deploy.health import HealthWait
 from configdb_sync.core.deploy.interruption import Interruption, RolloutInterruptedError
 from configdb_sync.core.deploy.noop import PropertyChange
 from configdb_sync.core.deploy.plan import Batch, ChangedKey, RolloutPlan
@@ -98,6 +99,7 @@ __all__ = [
     "Explanation",
     "ExportResult",
     "FindingKind",
+    "HealthWait",
     "Interruption",
     "InvalidFileError",
     "InvalidRuleError",

@@ -7,6 +7,7 @@ import socket
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, closing, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field, replace
+from datetime import timedelta
 from functools import partial
 from pathlib import Path
 
@@ -23,7 +24,7 @@ from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.deploy.changes import ChangeFinder
 from configdb_sync.core.deploy.clusters import parse_clusters
-from configdb_sync.core.deploy.health import HealthMonitor
+from configdb_sync.core.deploy.health import MAX_WAIT_SECONDS, HealthMonitor
 from configdb_sync.core.deploy.interruption import Interruption
 from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.deploy.new_nodes import NewNodeFinisher
@@ -40,6 +41,7 @@ from configdb_sync.core.deploy.transactions import FuelTransactions
 from configdb_sync.core.deploy.way_back import find_causes
 from configdb_sync.core.inventory.nodes import select_nodes
 from configdb_sync.core.overrides.editor import ChangeRequest
+from configdb_sync.core.overrides.expiry import parse_duration
 from configdb_sync.core.overrides.rules import Change, Failure
 from configdb_sync.core.sync.report import Report
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
@@ -74,6 +76,7 @@ class Safeguards:
     allow_agent_restart: bool
     allow_saved_changes: bool
     check_command: str | None = field(repr=False)
+    health_seconds: float
 
     def __post_init__(self) -> None:
         # An unset variable in a script must not become a check that always passes.
@@ -87,6 +90,20 @@ def parse_options(*, batch: int | str, noop: bool, together: Names | None, redep
         raise SettingsError("a `noop` run checks no service, so it cannot be a `retry`", hint="give only one of them")
     clusters = parse_clusters(parse_names(together, "together"))
     return PlanOptions(BatchSize.parse(batch), noop, clusters, redeploy, retry)
+
+
+def parse_health_timeout(timeout: str | timedelta | None) -> float:
+    """Return the limit of the wait after a batch, in seconds. Raises ``SettingsError``."""
+    if timeout is None:
+        return MAX_WAIT_SECONDS
+    span = timeout if isinstance(timeout, timedelta) else parse_duration(str(timeout), "`health_timeout`")
+    # A lower limit would block good values, and a good batch does not wait for it anyway.
+    if span.total_seconds() < MAX_WAIT_SECONDS:
+        raise SettingsError(
+            f"`health_timeout` is {timeout}, which is less than the default of {MAX_WAIT_SECONDS:.0f} seconds",
+            hint="give 3m or more, or leave it out",
+        )
+    return span.total_seconds()
 
 
 def plan_rollout(session: Session, request: RolloutRequest, source: str | Path | None) -> RolloutPlan:
@@ -136,7 +153,13 @@ def deploy(
             transactions=target.transactions,
             tracker=target.finder.tracker,
             services=ServiceSupervisor(node_services, safeguards.allow_agent_restart),
-            health=HealthMonitor(node_services, session.clock, safeguards.allowed_stops),
+            health=HealthMonitor(
+                node_services,
+                session.clock,
+                safeguards.allowed_stops,
+                safeguards.health_seconds,
+                listener.on_health_wait,
+            ),
             probe=CommandProbe(safeguards.check_command, request.environment_id) if safeguards.check_command else None,
             allow_degraded=safeguards.allow_degraded,
             allow_saved_changes=safeguards.allow_saved_changes,

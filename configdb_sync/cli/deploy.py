@@ -17,6 +17,7 @@ from configdb_sync.api.arguments import DEFAULT_BATCH_SIZE, REMOVED_DEPLOY_ARGUM
 from configdb_sync.api.environment import Environment
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json
+from configdb_sync.basics.common.names import format_names
 from configdb_sync.basics.common.wording import format_count, format_node_ids
 from configdb_sync.basics.hiera.keys import KeyedOutput
 from configdb_sync.cli.help import command, replace_parameter_names_in_error
@@ -37,12 +38,14 @@ from configdb_sync.cli.output import (
     show_json_with_hints,
     show_notes,
 )
+from configdb_sync.core.deploy.health import HealthWait
 from configdb_sync.core.deploy.interruption import Interruption
 from configdb_sync.core.deploy.plan import Batch, PlannedValue, RolloutPlan, ValueKind
 from configdb_sync.core.deploy.plan_text import format_batch, render_rollout_plan
 from configdb_sync.core.deploy.plan_values import group_values
 from configdb_sync.core.deploy.report import RolloutReport, TransactionResult
 from configdb_sync.core.deploy.rollout import RolloutListener
+from configdb_sync.core.deploy.stability import SETTLE_SECONDS
 from configdb_sync.core.deploy.text import (
     format_progress,
     render_rollout_report,
@@ -51,6 +54,9 @@ from configdb_sync.core.overrides.rules import Failure
 from configdb_sync.core.sync.render.outputs import ProblemOutput
 from configdb_sync.core.sync.report import Report
 from configdb_sync.errors import SettingsError
+
+_MIN_WAIT_LINE_SECONDS, _MAX_WAIT_LINE_SECONDS = 4, 15
+"""The time between two lines about a wait, if there is news and if there is none."""
 
 
 class ChangedKeyOutput(KeyedOutput, frozen=True):
@@ -210,6 +216,7 @@ class _ProgressPrinter(RolloutListener):
     def __init__(self) -> None:
         self._running_id: int | None = None
         self._last_step: tuple[int, str, int] | None = None
+        self._last_wait: HealthWait | None = None
         self._bar: BarProgress | None = None
         self._exit_stack = ExitStack()
 
@@ -222,6 +229,16 @@ class _ProgressPrinter(RolloutListener):
 
     def on_rollback(self, batch: Batch) -> None:
         show_notes([f"Putting the old lines back on {format_node_ids(batch.node_ids)}"])
+
+    def on_health_wait(self, wait: HealthWait) -> None:
+        if self._last_wait and wait.seconds:  # Otherwise a new wait has begun.
+            has_news = _describe_awaited(wait) != _describe_awaited(self._last_wait)
+            pause = _MIN_WAIT_LINE_SECONDS if has_news else _MAX_WAIT_LINE_SECONDS
+            if wait.seconds < self._last_wait.seconds + pause:
+                return
+        self._last_wait = wait
+        times = f"{wait.seconds:.0f} of at most {wait.limit:.0f} s"
+        show_notes([f"Watching {format_node_ids(wait.node_ids)} ({times}): {_describe_awaited(wait)}"])
 
     def on_progress(self, transaction: TransactionResult) -> None:
         if transaction.is_resumed and self._running_id != transaction.id:
@@ -242,6 +259,16 @@ class _ProgressPrinter(RolloutListener):
         """Remove the bar, so that other output and questions are not drawn over."""
         self._exit_stack.close()
         self._bar = None
+
+
+def _describe_awaited(wait: HealthWait) -> str:
+    """Return what is amiss in a wait or, if nothing is, what only needs more time."""
+    parts = [f"no reply from {format_node_ids(wait.silent_ids)}"] if wait.silent_ids else []
+    if wait.restarted:
+        parts.append(f"{format_names(sorted(wait.restarted))} started again")
+    if missing := wait.missing - wait.restarted:
+        parts.append(f"{format_names(sorted(missing))} not up")
+    return "; ".join(parts) or f"{format_names(sorted(wait.items)) or 'all'} must stay up for {SETTLE_SECONDS:.0f} s"
 
 
 class _SignalHandler:
@@ -309,6 +336,7 @@ class _SignalHandler:
     help="Deploy these clusters at once, such as controller.",
 )
 @click.option("--check", metavar="COMMAND", help="Run this after each batch, and stop if it fails.")
+@click.option("--health-timeout", metavar="DURATION", help="Give slow services more than 150 s, such as 10m.")
 @click.option("--allow-degraded", is_flag=True, help="Go on although a cluster has a weak member.")
 @click.option("--allow-agent-restart", is_flag=True, help="Restart L3 and DHCP agents. That loses traffic.")
 @click.option("--allow-saved-changes", is_flag=True, help="Run tasks although Fuel has undeployed changes.")
@@ -329,6 +357,7 @@ def deploy(
     batch: str,
     together: tuple[str, ...] | None,
     check: str | None,
+    health_timeout: str | None,
     allow_degraded: bool,
     allow_agent_restart: bool,
     allow_saved_changes: bool,
@@ -386,6 +415,7 @@ def deploy(
             noop=noop,
             together=together,
             check=check,
+            health_timeout=health_timeout,
             allow_stop=allow_stop,
             allow_degraded=allow_degraded,
             allow_agent_restart=allow_agent_restart,

@@ -58,7 +58,8 @@ class ServiceNode:
         read_hiera: Returns the node's merged ``configuration``.
         saved_options: The old lines that a direct batch has kept.
         writes_lists: Puppet's types write every item of a list, and not only the first.
-        unmanaged: The daemons that no supervisor knows.
+        unmanaged: The daemons that no supervisor knows, or that Pacemaker has as ``items`` but leaves alone.
+        starting: The services whose job has not stopped while they have no process.
         crashing: The services that the init system keeps starting again.
         items: The health items apart from the init system's. Each is healthy while its program runs.
         bad_values: What each of these option values breaks: an item, or a daemon, which then does not start.
@@ -74,6 +75,8 @@ class ServiceNode:
     saved_options: dict[str, Any] = field(default_factory=dict)
     writes_lists: bool = False
     unmanaged: set[str] = field(default_factory=set)
+    starting: set[str] = field(default_factory=set)
+    _started_names: set[str] = field(default_factory=set, init=False)
     crashing: set[str] = field(default_factory=set)
     items: set[str] = field(default_factory=set)
     bad_values: dict[Any, str] = field(default_factory=dict)
@@ -86,6 +89,7 @@ class ServiceNode:
 
     def start(self, name: str) -> None:
         """Start a daemon, unless it runs."""
+        self._started_names.add(name)
         if name not in self._list_broken(self.options):
             self.processes.setdefault(name, Process(next(_ticks), dict(self.options)))
 
@@ -126,7 +130,9 @@ class ServiceNode:
         if self.quorum_policy == "stop":
             healthy[QUORUM_ITEM] = ""
         unhealthy = frozenset(item for item in self.items - healthy.keys() if not item.startswith("rabbitmq:"))
-        return HealthSample(healthy, unhealthy, checked=("services",))
+        stopped = frozenset(self._started_names - self.processes.keys() - outside_init - self.unmanaged - self.starting)
+        unmanaged = frozenset(get_program(item) for item in healthy if item.startswith("pacemaker:")) & self.unmanaged
+        return HealthSample(healthy, unhealthy, checked=("services",), stopped=stopped, unmanaged=unmanaged)
 
     def restart_supervised(self, names: Collection[str]) -> frozenset[str]:
         """Restart or start those of the daemons that have a supervisor, and return them."""

@@ -4,20 +4,19 @@ Fuel calls a deployment successful if every task has ended well, even if a servi
 ``fuel.nodes.health`` describes each as a set of *items*, such as ``nova-api`` or ``haproxy:keystone-1``. This module
 has the one rule for all of them: what was healthy before must be healthy after.
 
-A daemon that crashes and is started again looks healthy in most single samples. So *healthy* always means the same,
-before a batch and after it, and on its nodes as on their peers: the item has kept its mark for ``SETTLE_SECONDS``.
+*Healthy* always means the same, before a batch and after it, and on its nodes as on their peers: the item is stable, as
+``stability`` defines it. This module takes the samples, and waits no longer than that verdict needs.
 """
 
 from __future__ import annotations
 
-import math
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
 
 from configdb_sync.basics.common.clock import Clock
-from configdb_sync.basics.common.names import format_names
+from configdb_sync.basics.common.names import format_names, natural_sort_key
 from configdb_sync.basics.common.wording import format_node_ids, group_by_line
 from configdb_sync.core.deploy.clusters import CONTROL_PLANE, find_weak_items, list_peers
 from configdb_sync.core.deploy.interruption import POLL_SECONDS, RolloutInterruptedError
@@ -30,27 +29,48 @@ from configdb_sync.core.deploy.report import (
     build_node_error,
     unwrap_results,
 )
+from configdb_sync.core.deploy.stability import SETTLE_SECONDS, HealthHistory
 from configdb_sync.errors import NodeError
-from configdb_sync.fuel.nodes.health import HealthSample, get_program, is_daemon
+from configdb_sync.fuel.nodes.health import HealthSample, get_program
 from configdb_sync.fuel.nodes.services import NodeServices
 
-SETTLE_SECONDS = 22.0
-"""How long an item must stay healthy. A daemon that crashes on a bad setting runs for a moment after each start, and
-Pacemaker looks at it only every 20 seconds."""
-
 MAX_WAIT_SECONDS = 150.0
-"""How long an item may take to become healthy. HAProxy takes Keystone back only after a minute of good replies."""
+"""The default limit of the wait after a batch. HAProxy takes Keystone back only after a minute of good replies."""
 
 _STARTUP_SECONDS = 90.0
 """How long a daemon with good settings may take to reach RabbitMQ, or to get back into HAProxy."""
 
-_MAX_PERIODS_BEFORE = 2
-"""How often an item is watched for ``SETTLE_SECONDS`` before a batch. A single restart must not make it unstable."""
+_MAX_WAIT_BEFORE_SECONDS = 2 * SETTLE_SECONDS
+"""How long an item is watched before a batch. A single restart must not make it unstable."""
+
+PAUSE_SECONDS = 2.0
+"""The time between the end of a sample and the next one."""
 
 _TRANSIENT_SERVICES = ("user@*", "*getty*", "tty[0-9]*", "systemd-*named", "systemd-localed", "systemd-timedated")
 """These start and stop with logins and requests."""
 
 _WITHOUT_BUS = HealthSample(unchecked={"services": "that needs MCollective"})
+
+
+@dataclass(frozen=True)
+class HealthWait:
+    """What a rollout is waiting for (U37). Each set has the health items of all the nodes.
+
+    Attributes:
+        node_ids: The nodes that have no verdict yet.
+        seconds, limit: How long the wait has lasted, and how long it may.
+        items: All that is awaited.
+        missing, restarted: Those of the ``items`` that are not up, and the daemons that have got a new process.
+        silent_ids: The nodes that have not replied to the last sample.
+    """
+
+    node_ids: tuple[str, ...]
+    seconds: float
+    limit: float
+    items: frozenset[str] = frozenset()
+    missing: frozenset[str] = frozenset()
+    restarted: frozenset[str] = frozenset()
+    silent_ids: tuple[str, ...] = ()
 
 
 @dataclass
@@ -60,6 +80,8 @@ class HealthMonitor:
     Attributes:
         nodes: None if the nodes are directories.
         allowed_stops: The items or programs that may stop, as names or globs.
+        timeout: The limit of the wait after a batch, in seconds.
+        on_wait: Is called after each sample that leaves something to wait for.
         checked, unchecked: What it has checked after a batch, and what it could not, as pairs of node ID and text.
         unstable: By node ID, the items that were unstable before the node's batch, and have not recovered since.
     """
@@ -67,10 +89,17 @@ class HealthMonitor:
     nodes: NodeServices | None
     clock: Clock
     allowed_stops: Collection[str] = ()
+    timeout: float = MAX_WAIT_SECONDS
+    on_wait: Callable[[HealthWait], None] = lambda _: None
     checked: list[tuple[str, str]] = field(default_factory=list)
     unchecked: list[tuple[str, str]] = field(default_factory=list)
     unstable: dict[str, frozenset[str]] = field(default_factory=dict)
-    _observed: dict[str, HealthSample] = field(default_factory=dict, init=False)
+    _histories: dict[str, HealthHistory] = field(default_factory=lambda: defaultdict(HealthHistory), init=False)
+    _timed_out_ids: set[str] = field(default_factory=set, init=False)
+
+    def begin_watching(self, node_ids: Collection[str]) -> None:
+        """Take a first sample of some nodes. What is still the same at their turn then needs no wait."""
+        self._record([node_id for node_id in node_ids if node_id not in self._histories])
 
     def take_baseline(self, node_ids: Collection[str], down: Mapping[str, frozenset[str]]) -> dict[str, frozenset[str]]:
         """Return the items that must be healthy after a batch, by node ID. Raises ``RolloutFailedError``.
@@ -116,12 +145,15 @@ class HealthMonitor:
         """Return the programs behind a node's ``unstable`` items."""
         return set(map(get_program, self.unstable.get(node_id, ())))
 
+    def list_unmanaged_programs(self, node_id: str) -> frozenset[str]:
+        """Return the programs that Pacemaker ran on a node but did not manage, when that was last sampled."""
+        return self._histories[node_id].latest.unmanaged if node_id in self._histories else frozenset()
+
     def review_unstable(self, node_ids: Collection[str]) -> None:
         """Note which of the ``unstable`` items a batch has repaired on these nodes. It is not blamed for the others."""
         node_ids = [node_id for node_id in node_ids if self.unstable.get(node_id)]
         for node_id in node_ids:
-            if node_id in self._observed and self._observed[node_id].unstable:
-                del self._observed[node_id]
+            self._histories[node_id].known_unstable = frozenset()
         for node_id, health in self._observe(node_ids).items():
             repaired = self.unstable[node_id].intersection(() if isinstance(health, NodeError) else health.healthy)
             self.unstable[node_id] -= repaired
@@ -138,64 +170,64 @@ class HealthMonitor:
     ) -> dict[str, frozenset[str] | NodeError]:
         """Wait for the expected items to be healthy. Return, by node ID, those that are not, or why that is unknown.
 
-        ``check_interruption`` is called throughout the wait, and may raise ``RolloutInterruptedError``. That then
-        tells which items were not well.
+        A node's wait ends when all its items are stable, when one has clearly failed, or after the ``timeout``.
+        ``check_interruption`` is called throughout, and may raise ``RolloutInterruptedError``. That then tells which
+        items were not well.
         """
         if self.nodes is None or not expected:
             return dict.fromkeys(expected, NodeError("that needs MCollective"))
+        required = {node_id: self.drop_ignored(items) for node_id, items in expected.items()}
+        # Only what is seen after the batch counts, because a mark need not change when its daemon is restarted.
+        histories = {
+            node_id: HealthHistory(known_unstable=self._histories[node_id].known_unstable) for node_id in required
+        }
+        self._histories.update(histories)
+
+        def list_awaited(node_id: str) -> frozenset[str] | None:
+            history, items = histories[node_id], required[node_id]
+            has_passed = not history.error and items <= history.stable
+            return None if has_passed or history.list_failed(items) else items - history.stable
+
         began = self.clock.monotonic()
-        deadline = began + MAX_WAIT_SECONDS
-        first = previous = self._sample(expected)
-        while True:
-            try:
-                self._settle(check_interruption)
-            except RolloutInterruptedError as error:
-                error.unwell = self._find_unwell(expected, {node_id: first[node_id] for node_id in previous}, began)
-                raise
-            current = self._sample(previous)
-            stopped = {}
-            for node_id, health in current.items():
-                observed = _combine([previous[node_id], health])
-                if isinstance(observed, HealthSample) and not self.drop_ignored(observed.unstable):
-                    self._observed[node_id] = observed
-                if result := _find_missing(self.drop_ignored(expected[node_id]), observed):
-                    stopped[node_id] = result
-                elif isinstance(health, HealthSample) and node_id in batch_ids:  # A peer has passed only a part.
-                    self.checked.append((node_id, ", ".join(health.checked)))
-            if not stopped or self.clock.monotonic() >= deadline:
-                return stopped
-            previous = {node_id: current[node_id] for node_id in stopped}
+        try:
+            self._timed_out_ids = self._watch(required, list_awaited, self.timeout, check_interruption)
+        except RolloutInterruptedError as error:
+            self._record([node_id for node_id in required if list_awaited(node_id) is not None])
+            # Who raises the limit expects a slower start.
+            is_starting = self.clock.monotonic() < began + _STARTUP_SECONDS + self.timeout - MAX_WAIT_SECONDS
+            error.unwell = {
+                node_id: items
+                for node_id, history in histories.items()
+                if not history.is_silent and (items := history.list_unwell(required[node_id], is_starting=is_starting))
+            }
+            raise
+        stopped = {}
+        for node_id, history in histories.items():
+            if result := history.list_failed(required[node_id]) or history.error or required[node_id] - history.stable:
+                stopped[node_id] = result
+            elif node_id in batch_ids:  # A peer has passed only a part.
+                self.checked.append((node_id, ", ".join(history.latest.checked)))
+        return stopped
 
-    def _find_unwell(
-        self, expected: Mapping[str, frozenset[str]], first: Mapping[str, HealthSample | NodeError], began: float
-    ) -> dict[str, frozenset[str]]:
-        """Return, by node ID, the items that a wait has shown to be broken, although it is cut short.
-
-        A daemon must be running, and must not have been started again since the ``first`` sample. What follows from a
-        running daemon, such as its connection, is missing after every restart, and so gets ``_STARTUP_SECONDS``.
-        """
-        is_starting = self.clock.monotonic() < began + _STARTUP_SECONDS
-        unwell = {}
-        for node_id, current in self._sample(first).items():
-            if isinstance(current, NodeError):
-                continue
-            earlier = first[node_id]
-            old_marks = current.healthy if isinstance(earlier, NodeError) else earlier.healthy
-            restarted = {item for item, mark in current.healthy.items() if old_marks.get(item, mark) != mark}
-            items = self.drop_ignored(expected[node_id])
-            missing = items.difference(current.healthy)
-            broken_daemons = frozenset(filter(is_daemon, missing | (items & restarted)))
-            if broken := broken_daemons if is_starting else broken_daemons | missing:
-                unwell[node_id] = broken
-        return unwell
-
-    def _settle(self, check_interruption: Callable[[], None] | None) -> None:
-        if check_interruption is None:
-            self.clock.sleep(SETTLE_SECONDS)
-            return
-        for _ in range(math.ceil(SETTLE_SECONDS / POLL_SECONDS)):
-            check_interruption()
-            self.clock.sleep(POLL_SECONDS)
+    def describe_stopped(
+        self, stopped: Mapping[str, frozenset[str] | NodeError], *, is_rollback: bool = False
+    ) -> Iterator[RolloutFailedError]:
+        """Yield the errors for the last result of ``find_stopped``."""
+        node_ids_by_items = defaultdict(list)
+        for node_id, result in stopped.items():
+            if isinstance(result, NodeError):
+                yield build_node_error(node_id, "check the services", result)
+            else:
+                node_ids_by_items[result].append(node_id)
+        remark = "even after the rollback" if is_rollback else "but healthy before the deployment"
+        for items, node_ids in node_ids_by_items.items():
+            advice = "If the stop is intended, name it in `allow_stop`, and add `retry`"
+            if self._timed_out_ids.intersection(node_ids):
+                advice += f". If it needs more than {self.timeout:.0f} seconds, give `health_timeout` and `retry`"
+            yield ServiceStoppedError(
+                f"down on {format_node_ids(node_ids)}, {remark}: {format_names(sorted(items))}",
+                hint=f"see the service's log there. {advice}",
+            )
 
     def recheck_outages(self, journal: RolloutJournal, is_online: Mapping[str, bool]) -> None:
         """Take the items that are healthy again out of the journal. An empty one costs no request.
@@ -204,18 +236,16 @@ class HealthMonitor:
         """
         entry = journal.load()
         down = {node_id: items for node_id, items in entry.stopped_services.items() if node_id in is_online}
-        first = self._sample([node_id for node_id, items in down.items() if items and is_online[node_id]])
-        recovering_ids = [
-            node_id
-            for node_id, health in first.items()
-            if isinstance(health, HealthSample) and not down[node_id].isdisjoint(health.healthy)
-        ]
-        if recovering_ids:
-            self.clock.sleep(SETTLE_SECONDS)
-        for node_id, health in self._sample(recovering_ids).items():
-            result = _find_missing(down[node_id], _combine([first[node_id], health]))
-            if not isinstance(result, NodeError):
-                down[node_id] = result
+        node_ids = [node_id for node_id, items in down.items() if items and is_online[node_id]]
+
+        def list_awaited(node_id: str) -> frozenset[str] | None:
+            history = self._histories[node_id]
+            return down[node_id].intersection(history.latest.healthy, history.unsettled) or None
+
+        self._watch(node_ids, list_awaited, SETTLE_SECONDS)
+        for node_id in node_ids:
+            if not self._histories[node_id].error:
+                down[node_id] -= self._histories[node_id].stable
         journal.replace_stopped(entry, {node_id: items for node_id, items in down.items() if items})
 
     def check_peers(
@@ -261,31 +291,76 @@ class HealthMonitor:
 
     def _observe(self, node_ids: Collection[str]) -> Mapping[str, HealthSample | NodeError]:
         """Return what is stable on the nodes. There is no wait for those that are as they were last observed."""
-        results = dict(self._sample(node_ids))
-        if self.nodes is None:
-            return results
-        series = {node_id: [sample] for node_id, sample in results.items() if not self._is_unchanged(node_id, sample)}
-        results |= {node_id: self._observed[node_id] for node_id in results.keys() - series.keys()}
-        unsettled_ids = list(series)
-        for _ in range(_MAX_PERIODS_BEFORE):
-            if not unsettled_ids:
-                break
-            self.clock.sleep(SETTLE_SECONDS)
-            for node_id, sample in self._sample(unsettled_ids).items():
-                series[node_id].append(sample)
-                results[node_id] = health = _combine(series[node_id])
-                if isinstance(health, HealthSample):
-                    self._observed[node_id] = health
-                    if not self.drop_ignored(health.unstable):
-                        unsettled_ids.remove(node_id)
-        return results
 
-    def _is_unchanged(self, node_id: str, sample: HealthSample | NodeError) -> bool:
-        if node_id not in self._observed:
-            return False
-        observed = self._observed[node_id]
-        both = _combine([observed, sample])
-        return isinstance(both, HealthSample) and not self.drop_ignored(both.unstable - observed.unstable)
+        def list_awaited(node_id: str) -> frozenset[str] | None:
+            history = self._histories[node_id]
+            items = self.drop_ignored(history.unsettled - history.known_unstable)
+            return items if items or history.error else None
+
+        for node_id in self._watch(node_ids, list_awaited, _MAX_WAIT_BEFORE_SECONDS):
+            history = self._histories[node_id]
+            if not history.error:
+                history.known_unstable |= history.unsettled
+        return {node_id: self._histories[node_id].summarize() for node_id in node_ids}
+
+    def _watch(
+        self,
+        node_ids: Collection[str],
+        list_awaited: Callable[[str], frozenset[str] | None],
+        limit: float,
+        check_interruption: Callable[[], None] | None = None,
+    ) -> set[str]:
+        """Sample each node until ``list_awaited`` gives None for it. Return those left after ``limit`` seconds."""
+        began, ended = self._record(node_ids)
+        # The limit is counted like an item's time, so that slow samples cannot use it up before there is evidence.
+        start = ended
+        while True:
+            awaited = {node_id: items for node_id in node_ids if (items := list_awaited(node_id)) is not None}
+            if not awaited or began >= start + limit:
+                return set(awaited)
+            self.on_wait(self._describe_wait(awaited, ended - start, limit))
+            self._sleep_until(self._schedule_sample(awaited, began, ended), check_interruption)
+            node_ids = list(awaited)
+            began, ended = self._record(node_ids)
+
+    def _schedule_sample(self, awaited: Mapping[str, frozenset[str]], began: float, ended: float) -> float:
+        """Return when the next sample should begin, given the times of the last one."""
+        next_begin = ended + PAUSE_SECONDS
+        next_end = next_begin + (ended - began)
+        # A sample that is still running when a node is due would only delay its verdict.
+        due_times = (self._histories[node_id].predict_settling(items) for node_id, items in awaited.items())
+        return max((due for due in due_times if due is not None and due < next_end), default=next_begin)
+
+    def _sleep_until(self, end: float, check_interruption: Callable[[], None] | None) -> None:
+        while True:
+            if check_interruption:
+                check_interruption()
+            if (remaining := end - self.clock.monotonic()) <= 0:
+                return
+            self.clock.sleep(min(remaining, POLL_SECONDS))
+
+    def _describe_wait(self, awaited: Mapping[str, frozenset[str]], seconds: float, limit: float) -> HealthWait:
+        node_ids = tuple(sorted(awaited, key=natural_sort_key))
+        silent_ids = tuple(node_id for node_id in node_ids if self._histories[node_id].is_silent)
+        pairs = [(self._histories[node_id], items) for node_id, items in awaited.items() if node_id not in silent_ids]
+        return HealthWait(
+            node_ids,
+            seconds,
+            limit,
+            items=frozenset(item for _, items in pairs for item in items),
+            missing=frozenset(item for history, items in pairs for item in items.difference(history.latest.healthy)),
+            restarted=frozenset(item for history, items in pairs for item in history.list_restarted(items)),
+            silent_ids=silent_ids,
+        )
+
+    def _record(self, node_ids: Collection[str]) -> tuple[float, float]:
+        """Add a sample to the nodes' histories, and return when it began and ended."""
+        began = self.clock.monotonic()
+        samples = self._sample(node_ids)
+        ended = self.clock.monotonic()
+        for node_id, sample in samples.items():
+            self._histories[node_id].add(sample, began, ended)
+        return began, ended
 
     def _sample(self, node_ids: Collection[str]) -> Mapping[str, HealthSample | NodeError]:
         if self.nodes is None:
@@ -321,39 +396,3 @@ def _pair_with_peers(
                 yield from ((node_id, peer) for peer in list_peers([node_id], members) if peer not in deployed_ids)
         if is_repair:
             return  # What would stop a later batch must not prevent the repair.
-
-
-def _combine(samples: Sequence[HealthSample | NodeError]) -> HealthSample | NodeError:
-    """Return one sample for a node's series. Only an item with the same mark in the last two is healthy in it."""
-    previous, current = samples[-2:]
-    if isinstance(current, NodeError):
-        return current
-    if isinstance(previous, NodeError):
-        return previous
-    healthy = {item: mark for item, mark in current.healthy.items() if previous.healthy.get(item) == mark}
-    valid_samples = [sample for sample in samples if isinstance(sample, HealthSample)]
-    seen = frozenset(item for sample in valid_samples for item in (*sample.healthy, *sample.unhealthy))
-    always_unhealthy = current.unhealthy.intersection(*(sample.unhealthy for sample in valid_samples))
-    return replace(current, healthy=healthy, unstable=seen.difference(healthy, always_unhealthy))
-
-
-def _find_missing(items: frozenset[str], health: HealthSample | NodeError) -> frozenset[str] | NodeError:
-    return health if isinstance(health, NodeError) else items.difference(health.healthy)
-
-
-def describe_stopped(
-    stopped: Mapping[str, frozenset[str] | NodeError], *, is_rollback: bool = False
-) -> Iterator[RolloutFailedError]:
-    """Yield the errors for a result of ``find_stopped``."""
-    node_ids_by_items = defaultdict(list)
-    for node_id, result in stopped.items():
-        if isinstance(result, NodeError):
-            yield build_node_error(node_id, "check the services", result)
-        else:
-            node_ids_by_items[result].append(node_id)
-    remark = "even after the rollback" if is_rollback else "but healthy before the deployment"
-    for items, node_ids in node_ids_by_items.items():
-        yield ServiceStoppedError(
-            f"down on {format_node_ids(node_ids)}, {remark}: {format_names(sorted(items))}",
-            hint="see the service's log there. If the stop is intended, name it in `allow_stop`, and add `retry`",
-        )

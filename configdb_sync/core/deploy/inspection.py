@@ -15,7 +15,6 @@ from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.basics.common.wording import group_by_line
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.deploy.clusters import CONTROL_PLANE
-from configdb_sync.core.deploy.health import describe_stopped
 from configdb_sync.core.deploy.journal import OpenBatch
 from configdb_sync.core.deploy.plan import Batch, NodeChanges
 from configdb_sync.core.deploy.probe import MISSING_PROBE_HINT, PROBE_ITEM, describe_missing_probe
@@ -166,7 +165,7 @@ def check_health(
     baseline = {node_id: items for node_id in request.services if (items := request.services[node_id] - {PROBE_ITEM})}
     stopped = rollout.health.find_stopped(baseline, request.batch.keys, check_interruption)
     # What is down is more urgent than why the tasks ended, so it comes first.
-    errors = (*describe_stopped(stopped, is_rollback=is_rollback), *rollout.report.errors)
+    errors = (*rollout.health.describe_stopped(stopped, is_rollback=is_rollback), *rollout.report.errors)
     rollout.report = replace(rollout.report, errors=errors)
     return {node_id: baseline[node_id] if isinstance(items, NodeError) else items for node_id, items in stopped.items()}
 

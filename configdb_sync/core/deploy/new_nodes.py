@@ -15,7 +15,7 @@ from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.core.deploy.clusters import CONTROL_PLANE
 from configdb_sync.core.deploy.direct import find_key_obstacle
 from configdb_sync.core.deploy.failed_values import build_failure_request
-from configdb_sync.core.deploy.health import HealthMonitor, describe_stopped
+from configdb_sync.core.deploy.health import HealthMonitor
 from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.deploy.plan import Batch, NodeChanges
 from configdb_sync.core.deploy.report import RolloutFailedError
@@ -68,5 +68,5 @@ class NewNodeFinisher:
             self.tracker.record_options(batch.select(batch.keys.keys() - stopped.keys()), unread)
         if request := build_failure_request(batch, down):
             self.change_failures(request)
-        if errors := [*describe_stopped(stopped), *errors]:
+        if errors := [*self.health.describe_stopped(stopped), *errors]:
             raise errors[0]

@@ -9,7 +9,7 @@ from typing import Protocol
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.basics.hiera.keys import KeyPath
-from configdb_sync.core.deploy.health import HealthMonitor
+from configdb_sync.core.deploy.health import HealthMonitor, HealthWait
 from configdb_sync.core.deploy.interruption import Interruption
 from configdb_sync.core.deploy.journal import OpenBatch
 from configdb_sync.core.deploy.plan import Batch, ChangedKey, NodeChanges, RolloutPlan
@@ -38,6 +38,9 @@ class RolloutListener:
 
     def on_rollback(self, batch: Batch) -> None:
         """Handle the start of a rollback. ``batch`` has the nodes that get their old lines back."""
+
+    def on_health_wait(self, wait: HealthWait) -> None:
+        """Handle the current state of a wait for the nodes' services. Called every few seconds while it lasts."""
 
     def on_progress(self, transaction: TransactionResult) -> None:
         """Handle the current state of a transaction. Called every few seconds, and when it has ended."""

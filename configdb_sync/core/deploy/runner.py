@@ -7,6 +7,7 @@ Only the open batch is recorded. What remains to be done after an interruption f
 
 from __future__ import annotations
 
+import math
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -18,6 +19,7 @@ from configdb_sync.basics.hiera.option_files import OPTION_FILES
 from configdb_sync.core.deploy.clusters import CLUSTERS, CONTROL_PLANE, list_peers
 from configdb_sync.core.deploy.direct_batches import finish_direct, restore_leftovers, resume_direct
 from configdb_sync.core.deploy.failed_values import begin_retry, check_retry, ending_retry, remove_from_files
+from configdb_sync.core.deploy.health import MAX_WAIT_SECONDS
 from configdb_sync.core.deploy.inspection import (
     take_baseline,
 )
@@ -81,6 +83,8 @@ def _deploy(rollout: Rollout) -> None:
     rollout.transactions.check_idle()
     saved_warnings = _check_saved_changes(rollout, plan, plan.batches).list_warnings()
     check_retry(rollout)
+    if not plan.is_noop:
+        rollout.health.begin_watching([node_id for batch in plan.batches for node_id in batch.node_ids])
     _check_safe(rollout, plan, plan.batches)
     rollout.services.check_lists(plan.listed_options)
     if not _ask(rollout, plan, saved_warnings):
@@ -152,14 +156,33 @@ def _is_canary(batch: Batch, later_batches: Sequence[Batch]) -> bool:
 def _check_canary_stable(rollout: Rollout, batch: Batch) -> None:
     """Raise ``RolloutFailedError`` if a reader of a canary's options keeps crashing, as it did before the batch."""
     ((node_id, keys),) = batch.keys.items()
-    option_types = {name for key in keys for name in key.option_types} & OPTION_FILES.keys()
-    readers = {program for name in option_types for program in OPTION_FILES[name].programs}
-    if programs := readers & rollout.health.list_unstable_programs(node_id):
+    if programs := _list_readers(keys) & rollout.health.list_unstable_programs(node_id):
         raise RolloutFailedError(
             f"node {node_id} could not try the change for the others, because {format_names(sorted(programs))} was"
             " already unstable there",
             hint=f"to have the next node try it, {RETRY_HINT}",
         )
+
+
+def _list_readers(keys: Collection[ChangedKey]) -> set[str]:
+    """Return the programs that may read the options of some keys."""
+    option_types = {name for key in keys for name in key.option_types} & OPTION_FILES.keys()
+    return {program for name in option_types for program in OPTION_FILES[name].programs}
+
+
+def _explain_maintenance(rollout: Rollout, batch: Batch) -> None:
+    """Report the nodes of a finished batch that are not deployed, and on which Pacemaker may not restart a reader."""
+    for node_id in batch.node_ids:
+        programs = _list_readers(batch.keys[node_id]) & rollout.health.list_unmanaged_programs(node_id)
+        if programs and node_id not in rollout.report.deployed_ids:
+            rollout.add_errors(
+                RolloutFailedError(
+                    f"the rollout stops because Pacemaker is in maintenance mode on node {node_id}, or does not manage"
+                    f" these daemons, so they cannot be restarted: {format_names(sorted(programs))}",
+                    hint="`crm_mon -1` there shows what is unmanaged. When the maintenance of the cluster, the node or"
+                    f" the resource has ended, {RETRY_HINT}",
+                )
+            )
 
 
 def _check_safe(rollout: Rollout, plan: RolloutPlan, batches: Sequence[Batch]) -> None:
@@ -259,6 +282,8 @@ def _finish(rollout: Rollout, request: OpenBatch, *, is_resumed: bool) -> None:
         resume_direct(rollout, request)
     else:
         finish_direct(rollout, request)
+    if not request.is_noop:
+        _explain_maintenance(rollout, request.batch)
 
 
 def _list_still_open(rollout: Rollout) -> Iterator[str]:
@@ -349,6 +374,8 @@ def _iter_way_back_arguments(rollout: Rollout, entry: JournalEntry) -> Iterator[
         allowed_stops.add(PROBE_ITEM)
     if allowed_stops:
         yield from ("--allow-stop", ",".join(sorted(allowed_stops)))
+    if rollout.health.timeout > MAX_WAIT_SECONDS:
+        yield from ("--health-timeout", f"{math.ceil(rollout.health.timeout / 60)}m")
     if rollout.allow_degraded or _is_degraded(rollout, down):
         yield "--allow-degraded"
     if rollout.services.may_restart_agents:

@@ -58,7 +58,6 @@ class Transaction:
     Attributes:
         status: ``pending``, ``running``, ``ready`` or ``error``. ``ready`` does not prove that any task ran.
         is_dry_run: This is a dry run or a noop run. Its tasks become ``ready`` without having changed anything.
-        progress: In percent.
         message: One printable line. It may quote deployment data, so mask it before showing it.
     """
 
@@ -68,7 +67,6 @@ class Transaction:
     status: str
     is_dry_run: bool = False
     message: str = field(default="", repr=False)
-    progress: int = 0
 
     @property
     def is_running(self) -> bool:
@@ -173,7 +171,6 @@ class _TransactionBody(msgspec.Struct):
     status: Name
     dry_run: bool | None = None
     message: str | None = None
-    progress: int | None = None
 
     def __post_init__(self) -> None:
         check_printable(name=self.name, status=self.status)
@@ -241,7 +238,6 @@ def parse_transaction(body: Json) -> Transaction:
         status=transaction.status,
         is_dry_run=bool(transaction.dry_run) or transaction.name == _DRY_RUN_NAME,
         message="".join(character if character.isprintable() else "?" for character in message),
-        progress=min(max(transaction.progress or 0, 0), 100),
     )
 
 

@@ -37,6 +37,7 @@ CHECK_SECONDS = 25
 """The time limit of each check. A node runs them all at once."""
 _REQUEST_SECONDS = 20
 
+_STOPPED = "stopped "
 _NUMBER_AND_NAME = re.compile(r"(?P<number>[0-9]{1,20}) (?P<name>[ -~]{1,256})")
 _OSD = re.compile(r"osd\.(?P<id>[0-9]{1,10}) (?P<state>(up|down) (in|out)) (?P<up_from>[0-9]{1,10})")
 _BACKEND = re.compile(r"[\w.:-]{1,256}", re.ASCII)
@@ -73,6 +74,8 @@ class HealthSample:
         checked: The titles of the checks that applied and ran.
         unchecked: Why a check could not run, by title. A peer that is not on the node is not listed.
         unstable: In a sample that stands for several, the items that came, went or changed their mark meanwhile.
+        stopped: The init system's services that it neither runs nor is about to start.
+        unmanaged: The programs that Pacemaker has started on this node, but must leave alone, as in maintenance mode.
     """
 
     healthy: Mapping[str, str] = field(default_factory=dict)
@@ -80,6 +83,8 @@ class HealthSample:
     checked: tuple[str, ...] = ()
     unchecked: Mapping[str, str] = field(default_factory=dict)
     unstable: frozenset[str] = frozenset()
+    stopped: frozenset[str] = frozenset()
+    unmanaged: frozenset[str] = frozenset()
 
 
 @dataclass(frozen=True)
@@ -127,6 +132,8 @@ def parse_health(outputs: Mapping[str, CommandOutput]) -> HealthSample:
     """Combine the outputs of all checks, by name. Raises ``ValueError``, or ``NodeError`` if a required one failed."""
     healthy: dict[str, str] = {}
     unhealthy: set[str] = set()
+    stopped: set[str] = set()
+    unmanaged: set[str] = set()
     checked: list[str] = []
     unchecked: dict[str, str] = {}
     for check in CHECKS:
@@ -140,13 +147,22 @@ def parse_health(outputs: Mapping[str, CommandOutput]) -> HealthSample:
             result = check.parse(split_lines(output.stdout))
             healthy |= result.healthy
             unhealthy |= result.unhealthy
+            stopped |= result.stopped
+            unmanaged |= result.unmanaged
             unchecked |= result.unchecked
             if not result.unchecked:
                 checked.append(check.title)
     # Ironic's single nova-compute may move to another controller, and takes its connections along.
     if "pacemaker:p_nova_compute_ironic" in healthy:
         healthy.pop("rabbitmq:nova-compute", None)
-    return HealthSample(healthy, frozenset(unhealthy), tuple(checked), unchecked)
+    return HealthSample(
+        healthy,
+        frozenset(unhealthy),
+        tuple(checked),
+        unchecked,
+        stopped=frozenset(stopped),
+        unmanaged=frozenset(unmanaged),
+    )
 
 
 def list_apache_programs(lines: list[str]) -> set[str]:
@@ -166,7 +182,9 @@ def _parse_init(lines: list[str]) -> HealthSample:
         return HealthSample(unchecked={"services": "neither Upstart nor systemd was found"})
     if lines[:1] not in (["systemd"], ["upstart"]):
         raise ValueError("the init system is not named")
-    return HealthSample({name: str(pids[0]) for name, pids in _group_numbers(lines[1:]).items()})
+    stopped = frozenset(line.removeprefix(_STOPPED) for line in lines if line.startswith(_STOPPED))
+    running = _group_numbers([line for line in lines[1:] if not line.startswith(_STOPPED)])
+    return HealthSample({name: str(pids[0]) for name, pids in running.items()}, stopped=stopped.difference(running))
 
 
 def _parse_pacemaker(lines: list[str]) -> HealthSample:
@@ -184,7 +202,9 @@ def _parse_pacemaker(lines: list[str]) -> HealthSample:
         elif pid := cluster.pids.get(resource.program):
             # A dead daemon shows as started until its next monitor operation.
             healthy[item] = pid
-    return HealthSample(healthy, frozenset(unhealthy))
+    local_resources = (resource for resource in cluster.resources if cluster.node in resource.nodes)
+    unmanaged = frozenset(resource.program for resource in local_resources if not resource.is_managed)
+    return HealthSample(healthy, frozenset(unhealthy), unmanaged=unmanaged)
 
 
 def _parse_quorum(lines: list[str]) -> HealthSample:

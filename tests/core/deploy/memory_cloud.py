@@ -21,7 +21,7 @@ from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.deploy.changes import ChangeFinder
 from configdb_sync.core.deploy.clusters import parse_clusters
-from configdb_sync.core.deploy.health import HealthMonitor
+from configdb_sync.core.deploy.health import MAX_WAIT_SECONDS, HealthMonitor
 from configdb_sync.core.deploy.interruption import Interruption
 from configdb_sync.core.deploy.journal import JournalEntry, RolloutJournal
 from configdb_sync.core.deploy.plan import Batch, BatchSize, NodeChanges, PlanOptions, RolloutPlan
@@ -214,6 +214,7 @@ class MemoryCloud:
         check: str | None = None,
         allow_stop: Collection[str] = (),
         allow_agent_restart: bool = False,
+        health_seconds: float = MAX_WAIT_SECONDS,
         **fields: Any,
     ) -> RolloutReport:
         """Like ``Environment.deploy``. ``fields`` replace those of the ``Rollout``."""
@@ -225,7 +226,7 @@ class MemoryCloud:
             transactions=self.transactions,
             tracker=self.tracker,
             services=ServiceSupervisor(self.bus.services, allow_agent_restart),
-            health=HealthMonitor(self.bus.services, self.clock, allow_stop),
+            health=HealthMonitor(self.bus.services, self.clock, allow_stop, health_seconds),
             probe=CommandProbe(check, ENVIRONMENT_ID) if check else None,
             allow_degraded=False,
             sync=self.sync,

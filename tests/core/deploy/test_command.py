@@ -10,7 +10,7 @@ from configdb_sync.api.status import export_status
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.cli import deploy, output
 from configdb_sync.errors import SettingsError
-from tests.core.deploy.conftest import NEW_PASSWORD, OLD_PASSWORD, PASSWORD_KEY, FuelCloud
+from tests.core.deploy.conftest import NEW_PASSWORD, NOVA, OLD_PASSWORD, PASSWORD_KEY, FuelCloud
 
 pytestmark = pytest.mark.slow
 
@@ -96,6 +96,27 @@ def test_terminal_gets_a_bar_instead_of_lines(fuel: FuelCloud, monkeypatch: pyte
     monkeypatch.setenv("TERM", "xterm")
     result = fuel.cloud.cli("deploy", "--yes")
     assert (result.code, "/100" in result.err, result.err.count("ready, 100 %")) == (ExitCode.OK, True, 1)
+
+
+@pytest.mark.parametrize(("arguments", "code"), [([], ExitCode.PARTIAL), (["--health-timeout", "5m"], ExitCode.OK)])
+def test_slow_daemon_is_named_while_it_is_awaited_and_needs_a_higher_limit(
+    fuel: FuelCloud, arguments: list[str], code: ExitCode
+) -> None:
+    node, item = fuel.get_node(2), f"rabbitmq:{NOVA}"
+    node.items.add(item)
+    fuel.engine.actions["logging"] = lambda _: node.items.clear()
+    ready_at = fuel.cloud.clock.elapsed + 200
+    fuel.bus.on_call = lambda: node.items.update([item] if fuel.cloud.clock.elapsed > ready_at else [])
+    fuel.env.overrides.set("workers", 9, node=2)
+    result = fuel.cloud.cli("deploy", "--yes", *arguments)
+    assert (result.code, "give --health-timeout" in result.out + result.err) == (code, not arguments)
+    assert 8 <= result.err.count(f"{item} not up") <= 13
+
+
+@pytest.mark.parametrize("timeout", ["2m", "300", ""])
+def test_health_timeout_must_be_a_duration_above_the_default(fuel: FuelCloud, timeout: str) -> None:
+    result = fuel.cloud.cli("deploy", "--yes", "--health-timeout", timeout)
+    assert (result.code, "--health-timeout" in result.err) == (ExitCode.USAGE, True)
 
 
 def test_status_of_all_environments_finds_nailgun_in_the_plugin_settings(fuel: FuelCloud) -> None:

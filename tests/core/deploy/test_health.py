@@ -7,13 +7,14 @@ from dataclasses import dataclass, replace
 
 import pytest
 
-from configdb_sync.core.deploy.health import MAX_WAIT_SECONDS, SETTLE_SECONDS, HealthMonitor
+from configdb_sync.core.deploy.health import MAX_WAIT_SECONDS, PAUSE_SECONDS, HealthMonitor
 from configdb_sync.core.deploy.interruption import RolloutInterruptedError
 from configdb_sync.core.deploy.journal import JournalEntry
 from configdb_sync.core.deploy.plan import Batch, ChangedKey, NodeCondition
 from configdb_sync.core.deploy.report import DegradedClusterError
+from configdb_sync.core.deploy.stability import SETTLE_SECONDS
 from configdb_sync.errors import NodeError
-from tests.core.deploy.memory_cloud import SERVICE, MemoryCloud
+from tests.core.deploy.memory_cloud import BAD, OPTION, SERVICE, MemoryCloud
 from tests.support.clocks import ManualClock
 from tests.support.node_services import ServiceBus
 
@@ -59,13 +60,45 @@ class TestFindStopped:
         bus.nodes["2"].crashing.add(SERVICE)
         clock = ManualClock()
         assert HealthMonitor(bus.services, clock).find_stopped({"1": ITEMS, "2": ITEMS}, "12") == {"2": ITEMS}
-        assert MAX_WAIT_SECONDS <= clock.elapsed < MAX_WAIT_SECONDS + SETTLE_SECONDS
+        assert clock.elapsed == SETTLE_SECONDS  # Node 1 gets its own verdict.
+        assert (bus.calls[0][1], bus.calls[-1][1]) == (["1", "2"], ["1"])
 
-    def test_node_that_has_missed_a_sample_passes_only_after_two_more(self, bus: ServiceBus) -> None:
+    @pytest.mark.parametrize("sample_seconds", [0.1, 0.7, 1.5])
+    @pytest.mark.parametrize("ready_at", [0.5, 3, 7.9, 61])
+    def test_wait_ends_within_30_seconds_of_the_last_item_coming_up(
+        self, bus: ServiceBus, sample_seconds: float, ready_at: float
+    ) -> None:
+        clock, item = ManualClock(), f"rabbitmq:{SERVICE}"
+
+        def take_time() -> None:
+            if clock.elapsed >= ready_at:
+                bus.nodes["1"].items.add(item)
+            clock.advance(sample_seconds)
+
+        bus.on_call = take_time
+        assert HealthMonitor(bus.services, clock).find_stopped({"1": ITEMS | {item}}, "1") == {}
+        assert SETTLE_SECONDS <= clock.elapsed - ready_at <= 30
+
+    def test_slow_samples_do_not_use_up_the_wait_before_a_batch(self, bus: ServiceBus) -> None:
+        clock = ManualClock()
+        bus.on_call = lambda: clock.advance(60)
+        assert HealthMonitor(bus.services, clock).take_baseline("1", {}) == {"1": ITEMS}
+
+    @pytest.mark.parametrize("is_starting", [False, True])
+    def test_only_a_service_that_may_still_come_gets_the_whole_time(self, bus: ServiceBus, is_starting: bool) -> None:
+        bus.nodes["1"].stop(SERVICE)
+        bus.nodes["1"].starting = {SERVICE} if is_starting else set()
+        clock = ManualClock()
+        monitor = HealthMonitor(bus.services, clock)
+        (error,) = monitor.describe_stopped(monitor.find_stopped({"1": ITEMS}, "1"))
+        assert clock.elapsed == MAX_WAIT_SECONDS if is_starting else clock.elapsed < SETTLE_SECONDS
+        assert ("more than 150 seconds, give `health_timeout`" in str(error.hint)) == is_starting
+
+    def test_time_counts_only_from_the_first_reply(self, bus: ServiceBus) -> None:
         bus.nodes["1"].is_reachable = False
         clock = EventClock(action=lambda: setattr(bus.nodes["1"], "is_reachable", True))
         assert HealthMonitor(bus.services, clock).find_stopped({"1": ITEMS}, "1") == {}
-        assert clock.elapsed == 2 * SETTLE_SECONDS
+        assert clock.elapsed == PAUSE_SECONDS + SETTLE_SECONDS
 
     def test_nothing_passes_without_the_bus(self) -> None:
         assert isinstance(HealthMonitor(None, ManualClock()).find_stopped({"1": ITEMS}, "1")["1"], NodeError)
@@ -101,9 +134,61 @@ class TestInterruptedWait:
         assert blamed == ({item} if is_blamed else set())
 
     @pytest.mark.parametrize("event", ["stop", "restart"])
-    @pytest.mark.parametrize("seconds", [5, SETTLE_SECONDS + 1])
+    @pytest.mark.parametrize("seconds", [5, 14])
     def test_daemon_that_has_stopped_or_crashed_is_blamed(self, bus: ServiceBus, event: str, seconds: float) -> None:
         assert self.interrupt(bus, {SERVICE}, seconds, lambda: getattr(bus.nodes["1"], event)(SERVICE)) == {SERVICE}
+
+    def test_node_that_has_already_failed_is_blamed_too(self, bus: ServiceBus) -> None:
+        clock = ManualClock()
+        bus.nodes["2"].crashing.add(SERVICE)
+
+        def check_interruption() -> None:
+            if clock.elapsed >= SETTLE_SECONDS - 1:
+                raise RolloutInterruptedError("a test")
+
+        with pytest.raises(RolloutInterruptedError) as raised:
+            HealthMonitor(bus.services, clock).find_stopped({"1": ITEMS, "2": ITEMS}, "12", check_interruption)
+        assert raised.value.unwell == {"2": ITEMS}
+
+
+class TestRollout:
+    def test_only_the_first_batch_waits_for_its_baseline(self, computes: MemoryCloud) -> None:
+        computes.override(OPTION, 60, "123")
+        report = computes.deploy()
+        assert computes.clock.elapsed == (1 + len(report.plan.batches)) * SETTLE_SECONDS
+
+    def test_time_before_the_confirmation_counts_for_the_baseline(self, computes: MemoryCloud) -> None:
+        def confirm_slowly(_: object) -> bool:
+            computes.clock.advance(30)
+            return True
+
+        computes.override(OPTION, 60, "1")
+        computes.deploy(confirm=confirm_slowly)
+        assert computes.clock.elapsed == 30 + SETTLE_SECONDS
+
+    def test_crash_loop_that_begins_after_the_first_sample_is_not_held_against_a_later_batch(
+        self, computes: MemoryCloud
+    ) -> None:
+        def confirm(_: object) -> bool:
+            computes.nodes["3"].crashing.add(SERVICE)
+            return True
+
+        computes.override(OPTION, 60, "123")
+        report = computes.deploy(confirm=confirm)
+        assert (report.errors, report.has_unchecked) == ((), True)
+
+    def test_way_back_keeps_a_raised_limit(self, computes: MemoryCloud) -> None:
+        computes.override("workers", BAD, "1")
+        assert "--health-timeout 10m" in str(computes.deploy(health_seconds=600).way_back)
+
+    def test_maintenance_mode_is_named_as_the_reason_to_stop(self, controllers: MemoryCloud) -> None:
+        for node in controllers.nodes.values():
+            node.items.add(f"pacemaker:p_{SERVICE}")
+            node.unmanaged.add(SERVICE)
+        controllers.override(OPTION, 60, "123")
+        report = controllers.deploy()
+        assert "Pacemaker is in maintenance mode on node 1" in report.errors[-1].message
+        assert (report.unstarted_ids, report.failures) == (["2", "3"], ())
 
 
 class TestCheckPeers:

@@ -12,6 +12,7 @@ from collections import defaultdict
 from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import pytest
 from hypothesis import strategies as st
@@ -144,7 +145,8 @@ class RolloutMachine(RuleBasedStateMachine):
                 interruption.request(signal, roll_back=signal == "Ctrl-C")
 
         bus.on_call = send_signal
-        with suppress(Killed):
+        # With few samples, the calls reach all the steps of a rollout.
+        with suppress(Killed), mock.patch("configdb_sync.core.deploy.health.PAUSE_SECONDS", 22):
             self.roll_out(retry=False, check="true", interruption=interruption)
         bus.on_call = lambda: None
         if signal != "SIGKILL":

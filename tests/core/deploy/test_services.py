@@ -194,7 +194,10 @@ def test_removal_that_only_the_sync_finds_needs_confirmation(fuel: FuelCloud) ->
     fuel.cloud.sync()
     fuel.env.overrides.set("configuration.nova_config", {"c/d": {"value": 2}}, node=2)
     report = fuel.env.deploy(confirm=lambda plan: not plan.keys["2"][0].dropped_options)
-    assert (report.is_declined, {script for script, _ in fuel.bus.calls}) == (True, {"options-read", "programs"})
+    assert (report.is_declined, {script for script, _ in fuel.bus.calls}) == (
+        True,
+        {"health", "options-read", "programs"},
+    )
 
 
 def test_fuels_own_deployment_neither_deploys_nor_removes_an_option(fuel: FuelCloud) -> None:

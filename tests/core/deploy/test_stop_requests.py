@@ -12,10 +12,11 @@ from unittest import mock
 import pytest
 
 from configdb_sync.basics.common.exit_codes import ExitCode
-from configdb_sync.core.deploy.health import SETTLE_SECONDS, HealthMonitor
+from configdb_sync.core.deploy.health import HealthMonitor
 from configdb_sync.core.deploy.interruption import Interruption, RolloutInterruptedError
 from configdb_sync.core.deploy.probe import CommandProbe
 from configdb_sync.core.deploy.report import RolloutReport, ServiceStoppedError
+from configdb_sync.core.deploy.stability import SETTLE_SECONDS
 from configdb_sync.core.deploy.transactions import FuelTransactions
 from configdb_sync.errors import NailgunError
 from tests.core.deploy.memory_cloud import BAD, OPTION, SERVICE, MemoryCloud, open_memory_cloud
@@ -108,9 +109,10 @@ def test_request_while_the_baseline_is_taken_starts_no_task(computes: MemoryClou
 @pytest.mark.parametrize("value", [60, BAD])
 @pytest.mark.parametrize("key", [OPTION, "workers"])
 def test_request_at_any_call_to_a_node_leaves_no_batch_open(
-    tmp_path: Path, key: str, value: object, roll_back: bool
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, key: str, value: object, roll_back: bool
 ) -> None:
-    for count in itertools.count(1):
+    monkeypatch.setattr("configdb_sync.core.deploy.health.PAUSE_SECONDS", SETTLE_SECONDS)  # Samples are all alike.
+    for count in itertools.count(2):  # The first call precedes the question.
         (tmp_path / str(count)).mkdir()
         with open_memory_cloud(tmp_path / str(count), "compute") as cloud:
             cloud.override(key, value, "1")

@@ -66,6 +66,17 @@ def test_clone_is_judged_on_this_node(
     assert (health.healthy.get(ENGINE), ENGINE in health.unhealthy) == expected
 
 
+@pytest.mark.parametrize(
+    ("old", "new"), [('managed="true"', 'managed="false"'), ('maintenance="false"', 'maintenance="true"')]
+)
+def test_daemon_in_maintenance_is_healthy_but_unmanaged(old: str, new: str) -> None:
+    text = build_cluster(build_clone("p_heat-engine"))
+    assert not parse(pacemaker=text).unmanaged
+    health = parse(pacemaker=text.replace(old, new))
+    assert health.unmanaged == {"heat-engine"}
+    assert ENGINE in health.healthy
+
+
 @pytest.mark.parametrize("flag", ["with_quorum", "online", "standby", "unclean"])
 def test_node_must_be_a_full_member(flag: str) -> None:
     text, true, false = build_cluster(), f'{flag}="true"', f'{flag}="false"'

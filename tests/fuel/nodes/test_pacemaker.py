@@ -189,6 +189,7 @@ def test_unmanaged_or_disabled_resource_is_left_alone(cluster: list[Container], 
     node, command = cluster[0], "crm_resource --resource clone_nova-cert --meta"
     node.run(f"{command} --set-parameter {name} --parameter-value {value}; crm_resource --wait")
     assert node.restart("nova-cert") == set()
+    assert ("nova-cert" in node.check_health().unmanaged) == (name == "is-managed")
     assert not node.check_health().unhealthy
     node.run(f"{command} --delete-parameter {name}; crm_resource --wait")
 

@@ -126,7 +126,9 @@ def test_upstart_shows_the_running_jobs(
 ) -> None:
     listing = replay(f"initctl-list-{recording}.txt")
     shell.install("initctl", f"case $1 in version) echo 'init (upstart 1.12.1)' ;; list) {listing} ;; esac")
-    jobs = check_health(shell).healthy
+    health = check_health(shell)
+    jobs = health.healthy
+    assert stopped in health.stopped
     assert len(jobs) == count
     assert running.items() <= jobs.items()
     assert stopped not in jobs

@@ -45,12 +45,18 @@ nova-compute.service    loaded active running OpenStack Compute
 ntp.service             loaded active running LSB: Start NTP daemon
 apt-daily.service       loaded active running Daily apt activities
 """
+IDLE_SYSTEMD_UNITS = """\
+nova-api.service    loaded failed   failed       OpenStack Compute API
+nova-cert.service   loaded inactive dead         OpenStack Compute Cert
+glance-api.service  loaded inactive dead   start OpenStack Image Service API
+"""
 INITCTL = f"""case $1 in
 version) echo 'init (upstart 1.12.1)' ;;
 list) printf %s {shlex.quote(UPSTART_JOBS)} ;;
 esac"""
 SYSTEMCTL = f"""case $* in
 'list-units --type=service --state=running '*--no-legend*) printf %s {shlex.quote(SYSTEMD_UNITS)} ;;
+'list-units --type=service --all --state=failed,inactive '*) printf %s {shlex.quote(IDLE_SYSTEMD_UNITS)} ;;
 'show --property=MainPID,Transient,TriggeredBy -- ceph-osd@0.service') echo MainPID=1800 ;;
 'show --property=MainPID,Transient,TriggeredBy -- nova-compute.service') echo MainPID=2101 ;;
 'show --property=MainPID,Transient,TriggeredBy -- ntp.service') echo MainPID=0 ;;
@@ -89,6 +95,22 @@ def test_upstart_lists_only_the_jobs_that_run_a_process(shell: RootedShell) -> N
     write_files(shell.root, {"etc/init/anacron.conf": "task\nexec anacron\n"})
     expected = {"nova-compute": 2101, "ceph-osd (ceph/0)": 1800, "ceph-osd (ceph/1)": 1801, "ssh": 1042}
     assert list_running(shell, [NODE]) == {NODE: expected}
+
+
+@pytest.mark.parametrize(
+    ("has_systemd", "stopped"),
+    [(False, {"mountall-net", "neutron-openvswitch-agent"}), (True, {"nova-api", "nova-cert"})],
+)
+def test_service_is_stopped_only_if_nothing_is_about_to_start_it(
+    shell: RootedShell, has_systemd: bool, stopped: set[str]
+) -> None:
+    if has_systemd:
+        (shell.root / "run/systemd/system").mkdir(parents=True)
+    shell.install("initctl", INITCTL)
+    shell.install("systemctl", SYSTEMCTL)
+    health = shell.services.check_health([NODE])[NODE]
+    assert isinstance(health, HealthSample)
+    assert health.stopped == stopped
 
 
 def test_systemd_lists_its_services_even_without_a_main_process(shell: RootedShell) -> None:

@@ -1,5 +1,5 @@
 # Print the name of the init system, and then "PID NAME" for each running service. The PID is 0 if it is unknown.
-# Jobs that are meant to end are left out.
+# Jobs that are meant to end are left out. Then print "stopped NAME" for each that is neither running nor starting.
 set -f
 if has_systemd; then
     units=$(systemctl list-units --type=service --state=running --full --plain --no-legend --no-pager) || exit 1
@@ -10,6 +10,9 @@ if has_systemd; then
         pid=${properties#*MainPID=}
         printf '%s %s\n' "${pid%%[!0-9]*}" "${unit%.service}"
     done
+    # A unit that waits for another one is inactive too, but has a job.
+    systemctl list-units --type=service --all --state=failed,inactive --full --plain --no-legend --no-pager |
+        awk '$3 ~ /^(failed|inactive)$/ && $5 !~ /start$/ && sub(/\.service$/, "", $1) { print "stopped", $1 }'
 elif has_upstart; then
     jobs=$(initctl list) || exit 1
     echo upstart
@@ -18,6 +21,7 @@ elif has_upstart; then
         while read -r pid job; do
             grep -qsx ' *task *' "/etc/init/${job%% *}.conf" || printf '%s %s\n' "$pid" "$job"
         done
+    printf '%s\n' "$jobs" | sed -n 's/^\([^[:space:]].*\) stop\/waiting$/stopped \1/p'
 else
     echo none
 fi
