@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from functools import cache, cached_property
+from functools import cache, cached_property, partial
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json, find_changed_paths
 from configdb_sync.basics.common.masking import Masker, contains_mask
@@ -32,7 +32,7 @@ from configdb_sync.core.overrides.service_options import (
     is_file_option,
     list_options,
 )
-from configdb_sync.core.overrides.states import list_pending_keys
+from configdb_sync.core.overrides.states import KeyDeployment, list_pending_keys
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.core.overrides.warnings import find_state_warnings
 from configdb_sync.core.readers.model import ReaderMap
@@ -89,7 +89,10 @@ class ChangeFinder:
             node = present.data.node
             rendering = render(present.data, wanted_rules, view.now) if is_retry and present.failures else present
             pending_keys = list_pending_keys(rendering)
-            keys = tuple(self._find_changed_keys(rendering, tracked.get(node.id, ()), masker))
+            synced_digests = {entry.key: entry.digest for entry in tracked.get(node.id, ())}
+            entries = _predict_sync(view, rendering, tracked.get(node.id, ()))
+            due_entries = [entry for entry in entries if _is_due(entry, conditions[node.id])]
+            keys = tuple(self._describe_keys(rendering, due_entries, synced_digests, masker))
             secret_keys.update(
                 path for path in {key.path for key in keys} - secret_keys if _holds_secret(rendering, path, masker)
             )
@@ -101,7 +104,9 @@ class ChangeFinder:
                 has_failed_value_in_files=any(
                     is_overlapping(key, failure.key) for failure in rendering.stopped.values() for key in pending_keys
                 ),
-                is_pending=bool(pending_keys) or any(key.is_pending for key in keys),
+                is_pending=bool(pending_keys)
+                or any(key.is_pending for key in keys)
+                or any(entry.repeats_fuel and synced_digests.get(entry.key) != entry.digest for entry in entries),
                 warnings=tuple(warning.message for warning in find_state_warnings(rendering)),
                 changed_names=tuple(name for key in keys for name in _name_changes(rendering, key, masker)),
                 values=value_finder.find(rendering, keys, tracked.get(node.id, ())) if with_values else (),
@@ -163,27 +168,30 @@ class ChangeFinder:
         tasks = self.nailgun.get_deployment_tasks(self.tracker.environment_id)
         return direct.find_release_obstacle([task.id for task in tasks])
 
-    def _find_changed_keys(self, rendering: Rendering, tracked: NodeKeys, masker: Masker) -> Iterator[ChangedKey]:
-        """Yield the keys that would be undeployed after a sync of the node."""
+    def _describe_keys(
+        self,
+        rendering: Rendering,
+        entries: Iterable[KeyDeployment],
+        synced_digests: Mapping[KeyPath, str],
+        masker: Masker,
+    ) -> Iterator[ChangedKey]:
+        """Yield the keys that would be undeployed after a sync of the node, given their ``entries`` by then."""
         node, effective = rendering.data.node, rendering.effective
-        synced_digests = {entry.key: entry.digest for entry in tracked}
-        observation = NodeObservation(node.id, observe_keys(rendering, effective, effective, synced_digests))
-        for entry in add_sync(tracked, observation, stage=None, since=None):
-            if entry.state.is_outstanding and not entry.is_withdrawn:
-                # Another key may have taken an option over.
-                kept_options = list_options(effective, (CONFIGURATION_KEY,)) if entry.dropped_options else frozenset()
-                yield ChangedKey(
-                    masker.mask_path(entry.key),
-                    entry.key,
-                    entry.digest,
-                    self._list_readers(entry.key, node.roles),
-                    entry.is_removed,
-                    is_pending=synced_digests.get(entry.key) != entry.digest,
-                    options=entry.options,
-                    dropped_options=entry.dropped_options - kept_options,
-                    was_read=entry.digest in entry.read_digests,
-                    was_deployed=entry.digest == entry.deployed_digest,
-                )
+        for entry in entries:
+            # Another key may have taken an option over.
+            kept_options = list_options(effective, (CONFIGURATION_KEY,)) if entry.dropped_options else frozenset()
+            yield ChangedKey(
+                masker.mask_path(entry.key),
+                entry.key,
+                entry.digest,
+                self._list_readers(entry.key, node.roles),
+                entry.is_removed,
+                is_pending=synced_digests.get(entry.key) != entry.digest,
+                options=entry.options,
+                dropped_options=entry.dropped_options - kept_options,
+                was_read=entry.digest in entry.read_digests,
+                was_deployed=entry.digest == entry.deployed_digest,
+            )
 
     def _digest_secrets(
         self, rendering: Rendering, keys: Collection[KeyPath], masker: Masker
@@ -197,6 +205,22 @@ class ChangeFinder:
             for key in keys
             if self._list_readers(key, data.node.roles) != ()
         }
+
+
+def _predict_sync(view: OverrideView, rendering: Rendering, tracked: NodeKeys) -> NodeKeys:
+    """Return a node's tracked keys as they would be after a sync."""
+    node_id, effective = rendering.data.node.id, rendering.effective
+    keys = {entry.key for entry in tracked}
+    observed = observe_keys(
+        rendering, effective, effective, keys, list_edited_keys=partial(view.load_edited_keys, node_id)
+    )
+    return add_sync(tracked, NodeObservation(node_id, observed), stage=None, since=None)
+
+
+def _is_due(entry: KeyDeployment, condition: NodeCondition) -> bool:
+    """Return whether a synced key needs a batch. A node that has failed may not run even Fuel's value (U40)."""
+    is_in_use = entry.is_withdrawn or (entry.repeats_fuel and not condition.has_failed)
+    return entry.state.is_outstanding and not is_in_use
 
 
 def _refuse_unstoppable_values(

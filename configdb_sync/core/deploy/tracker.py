@@ -37,6 +37,7 @@ Deployments: TypeAlias = Mapping[str, NodeKeys]
 """The tracked keys by node ID."""
 
 _LOG = logging.getLogger(__name__)
+_READY = "ready"
 _FIRST_TASK, _LAST_TASK = "pre_hiera_config", "update_hosts"
 """The two ends of every node's graph. Fuel runs the first only if it runs everything: on a new or a forced node."""
 
@@ -223,7 +224,7 @@ class DeploymentTracker:
     def mark_restored(self) -> None:
         """Note that the rows come from a backup."""
         self.store.save_count_stamp(None)
-        self._update_nodes(self.store.load(), lambda _, node: _TrackedNode(node.keys, is_restored=True))
+        self._update_nodes(self.store.load(), _mark_restored)
 
     def refresh(self, nailgun: NailgunClient) -> None:
         """Apply Fuel's new transactions, and store the keys."""
@@ -258,7 +259,8 @@ class DeploymentTracker:
             if node.is_restored:
                 nodes[node_id] = tracking.discard_after_restore(node.keys, deployment_ids, next_id)
         # The list of nodes is large, and no node is removed or reinstalled without a transaction.
-        if any(entry.since != next_id for node in stored_nodes.values() for entry in node.keys):
+        entries = (entry for node in stored_nodes.values() for entry in node.keys)
+        if any(entry.since != next_id or tracking.awaits_readiness(entry) for entry in entries):
             statuses = {node.uid: node.status for node in nailgun.list_nodes(self.environment_id)}
             nodes = _apply_node_statuses(nodes, statuses, next_id)
         histories = self._fetch_histories(nailgun, transactions, nodes)
@@ -378,9 +380,18 @@ def _fetch_task_ids(
     return task_ids
 
 
+def _mark_restored(_node_id: str, node: _TrackedNode) -> _TrackedNode:
+    """Return a row from a backup. An override that repeated Fuel's value then may have had another one since."""
+    return _TrackedNode(tuple(replace(entry, fuel_digest=None) for entry in node.keys), is_restored=True)
+
+
 def _apply_node_statuses(nodes: Deployments, statuses: Mapping[str, str], next_id: int) -> dict[str, NodeKeys]:
     """Drop the nodes that Nailgun no longer has. On one that is being installed again, no key is deployed."""
-    remaining = {node_id: keys for node_id, keys in nodes.items() if node_id in statuses}
+    remaining = {
+        node_id: tracking.apply_readiness(keys, is_ready=statuses[node_id] == _READY)
+        for node_id, keys in nodes.items()
+        if node_id in statuses
+    }
     for node_id, keys in remaining.items():
         if statuses[node_id] in UNDEPLOYED_STATUSES:
             remaining[node_id] = tuple(

@@ -1,7 +1,8 @@
 """Decide whether an overridden key is deployed on a node (U34). This module does no I/O.
 
 A key is deployed once a complete deployment of the node, or a successful ``deploy``, has followed its sync. The order
-comes from Nailgun's transaction IDs, never from a clock. ``tracker`` does the I/O.
+comes from Nailgun's transaction IDs, never from a clock. An override that only repeats the value that a node runs needs
+no deployment, and neither does its removal (U40). ``tracker`` does the I/O.
 """
 
 from __future__ import annotations
@@ -16,6 +17,7 @@ from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.layers import BASE_SOURCES
 from configdb_sync.core.deploy.direct import OPTIONS_TASK
 from configdb_sync.core.deploy.plan import ChangedKey
+from configdb_sync.core.inventory.keys import is_overlapping
 from configdb_sync.core.overrides.states import NOT_WRITTEN, DeploymentState, KeyDeployment, OriginalLines
 from configdb_sync.core.sync.observations import KeyObservation, NodeObservation
 from configdb_sync.core.sync.run_options import Stage
@@ -70,7 +72,42 @@ def add_sync(keys: NodeKeys, observation: NodeObservation, stage: Stage | None, 
             new_keys.append(reset_key(old, min(since, old.since or since)))
         else:
             new_keys.append(old)
+    new_keys = _follow_fuel_values(keys, new_keys, observation, stage)
     return tuple(map(_note_reading, new_keys) if stage is Stage.MAIN else new_keys)
+
+
+def _follow_fuel_values(
+    old_keys: NodeKeys, new_keys: Sequence[KeyDeployment], observation: NodeObservation, stage: Stage | None
+) -> list[KeyDeployment]:
+    """Return ``new_keys`` with their ``fuel_digest``, and without the removals that leave nothing to deploy.
+
+    A stage cannot find that a node runs a value: it sees the files that Fuel has just written, ahead of the tasks.
+    """
+    old_digests = {entry.key: entry.fuel_digest for entry in old_keys}
+    still_deployed = {entry.key for entry in new_keys if not entry.state.is_outstanding}
+    unsettled_keys = [entry.key for entry in old_keys if not entry.repeats_fuel and entry.key not in still_deployed]
+    entries = []
+    for entry, observed in zip(new_keys, observation.keys, strict=True):
+        if observed.fuel_digest is None or observation.is_new:
+            repeats_fuel = False
+        elif entry.key in old_digests:
+            repeats_fuel = observed.fuel_digest == old_digests[entry.key]
+        else:
+            repeats_fuel = stage is None and not any(is_overlapping(entry.key, key) for key in unsettled_keys)
+        if not (repeats_fuel and entry.is_removed):
+            entries.append(replace(entry, fuel_digest=observed.fuel_digest if repeats_fuel else None))
+    return entries
+
+
+def apply_readiness(keys: NodeKeys, *, is_ready: bool) -> NodeKeys:
+    """Return a node's keys, given whether its last deployment has succeeded. Only then does it run Fuel's values."""
+    changes = {"state": DeploymentState.DEPLOYED} if is_ready else {"fuel_digest": None}
+    return tuple(replace(entry, **changes) if awaits_readiness(entry) else entry for entry in keys)
+
+
+def awaits_readiness(entry: KeyDeployment) -> bool:
+    """Return whether the node's status in Fuel is all that decides if a key is deployed."""
+    return entry.repeats_fuel and entry.state.is_outstanding
 
 
 def _note_reading(entry: KeyDeployment) -> KeyDeployment:
@@ -139,7 +176,7 @@ def reset_key(entry: KeyDeployment, since: int | None) -> KeyDeployment:
     state = DeploymentState.UNKNOWN if since is None else DeploymentState.WAITING
     if since is None or since > (entry.since or 0):  # The transactions in between will never be examined.
         entry = _forget_original_lines(entry)
-    return _remember_values_in_use(replace(entry, state=state, since=since), entry)
+    return _remember_values_in_use(replace(entry, state=state, since=since, fuel_digest=None), entry)
 
 
 def apply_history(keys: NodeKeys, history: NodeHistory) -> NodeKeys:

@@ -13,7 +13,7 @@ from configdb_sync.basics.hiera.gaps import HierarchyGap
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.layers import is_caller_specific
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.ledger import Ledger
+from configdb_sync.core.overrides.ledger import KeyDigest, Ledger
 
 Documents: TypeAlias = Mapping[str, Document]
 """Documents by data source."""
@@ -72,6 +72,7 @@ class NodeData:
         keys: The top-level keys that the data is restricted to, or None if it is complete.
         gaps: What else Hiera may read. Their positions refer to ``hierarchy``.
         missing_types: The resource types of the services that the node lacks. See ``node_services``.
+        last_synced: The stored ``Ledger.synced``, if ``ledger`` has what the watch has seen in its place.
     """
 
     node: Node
@@ -83,6 +84,7 @@ class NodeData:
     keys: Collection[str] | None = None
     gaps: tuple[HierarchyGap, ...] = ()
     missing_types: frozenset[str] = frozenset()
+    last_synced: frozenset[KeyDigest] | None = field(default=None, repr=False)
 
     @classmethod
     def from_documents(

@@ -101,6 +101,7 @@ class KeyDeployment(msgspec.Struct, frozen=True, omit_defaults=True):
             are forgotten when Fuel runs a task there, because it might have written other lines (U40).
         former_digest: While the key is not deployed, the ``digest`` that last was.
         read_digests: While the key is not deployed, the digests that Fuel's tasks may have read since.
+        fuel_digest: The digest of Fuel's own value, as long as the override has done nothing but repeat it (U40).
     """
 
     key: KeyPath
@@ -115,6 +116,7 @@ class KeyDeployment(msgspec.Struct, frozen=True, omit_defaults=True):
     kept_options: frozenset[ServiceOption] = frozenset()
     former_digest: str = NO_OVERRIDE
     read_digests: frozenset[str] = frozenset()
+    fuel_digest: str | None = None
 
     @property
     def deployed_digest(self) -> str:
@@ -130,6 +132,11 @@ class KeyDeployment(msgspec.Struct, frozen=True, omit_defaults=True):
     def is_withdrawn(self) -> bool:
         """Whether its override was rolled back and then removed, so that the node is as it was before."""
         return self.original_lines is OriginalLines.RESTORED and self.digest == NO_OVERRIDE
+
+    @property
+    def repeats_fuel(self) -> bool:
+        """Whether the override has never changed the key, so that a node that is well already runs its value."""
+        return self.fuel_digest is not None
 
     @property
     def is_listed(self) -> bool:

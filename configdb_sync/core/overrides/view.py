@@ -95,7 +95,7 @@ class OverrideView:
             # The watch knows the files better than the ledger. A key that was not read must be left out here too, or
             # it would look like an override that has ended.
             synced = frozenset(entry for entry in seen if keys is None or entry.key[0] in keys)
-            yield replace(data, ledger=replace(data.ledger, synced=synced))
+            yield replace(data, ledger=replace(data.ledger, synced=synced), last_synced=data.ledger.synced)
 
     def list_overrides(
         self,

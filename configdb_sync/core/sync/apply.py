@@ -165,10 +165,16 @@ class _NodeApplier:
         }
         unknown_keys.update(key for source in failed_sources for key in rendering.overrides.get(source, ()))
         unknown_keys.update(raw.address.key for raw in rendering.data.raw if raw.address.data_source in failed_sources)
-        keys = observe_keys(rendering, before, after, self.context.get_tracked_keys(self.node_id), unknown_keys)
+        tracked_keys = self.context.get_tracked_keys(self.node_id)
+        keys = observe_keys(
+            rendering, before, after, tracked_keys, unknown_keys, list_edited_keys=self._list_edited_keys
+        )
         # Before its first deployment, a node has no globals.yaml.
         is_new = self.context.options.stage is Stage.PRE and GLOBALS not in {*before, *failed_sources}
         return NodeObservation(self.node_id, keys, is_new)
+
+    def _list_edited_keys(self) -> list[KeyPath]:
+        return [key for work in self.work.documents for key in work.decision.node_values.values_before_edits]
 
     def _record_stale_values(self) -> None:
         """Store in the ledger the values that overrides hold back, or that tasks have copied to other files.

@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from typing import NamedTuple, Protocol
 
 from configdb_sync.basics.common.interning import intern_value
 from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent, hash_value, is_json_equal
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import KeyPath
-from configdb_sync.core.inventory.keys import get_value
-from configdb_sync.core.overrides.node_data import Documents
+from configdb_sync.core.inventory.keys import get_value, is_overlapping
+from configdb_sync.core.overrides.derived_values import is_still_in_globals
+from configdb_sync.core.overrides.ledger import compute_digest
+from configdb_sync.core.overrides.node_data import Documents, NodeData
 from configdb_sync.core.overrides.node_services import is_service_missing
 from configdb_sync.core.overrides.progress import KeyCheck
 from configdb_sync.core.overrides.rendering import Rendering
@@ -26,6 +28,7 @@ class KeyObservation(NamedTuple):
         changed_sources: The data sources in whose files the sync had to change the key.
         options: The service options under the key, as the files should have them.
         former_options: The service options under the key before the sync.
+        fuel_digest: The digest of Fuel's own value, if the files had just that before the sync, and still have it.
     """
 
     key: KeyPath
@@ -34,6 +37,7 @@ class KeyObservation(NamedTuple):
     changed_sources: frozenset[str] = frozenset()
     options: frozenset[ServiceOption] = frozenset()
     former_options: frozenset[ServiceOption] = frozenset()
+    fuel_digest: str | None = None
 
 
 class NodeObservation(NamedTuple):
@@ -68,12 +72,15 @@ def observe_keys(
     rendering: Rendering,
     before: Documents,
     after: Documents,
-    tracked_keys: Iterable[KeyPath],
+    tracked_keys: Collection[KeyPath],
     unknown_keys: Collection[str] = (),
+    *,
+    list_edited_keys: Callable[[], Collection[KeyPath]] = tuple,
 ) -> tuple[KeyObservation, ...]:
     """Compare the files that a sync has examined, before and after it, with each other and with the effective data.
 
     ``unknown_keys`` are the top-level keys that are or were overridden in files that it could not examine.
+    ``list_edited_keys`` returns the keys whose own values come from an edit (U36). It is rarely called.
     """
     keys = {*rendering.digests, *tracked_keys}
     # A file may have held an override that nothing here remembers, as after a restore or a move between environments.
@@ -90,17 +97,47 @@ def observe_keys(
         if key[0] == CONFIGURATION_KEY and key[1:] and is_service_missing(key[1], rendering.data.missing_types):
             continue
         is_written = key[0] not in unknown_keys and not _find_differing_sources(after, rendering.effective, key)
+        changed_sources = _find_differing_sources(before, after, key)
+        fuel_digest = _digest_fuel_value(rendering, key) if is_written and not changed_sources else None
+        if fuel_digest is not None and key not in tracked_keys:
+            doubtful_keys = (*_iter_formerly_overridden_keys(rendering.data, tracked_keys), *list_edited_keys())
+            if any(is_overlapping(key, other) for other in doubtful_keys):
+                fuel_digest = None
         observations.append(
             KeyObservation(
                 key,
                 rendering.digests.get(key, NO_OVERRIDE) if is_written else NOT_WRITTEN,
                 is_removed=key not in rendering.digests,
-                changed_sources=_find_differing_sources(before, after, key),
+                changed_sources=changed_sources,
                 options=list_options(rendering.effective, key),
                 former_options=list_options(before, key),
+                fuel_digest=fuel_digest,
             )
         )
     return tuple(map(intern_value, observations))
+
+
+def _digest_fuel_value(rendering: Rendering, key: KeyPath) -> str | None:
+    """Return the digest of Fuel's own values of a key, or None if an override changes one of them.
+
+    It does not depend on which files have the key. What a service's own file has for an option is not known here.
+    """
+    own = rendering.data.values
+    if key[0] == CONFIGURATION_KEY or _find_differing_sources(rendering.effective, own, key):
+        return None
+    values = (get_value(document, key) for document in own.values())
+    return compute_digest(sorted({compute_digest(value) for value in values if value is not ABSENT}))
+
+
+def _iter_formerly_overridden_keys(data: NodeData, tracked_keys: Collection[KeyPath]) -> Iterator[KeyPath]:
+    """Yield the keys that the node may run with the value of an earlier override, although the tracker cannot tell."""
+    synced = data.ledger.synced if data.last_synced is None else data.last_synced
+    # The ledger is in ConfigDB, and so outlives a lost state.
+    yield from (entry.key for entry in synced if entry.key not in tracked_keys)
+    yield from (copy.key for copy in data.ledger.plugin_copies)
+    for copy in data.ledger.copied:
+        if is_still_in_globals(copy, data.values):
+            yield from (copy.key, copy.input_key)
 
 
 def _find_differing_sources(documents: Documents, other_documents: Documents, key: KeyPath) -> frozenset[str]:

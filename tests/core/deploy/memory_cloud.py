@@ -115,6 +115,9 @@ class MemoryView:
     def load_masker(self, _rule_set: RuleSet) -> Masker:
         return MASKER
 
+    def load_edited_keys(self, _node_id: str) -> list[KeyPath]:
+        return []
+
     def read_nodes(self, nodes: Iterable[Node], _keys: object) -> list[NodeData]:
         return [self.data[node.id] for node in nodes]
 

@@ -51,7 +51,8 @@ class World:
         changed_sources = frozenset({"astute"} if self.astute != self.value else ())
         self.astute = self.value
         if self.override is not None or self.keys or changed_sources:
-            observed = KeyObservation(KEY, self.digest, self.override is None, changed_sources)
+            fuel_digest = "own" if self.value == OWN_VALUE and not changed_sources else None
+            observed = KeyObservation(KEY, self.digest, self.override is None, changed_sources, fuel_digest=fuel_digest)
             since = self.last_id + (stage is not Stage.PRE) if has_nailgun else None
             self.keys = tracking.add_sync(self.keys, NodeObservation("1", (observed,)), stage, since)
 
@@ -71,6 +72,7 @@ class World:
 
     def refresh(self, _: object = None) -> None:
         next_id = self.last_id + 1
+        self.keys = tracking.apply_readiness(self.keys, is_ready=True)
         self.keys = tracking.apply_history(self.keys, NodeHistory(next_id, next_id, self.completed_id))
 
     @property
@@ -116,6 +118,8 @@ CASES: dict[str, tuple[bool, list[Step]]] = {
     "changed and changed back": (False, [*DEPLOYED, ("set", 2), ("sync", True), *SYNCED]),
     "removed": (False, [*DEPLOYED, ("set", None)]),
     "removal deployed": (True, [*DEPLOYED, ("set", None), ("run", ALL)]),
+    "equals Fuel's value": (True, [("set", OWN_VALUE)]),
+    "set back to Fuel's value": (False, [*DEPLOYED, ("set", OWN_VALUE)]),
     "synced without Nailgun": (False, [("set", 1), ("run", ALL | {"pre": "offline"})]),
 }
 
