@@ -35,6 +35,7 @@ from configdb_sync.core.deploy.probe import CommandProbe
 from configdb_sync.core.deploy.report import RolloutReport
 from configdb_sync.core.deploy.rollout import Rollout, RolloutListener
 from configdb_sync.core.deploy.runner import run_rollout
+from configdb_sync.core.deploy.service_starts import announce_starts
 from configdb_sync.core.deploy.services import ServiceSupervisor
 from configdb_sync.core.deploy.tracker import DeploymentTracker
 from configdb_sync.core.deploy.transactions import FuelTransactions
@@ -244,6 +245,7 @@ class _Target:
             for node_id, resource_types in unread.items():
                 nodes[node_id] = replace(nodes[node_id], unread_types=frozenset(resource_types))
             plan = self._build_plan(nodes)
+        plan = announce_starts(plan, nodes, self.checker.services)
         return self.option_check.add_to(plan, list(nodes.values()))
 
     def _build_plan(self, nodes: Mapping[str, NodeChanges]) -> RolloutPlan:

@@ -15,7 +15,7 @@ from configdb_sync.core.deploy import direct
 from configdb_sync.core.deploy.plan import ChangedKey, NodeChanges, NodeCondition, SecretDigests
 from configdb_sync.core.deploy.plan_values import ValueFinder
 from configdb_sync.core.deploy.tracker import DeploymentTracker
-from configdb_sync.core.deploy.tracking import NodeKeys, add_sync
+from configdb_sync.core.deploy.tracking import NodeKeys, add_sync, can_be_reset
 from configdb_sync.core.inventory.keys import get_value, is_overlapping
 from configdb_sync.core.inventory.nodes import Inventory, Node
 from configdb_sync.core.overrides.derived_values import GLOBALS
@@ -99,6 +99,9 @@ class ChangeFinder:
             node_changes = replace(
                 changes[node.id],
                 keys=keys,
+                reset_keys=tuple(self._describe_keys(rendering, filter(can_be_reset, entries), synced_digests, masker)),
+                missing_types=rendering.data.missing_types,
+                awaits_agent_tasks=any(entry.awaits_agent_tasks for entry in entries),
                 condition=_refuse_unstoppable_values(conditions[node.id], rendering, keys),
                 failures=tuple(present.failures),
                 has_failed_value_in_files=any(
@@ -175,7 +178,7 @@ class ChangeFinder:
         synced_digests: Mapping[KeyPath, str],
         masker: Masker,
     ) -> Iterator[ChangedKey]:
-        """Yield the keys that would be undeployed after a sync of the node, given their ``entries`` by then."""
+        """Yield the keys of some of the ``entries`` that a node would have after a sync."""
         node, effective = rendering.data.node, rendering.effective
         for entry in entries:
             # Another key may have taken an option over.

@@ -6,33 +6,49 @@ from collections.abc import Collection, Iterable
 from fnmatch import fnmatchcase
 from typing import NamedTuple
 
+from configdb_sync.core.overrides.derived_values import DERIVED_KEYS
+
 ROUTING_AGENTS = frozenset({"neutron-l3-agent", "neutron-dhcp-agent"})
 """Stopping one of these under Pacemaker deletes its network namespaces, so a rollout needs consent for that."""
 
 
 class Hazard(NamedTuple):
-    """What happens if a key that matches one of the globs in ``keys`` changes on a node with one of the ``roles``."""
+    """What happens if a key that matches one of the globs in ``keys`` changes on a node with one of the ``roles``.
+
+    If it names ``programs``, a direct batch that is known to restart none of them is harmless.
+    """
 
     roles: tuple[str, ...]
     keys: tuple[str, ...]
     consequence: str
     is_interruption: bool = True
+    programs: frozenset[str] = frozenset()
+
+    @property
+    def globs(self) -> tuple[str, ...]:
+        """``keys``, and the inputs from which Fuel's task ``globals`` derives one of them."""
+        inputs = (
+            name
+            for name, patterns in DERIVED_KEYS.items()
+            if any(fnmatchcase(key, pattern) or fnmatchcase(pattern, key) for pattern in patterns for key in self.keys)
+        )
+        return (*self.keys, *inputs)
 
 
-_NETWORK_ROLES = ("controller", "neutron")
-_LOST_TRAFFIC = "That deletes the routers' namespaces, so instances lose traffic until they are rebuilt"
+NETWORK_ROLES = ("controller", "neutron")
+LOST_TRAFFIC = "That deletes the routers' namespaces, so instances lose traffic until they are rebuilt"
 
 HAZARDS = (
     Hazard(
-        _NETWORK_ROLES,
+        NETWORK_ROLES,
         ("neutron.conf:*", "l3_agent.ini:*", "dhcp_agent.ini:*"),
-        f"restarts the L3 or DHCP agent; from 9.2 on, Fuel restarts both for any change of neutron.conf."
-        f" {_LOST_TRAFFIC}. The rollout itself restarts them only if you give"
-        " --allow-agent-restart",
+        f"restarts the L3 or DHCP agent. {LOST_TRAFFIC}. Fuel's tasks do that unasked, and the rollout itself only if"
+        " you give --allow-agent-restart",
+        programs=ROUTING_AGENTS,
     ),
     # The tasks that write neutron.conf and the agents' own files read these keys.
     Hazard(
-        _NETWORK_ROLES,
+        NETWORK_ROLES,
         (
             *("debug", "verbose", "use_syslog", "use_stderr", "syslog_log_facility_neutron", "default_log_levels"),
             *("quantum_settings", "neutron_*", "neutron::*", "use_neutron", "openstack_network", "network_scheme"),
@@ -42,7 +58,7 @@ HAZARDS = (
             *("database_vip", "management_vip", "service_endpoint", "region", "use_ssl", "workers_max"),
             *("idle_timeout", "max_overflow", "max_pool_size", "max_retries"),
         ),
-        f"may change Neutron's files, and then Fuel restarts the L3 and DHCP agents. {_LOST_TRAFFIC}",
+        f"may change Neutron's files, and then Fuel restarts the L3 and DHCP agents. {LOST_TRAFFIC}",
     ),
     Hazard(
         ("controller", "rabbitmq", "standalone-rabbitmq"),

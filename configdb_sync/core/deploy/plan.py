@@ -173,6 +173,9 @@ class NodeChanges:
         failures: The failed values that its overrides have, unless it runs them. Only a retry has them in ``keys``.
         has_failed_value_in_files: It needs a sync to lose one of them.
         values: The old and new values of ``keys``, if they were asked for.
+        missing_types: The resource types of the services that it lacks.
+        reset_keys: The deployed keys whose daemons Fuel's tasks restart with its own value. See ``task_effects``.
+        awaits_agent_tasks: A rollout has changed ``neutron.conf`` since the tasks of Neutron's agents last ran.
     """
 
     node: Node
@@ -190,6 +193,9 @@ class NodeChanges:
     failures: tuple[Failure, ...] = ()
     has_failed_value_in_files: bool = False
     values: tuple[PlannedValue, ...] = ()
+    missing_types: frozenset[str] = frozenset()
+    reset_keys: tuple[ChangedKey, ...] = ()
+    awaits_agent_tasks: bool = False
 
     @property
     def file_options(self) -> dict[ServiceOption, OptionTexts]:

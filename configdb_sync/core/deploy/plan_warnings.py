@@ -9,13 +9,14 @@ from configdb_sync.basics.common.names import format_names
 from configdb_sync.basics.common.wording import describe_outage, format_node_ids, group_by_line
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.deploy.clusters import list_peers
-from configdb_sync.core.deploy.hazards import HAZARDS, match_keys
+from configdb_sync.core.deploy.hazards import HAZARDS, LOST_TRAFFIC, NETWORK_ROLES, match_keys
 from configdb_sync.core.deploy.plan import (
     Batch,
     NodeChanges,
     RolloutPlan,
     SecretDigests,
 )
+from configdb_sync.core.deploy.task_effects import is_watched_by_agent_tasks
 from configdb_sync.core.overrides.derived_values import GLOBALS_TASK
 
 
@@ -25,6 +26,7 @@ def list_warnings(plan: RolloutPlan, nodes: Sequence[NodeChanges], selected: Seq
     warnings += _warn_about_outages(nodes)
     if not plan.is_noop:
         warnings += _warn_about_hazards(plan, nodes, is_interruption=False)
+        warnings += _warn_about_reset_keys(plan, nodes)
     elif plan.batches:
         warnings.append(f"a noop run misses the changes of the values that Fuel's task {GLOBALS_TASK} computes")
     return warnings
@@ -38,7 +40,40 @@ def list_interruptions(plan: RolloutPlan, nodes: Sequence[NodeChanges]) -> list[
         *_warn_about_split_secrets(nodes, plan.batches),
         *_warn_about_clusters(nodes, plan.batches, plan.members),
         *_warn_about_hazards(plan, nodes, is_interruption=True),
+        *_warn_about_deferred_restarts(plan, nodes),
     ]
+
+
+def _warn_about_deferred_restarts(plan: RolloutPlan, nodes: Sequence[NodeChanges]) -> Iterator[str]:
+    """Announce Fuel's restart of Neutron's agents after a direct write, before that write and before the tasks."""
+    network_nodes = {changes.node.id: changes for changes in nodes if any(map(changes.node.has_role, NETWORK_ROLES))}
+    written_ids, restarted_ids = [], []
+    for batch in plan.batches:
+        for node_id in filter(network_nodes.__contains__, batch.node_ids):
+            if batch.is_direct and is_watched_by_agent_tasks(batch.options[node_id]):
+                written_ids.append(node_id)
+            elif not batch.is_direct and network_nodes[node_id].awaits_agent_tasks:
+                restarted_ids.append(node_id)
+    if written_ids:
+        yield (
+            f"after this change of neutron.conf, Fuel's next deployment of {format_node_ids(written_ids)} restarts the"
+            f" L3 and DHCP agents, whatever it is for. {LOST_TRAFFIC}"
+        )
+    if restarted_ids:
+        yield (
+            f"an earlier rollout has changed neutron.conf on {format_node_ids(restarted_ids)}, so expect Fuel's tasks"
+            f" to restart the L3 and DHCP agents. {LOST_TRAFFIC}"
+        )
+
+
+def _warn_about_reset_keys(plan: RolloutPlan, nodes: Sequence[NodeChanges]) -> list[str]:
+    planned_keys = plan.keys
+    return group_by_line(
+        (changes.node.id, f"Fuel's tasks put their own value of {format_key(key.key)} back, so it is deployed again")
+        for changes in nodes
+        for key in changes.reset_keys
+        if key in planned_keys.get(changes.node.id, ())
+    )
 
 
 def _warn_about_outages(nodes: Sequence[NodeChanges]) -> list[str]:
@@ -72,14 +107,22 @@ def _warn_about_hazards(plan: RolloutPlan, nodes: Sequence[NodeChanges], *, is_i
     planned_ids = plan.keys.keys()
     nodes = [changes for changes in nodes if changes.node.id in planned_ids]
     for hazard in (hazard for hazard in HAZARDS if hazard.is_interruption is is_interruption):
+        globs = hazard.globs
+        spared_ids = _list_spared_nodes(plan, hazard.programs) if hazard.programs else set()
         names_by_node = {
-            changes.node.id: match_keys(changes.changed_names, hazard.keys)
+            changes.node.id: match_keys(changes.changed_names, globs)
             for changes in nodes
-            if any(map(changes.node.has_role, hazard.roles))
+            if any(map(changes.node.has_role, hazard.roles)) and changes.node.id not in spared_ids
         }
         if node_ids := [node_id for node_id, names in names_by_node.items() if names]:
             names = sorted({name for node_id in node_ids for name in names_by_node[node_id]})
             yield f"deploying {format_names(names)} on {format_node_ids(node_ids)} {hazard.consequence}"
+
+
+def _list_spared_nodes(plan: RolloutPlan, programs: frozenset[str]) -> set[str]:
+    """Return the nodes that run no task, and on which the rollout is known to restart none of the programs."""
+    direct_ids = {node_id for batch in plan.batches if batch.is_direct for node_id in batch.keys}
+    return {node_id for node_id in direct_ids & plan.restarts.keys() if programs.isdisjoint(plan.restarts[node_id])}
 
 
 def _warn_about_split_secrets(nodes: Sequence[NodeChanges], batches: Sequence[Batch]) -> Iterator[str]:

@@ -17,6 +17,12 @@ from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.layers import BASE_SOURCES
 from configdb_sync.core.deploy.direct import OPTIONS_TASK
 from configdb_sync.core.deploy.plan import ChangedKey
+from configdb_sync.core.deploy.task_effects import (
+    AGENT_TASKS,
+    RESETTING_TASKS,
+    find_resetting_tasks,
+    is_watched_by_agent_tasks,
+)
 from configdb_sync.core.inventory.keys import is_overlapping
 from configdb_sync.core.overrides.states import NOT_WRITTEN, DeploymentState, KeyDeployment, OriginalLines
 from configdb_sync.core.sync.observations import KeyObservation, NodeObservation
@@ -25,7 +31,7 @@ from configdb_sync.core.sync.run_options import Stage
 NodeKeys = tuple[KeyDeployment, ...]
 """The tracked keys of one node."""
 
-NOTED_TASKS = (OPTIONS_TASK,)
+NOTED_TASKS = (OPTIONS_TASK, *AGENT_TASKS, *sorted(set(RESETTING_TASKS.values())))
 """The tasks that ``NodeHistory.task_ids`` never omits. Nearly every deployment runs the first on every node."""
 
 
@@ -53,7 +59,12 @@ class NodeHistory(NamedTuple):
 
 def depends_on_tasks(entry: KeyDeployment) -> bool:
     """Return whether a single task on the node may change what is known about a key."""
-    return bool(entry.original_lines or entry.kept_options)
+    return bool(entry.original_lines or entry.kept_options or entry.awaits_agent_tasks) or can_be_reset(entry)
+
+
+def can_be_reset(entry: KeyDeployment) -> bool:
+    """Return whether a key is deployed, but only until one of the ``RESETTING_TASKS`` runs."""
+    return not entry.state.is_outstanding and bool(find_resetting_tasks(entry.options))
 
 
 def add_sync(keys: NodeKeys, observation: NodeObservation, stage: Stage | None, since: int | None) -> NodeKeys:
@@ -130,6 +141,7 @@ def _build_entry(old: KeyDeployment | None, observed: KeyObservation, *, is_new_
         options=observed.options,
         dropped_options=former_options - observed.options,
         is_initial=is_initial and bool(observed.options),
+        awaits_agent_tasks=old is not None and old.awaits_agent_tasks and not is_new_node,
     )
     return entry if old is None or is_new_node else _remember_values_in_use(entry, old)
 
@@ -190,6 +202,11 @@ def _apply_history_to_key(entry: KeyDeployment, history: NodeHistory) -> KeyDepl
         entry = _forget_original_lines(entry)
     # A restored master has lost transactions, and uses their IDs again.
     since = min(entry.since or history.next_id, history.next_id)
+    new_tasks = {task for task, transaction_id in history.task_ids.items() if transaction_id >= since}
+    if can_be_reset(entry) and new_tasks & find_resetting_tasks(entry.options):
+        entry = reset_key(entry, since)
+    if new_tasks.intersection(AGENT_TASKS):
+        entry = replace(entry, awaits_agent_tasks=False)
     # Fuel writes a new service option after it has started the service, and never removes one.
     can_fuel_deploy = entry.digest != NOT_WRITTEN and entry.key[0] != CONFIGURATION_KEY
     if entry.is_withdrawn or (can_fuel_deploy and history.completed_id >= since):
@@ -219,6 +236,12 @@ def apply_batch(
             continue
         change = changes_by_key.get((entry.key, entry.digest))
         new_entry = replace(_forget_original_lines(entry), since=transaction_id + 1)
+        if can_be_reset(entry):
+            new_entry = reset_key(new_entry, new_entry.since)
+        if changes:
+            # All tasks have run, but an option that no manifest declares was written after those of the agents.
+            is_written = change is not None and is_watched_by_agent_tasks(entry.options)
+            new_entry = replace(new_entry, awaits_agent_tasks=is_written)
         if change is not None and not change.option_types.isdisjoint(unread):
             # Removing the options again would change the file again, so the service could never catch up.
             new_entry = replace(new_entry, options=entry.options | entry.dropped_options, dropped_options=frozenset())
@@ -231,12 +254,18 @@ def apply_batch(
 def apply_options(keys: NodeKeys, changes: Collection[ChangedKey], unread: Collection[str]) -> NodeKeys:
     """Return a node's keys once its services have read the options of ``changes``, apart from the ``unread`` types."""
     deployed = {(change.path, change.digest) for change in changes if change.option_types.isdisjoint(unread)}
+    keys = _note_agent_options(keys, changes)
     return tuple(
         replace(entry, state=DeploymentState.DEPLOYED, dropped_options=frozenset())
         if (entry.key, entry.digest) in deployed
         else entry
         for entry in keys
     )
+
+
+def _note_agent_options(keys: NodeKeys, written: Collection[ChangedKey]) -> NodeKeys:
+    paths = {change.path for change in written if is_watched_by_agent_tasks(change.options)}
+    return tuple(replace(entry, awaits_agent_tasks=True) if entry.key in paths else entry for entry in keys)
 
 
 def discard_after_restore(keys: NodeKeys, deployment_ids: Sequence[int], next_id: int) -> NodeKeys:

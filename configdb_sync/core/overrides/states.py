@@ -102,6 +102,8 @@ class KeyDeployment(msgspec.Struct, frozen=True, omit_defaults=True):
         former_digest: While the key is not deployed, the ``digest`` that last was.
         read_digests: While the key is not deployed, the digests that Fuel's tasks may have read since.
         fuel_digest: The digest of Fuel's own value, as long as the override has done nothing but repeat it (U40).
+        awaits_agent_tasks: A rollout has written its options, and the tasks that then restart Neutron's agents have
+            not run since (U37).
     """
 
     key: KeyPath
@@ -117,6 +119,7 @@ class KeyDeployment(msgspec.Struct, frozen=True, omit_defaults=True):
     former_digest: str = NO_OVERRIDE
     read_digests: frozenset[str] = frozenset()
     fuel_digest: str | None = None
+    awaits_agent_tasks: bool = False
 
     @property
     def deployed_digest(self) -> str:

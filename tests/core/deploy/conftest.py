@@ -230,6 +230,8 @@ def open_fuel_cloud(directory: Path, cli: CommandLine, release: str, node_roles:
     with pytest.MonkeyPatch.context() as patch, serve_with_login(fuel.nailgun) as url, closing(cloud):
         # Health checks advance the test's clock, while the lock is renewed in real time.
         patch.setattr("configdb_sync.infrastructure.store.lease.LEASE_SECONDS", 3600)
+        # Nova is the only daemon that these nodes' tasks start.
+        patch.setattr("configdb_sync.core.deploy.service_starts.STARTED_DAEMONS", {"compute": {"nova_config": (NOVA,)}})
         patch.setattr(type(sources.get_provider(cloud.root)), "get_services", lambda *_: fuel.bus.services)
         cloud.settings["nailgun"] = url
         cloud.sync()

@@ -9,7 +9,10 @@ import pytest
 
 from configdb_sync.basics.hiera.option_files import KNOWN_PROGRAMS, OPTION_FILES, OPTION_PATHS
 from configdb_sync.core.deploy.hazards import HAZARDS, ROUTING_AGENTS, match_keys
+from configdb_sync.core.deploy.service_starts import STARTED_DAEMONS
+from configdb_sync.core.deploy.task_effects import RESETTING_TASKS
 from configdb_sync.core.inventory.nodes import Node
+from configdb_sync.core.overrides.derived_values import list_input_keys
 from configdb_sync.core.overrides.node_services import find_missing_types
 from configdb_sync.core.overrides.service_options import ServiceOption
 from configdb_sync.fuel.nodes.pacemaker import get_resource_program
@@ -42,7 +45,7 @@ def catalogs() -> Any:
 
 def describe_hazards(name: str) -> str:
     """Return all that a plan says about a change of this key on a controller."""
-    hazards = [hazard for hazard in HAZARDS if "controller" in hazard.roles and match_keys([name], hazard.keys)]
+    hazards = [hazard for hazard in HAZARDS if "controller" in hazard.roles and match_keys([name], hazard.globs)]
     return " ".join(hazard.consequence for hazard in hazards)
 
 
@@ -81,8 +84,23 @@ def test_option_that_a_routing_agent_reads_is_announced() -> None:
 def test_every_key_that_can_change_neutrons_files_is_announced(catalogs: Any) -> None:
     lookups = {key for keys in catalogs["lookups_of_tasks_that_write_neutron_conf"].values() for key in keys}
     names = lookups - USED_LEAVES.keys() - set(match_keys(lookups, LOOKUPS_WITHOUT_HAZARD))
+    names |= {input_key for name in names for input_key in list_input_keys(name)}
+    assert "workers_ratio" in names
     names |= {f"{key}.{leaf}" for key, leaves in USED_LEAVES.items() for leaf in leaves}
     assert sorted(name for name in names if "lose traffic" not in describe_hazards(name)) == []
+
+
+def test_options_that_a_task_resets_are_those_that_it_applies_before_the_overrides(catalogs: Any) -> None:
+    expected = {resource: task for task, names in catalogs["applied_before_overrides"].items() for resource in names}
+    assert {f"{name.capitalize()}[{title}]": task for (name, title), task in RESETTING_TASKS.items()} == expected
+
+
+@pytest.mark.parametrize("role", ["controller", "compute"])
+def test_started_daemons_are_those_of_openstack_that_the_init_system_runs(catalogs: Any, role: str) -> None:
+    projects = {"aodh", *(file.project for file in OPTION_FILES.values())}
+    jobs = {name for name in catalogs["services"][role] if name.partition("-")[0] in projects and "(" not in name}
+    assert {name for names in STARTED_DAEMONS[role].values() for name in names} == jobs - {"murano-rabbitmq"}
+    assert STARTED_DAEMONS[role].keys() <= set(catalogs["option_types_by_role"][role])
 
 
 def test_sync_looks_for_every_file_that_a_catalog_writes(catalogs: Any) -> None:

@@ -29,6 +29,7 @@ def list_due(cloud: MemoryCloud) -> set[str]:
 def deploy(cloud: MemoryCloud, key: str, value: Any) -> None:
     cloud.override(key, value, "1")
     assert cloud.deploy().exit_code == 0
+    cloud.refresh()
 
 
 def test_rule_with_fuels_value_and_its_removal_need_only_a_sync(computes: MemoryCloud) -> None:
@@ -46,6 +47,7 @@ def test_removal_needs_a_batch_once_fuel_has_another_value(computes: MemoryCloud
     deploy(computes, "workers", FUEL_WORKERS)
     computes.set_fuel_values("1", workers=3)
     if is_synced:
+        computes.sync("1", stage=Stage.PRE)
         assert list_due(computes) == set()
     computes.override("workers", None, "1")
     assert list_due(computes) == {"workers"}

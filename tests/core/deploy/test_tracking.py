@@ -33,6 +33,7 @@ class World:
     derived: int = OWN_VALUE
     service: int = OWN_VALUE
     keys: NodeKeys = ()
+    is_wiped: bool = False
     last_id: int = 0
     completed_id: int = 0
 
@@ -49,7 +50,7 @@ class World:
 
     def sync(self, has_nailgun: bool = True, stage: Stage | None = None) -> None:
         changed_sources = frozenset({"astute"} if self.astute != self.value else ())
-        self.astute = self.value
+        self.astute, self.is_wiped = self.value, False
         if self.override is not None or self.keys or changed_sources:
             fuel_digest = "own" if self.value == OWN_VALUE and not changed_sources else None
             observed = KeyObservation(KEY, self.digest, self.override is None, changed_sources, fuel_digest=fuel_digest)
@@ -58,6 +59,9 @@ class World:
 
     def run(self, outcomes: dict[str, str]) -> None:
         """Run a transaction of Fuel. Nailgun does not know if a stage ``missed`` the node or was ``offline``."""
+        if self.is_wiped:
+            # The stage `pre` expects a rewritten file, so only a sync can tell that the last deployment had no stage.
+            self.sync()
         self._run_tasks(outcomes)
         if all(outcomes.get(task, "skipped") != "skipped" for task in GRAPH):
             self.completed_id = self.last_id
@@ -83,7 +87,7 @@ class World:
         self.last_id += 1
         for task in (task for task in GRAPH if outcomes.get(task, "skipped") not in {"skipped", "missed"}):
             if task == "upload":
-                self.astute = OWN_VALUE
+                self.astute, self.is_wiped = OWN_VALUE, self.is_wiped or self.astute != OWN_VALUE
             elif task == "globals":
                 self.derived = self.astute
             elif task == "service":

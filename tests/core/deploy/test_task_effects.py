@@ -1,0 +1,187 @@
+"""U34, U37: a plan announces what Fuel's tasks restart or start unasked, and no key outlives a task that resets it."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+from unittest import mock
+
+import pytest
+
+from configdb_sync.core.deploy.plan import RolloutPlan
+from configdb_sync.core.deploy.plan_warnings import list_interruptions
+from configdb_sync.core.deploy.service_starts import STARTED_DAEMONS, announce_starts
+from configdb_sync.core.deploy.task_effects import AGENT_TASKS
+from configdb_sync.errors import BusError
+from tests.core.deploy.conftest import NOVA, FuelCloud
+from tests.core.deploy.memory_cloud import OPTION, MemoryCloud
+
+NEUTRON_OPTION = "neutron.conf:DEFAULT/agent_down_time"
+MURANO_TITLE = "engine/workers"
+MURANO_OPTION = f"murano.conf:{MURANO_TITLE}"
+
+
+def select(plan: RolloutPlan, text: str) -> list[str]:
+    return [line for line in plan.interruptions if text in line]
+
+
+def run_in_fuel(cloud: MemoryCloud, *tasks: str) -> None:
+    """Have Fuel run only these tasks, on all nodes."""
+    all_tasks = list(cloud.engine.tasks)
+    cloud.engine.tasks[:] = [task for task in all_tasks if task["id"] in tasks]
+    cloud.engine.deploy_changes(force=True)
+    cloud.engine.tasks[:] = all_tasks
+
+
+class TestNeutronAgents:
+    @pytest.mark.parametrize(
+        "key", ["workers_ratio", "quantum", "memcache_roles", "neutron::allow_bulk", "neutron::server::api_workers"]
+    )
+    def test_key_that_reaches_neutrons_files_is_announced(self, controllers: MemoryCloud, key: str) -> None:
+        controllers.override(key, 1, "1")
+        assert select(controllers.plan(), "Fuel restarts the L3 and DHCP agents")
+
+    def test_input_of_an_unrelated_key_is_not_announced(self, controllers: MemoryCloud) -> None:
+        controllers.override("nova_report_interval", 1, "1")
+        assert not select(controllers.plan(), "L3")
+
+    @pytest.mark.parametrize(
+        ("restarts", "is_announced"),
+        [({}, True), ({"1": ("neutron-l3-agent",)}, True), ({"1": ("neutron-server",)}, False)],
+        ids=["unknown", "agent", "server"],
+    )
+    def test_direct_write_announces_the_next_deployment_and_only_its_real_restarts(
+        self, controllers: MemoryCloud, restarts: Any, is_announced: bool
+    ) -> None:
+        controllers.override(NEUTRON_OPTION, 1, "1")
+        nodes = list(controllers.find_changes("123").values())
+        lines = " ".join(list_interruptions(replace(controllers.plan(), restarts=restarts), nodes))
+        assert "Fuel's next deployment of node 1 restarts" in lines
+        assert ("restarts the L3 or DHCP agent" in lines) is is_announced
+
+    @pytest.mark.parametrize("ending", ["deploy", "Fuel"])
+    def test_tasks_after_a_direct_write_are_announced_until_the_agents_tasks_have_run(
+        self, controllers: MemoryCloud, ending: str
+    ) -> None:
+        controllers.engine.add_task(AGENT_TASKS[0], ["/.*/"])
+        controllers.override(NEUTRON_OPTION, 1, "1")
+        assert controllers.deploy().exit_code == 0
+        run_in_fuel(controllers, "create_resources")
+        controllers.override(OPTION, 1, "1")
+        assert not select(controllers.plan(), "L3")
+
+        controllers.override("workers", 3, "12")
+        assert select(controllers.plan(), "has changed neutron.conf on node 1,")
+        if ending == "deploy":
+            assert controllers.deploy().exit_code == 0
+        else:
+            run_in_fuel(controllers, AGENT_TASKS[0], "create_resources")
+        controllers.override("workers", 4, "12")
+        assert not select(controllers.plan(), "L3")
+
+
+class TestResetOptions:
+    @pytest.fixture
+    def cloud(self, controllers: MemoryCloud) -> MemoryCloud:
+        """Node 1 runs Murano with a deployed option, which the task ``murano`` resets."""
+        node = controllers.nodes["1"]
+
+        def run_murano(node_id: str) -> None:
+            if node_id == "1":
+                node.write_options({MURANO_TITLE: "fuel"})
+                node.restart("murano-engine")
+
+        controllers.engine.add_task("murano", ["/.*/"])
+        controllers.engine.tasks.insert(1, controllers.engine.tasks.pop())
+        controllers.engine.actions["murano"] = run_murano
+        run_murano("1")
+        controllers.override(MURANO_OPTION, "ours", "1")
+        controllers.override("murano.conf:DEFAULT/debug", "ours", "1")
+        assert controllers.deploy().exit_code == 0
+        return controllers
+
+    def read_daemon(self, cloud: MemoryCloud) -> Any:
+        return cloud.nodes["1"].processes["murano-engine"].options[MURANO_TITLE]
+
+    def test_key_is_undeployed_after_the_task_and_a_direct_batch_repairs_it(self, cloud: MemoryCloud) -> None:
+        run_in_fuel(cloud, "nova", "create_resources")
+        assert cloud.list_undeployed() == ""
+        run_in_fuel(cloud, "murano", "create_resources")
+        cloud.refresh()
+        (batch,) = cloud.plan().batches
+        assert (batch.is_direct, len(batch.keys["1"]), self.read_daemon(cloud)) == (True, 1, "fuel")
+        assert cloud.deploy().exit_code == 0
+        assert (cloud.list_undeployed(), self.read_daemon(cloud)) == ("", "ours")
+
+    def test_tasks_for_another_key_end_with_the_rules_value(self, cloud: MemoryCloud) -> None:
+        cloud.override("workers", 3, "1")
+        assert any(MURANO_OPTION in warning for warning in cloud.plan().warnings)
+        assert cloud.deploy().exit_code == 0
+        assert (cloud.list_undeployed(), self.read_daemon(cloud)) == ("", "ours")
+
+    def test_key_is_undeployed_after_a_failed_batch(self, cloud: MemoryCloud) -> None:
+        cloud.override("workers", 3, "1")
+        assert cloud.deploy(check="false").exit_code != 0
+        states = {entry.key[-2:]: entry.state.is_outstanding for entry in cloud.tracker.list_keys()["1"]}
+        assert (states[MURANO_TITLE, "value"], states["DEFAULT/debug", "value"]) == (True, False)
+
+    def test_direct_batch_for_another_key_leaves_it_out(self, cloud: MemoryCloud) -> None:
+        cloud.override(OPTION, 3, "1")
+        assert len(cloud.plan().keys["1"]) == 1
+
+
+class TestStoppedServices:
+    @pytest.fixture
+    def cloud(self, computes: MemoryCloud) -> MemoryCloud:
+        """All daemons run, except ``nova-compute`` on node 2."""
+        for node in computes.nodes.values():
+            for (daemon,) in STARTED_DAEMONS["compute"].values():
+                node.start(daemon)
+        computes.nodes["2"].stop(NOVA)
+        computes.override("workers", 3, "123")
+        return computes
+
+    def list_starts(self, cloud: MemoryCloud, **node_fields: Any) -> list[str]:
+        nodes = {node_id: replace(node, **node_fields) for node_id, node in cloud.find_changes("123").items()}
+        return select(announce_starts(cloud.plan(), nodes, cloud.bus.services), "will start")
+
+    def test_stopped_daemon_is_announced_after_one_request(self, cloud: MemoryCloud) -> None:
+        assert self.list_starts(cloud) == [f"Fuel's tasks will start what is stopped now: {NOVA} (node 2)"]
+        assert len(cloud.bus.calls) == 1
+
+    def test_daemon_without_its_file_is_not_expected(self, cloud: MemoryCloud) -> None:
+        assert not self.list_starts(cloud, missing_types=frozenset({"nova_config"}))
+
+    def test_daemon_that_a_rollout_has_left_down_is_not_announced_twice(self, cloud: MemoryCloud) -> None:
+        condition = cloud.transactions.find_conditions()["2"]._replace(down=frozenset({NOVA}))
+        assert not self.list_starts(cloud, condition=condition)
+
+    def test_node_that_cannot_tell_is_no_error(self, cloud: MemoryCloud) -> None:
+        cloud.nodes["2"].is_reachable = False
+        cloud.nodes["3"].init_system = "none"
+        assert not self.list_starts(cloud)
+        cloud.bus.on_call = mock.Mock(side_effect=BusError("the broker is down"))
+        assert not self.list_starts(cloud)
+
+    def test_direct_batch_and_noop_run_start_nothing(self, cloud: MemoryCloud) -> None:
+        cloud.options = replace(cloud.options, is_noop=True)
+        assert not self.list_starts(cloud)
+        cloud.options = replace(cloud.options, is_noop=False)
+        cloud.override("workers", None, "2")
+        cloud.override(OPTION, 1, "2")
+        assert not self.list_starts(cloud)
+
+    def test_api_under_apache_is_not_stopped(self, controllers: MemoryCloud) -> None:
+        controllers.nodes["1"].items |= {"apache:cinder_wsgi"}
+        controllers.override("workers", 3, "1")
+        (line,) = self.list_starts(controllers)
+        assert ("cinder-scheduler" in line, "cinder-api" in line, "heat-engine" in line) == (True, False, False)
+
+    @pytest.mark.slow
+    def test_dry_run_and_question_announce_it_even_if_it_may_stop(self, fuel: FuelCloud) -> None:
+        fuel.get_node(2).stop(NOVA)
+        fuel.env.overrides.set("workers", 9, node="2")
+        confirm = mock.Mock(return_value=False)
+        fuel.env.deploy(allow_stop=[NOVA], confirm=confirm)
+        for plan in (fuel.env.plan_rollout(), confirm.call_args.args[0]):
+            assert NOVA in select(plan, "will start")[0]
