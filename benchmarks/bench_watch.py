@@ -5,7 +5,6 @@ The Hiera files are read from directories, and the nodes' replies are prepared, 
 
 from __future__ import annotations
 
-import base64
 import logging
 import statistics
 import tempfile
@@ -16,6 +15,8 @@ from pathlib import Path
 from typing import Any
 from unittest.mock import patch
 
+import msgspec
+
 from benchmarks.measurement import Measurement, main
 from benchmarks.trees import ENVIRONMENT_ID, LISTED_NODES_400_KB, choose_roles, format_fqdn, write_environment
 from configdb_sync.api import Environment, Workspace
@@ -23,11 +24,18 @@ from configdb_sync.api.sources import get_provider
 from configdb_sync.api.watch import Watcher
 from configdb_sync.core.deploy.tracker import DeploymentTracker
 from configdb_sync.fuel.mcollective.outcomes import Outcome, Reply, Rpc
+from configdb_sync.fuel.nodes.service_files import Daemon, OptionSource, ServiceFile
 from configdb_sync.fuel.nodes.services import NodeServices
 from tests.support.nailgun import create_nailgun, serve_with_login
 
 OPTION_NAMES = [f"option_{number}" for number in range(20)]
 ROUNDS = 3
+PATHS = ("/etc/nova/nova.conf", "/etc/nova/nova-compute.conf")
+NOVA_CONF = ServiceFile(
+    own=OptionSource(PATHS[0], {f"DEFAULT/{name}": ("1",) for name in OPTION_NAMES}),
+    others=(OptionSource(PATHS[1]),),
+    readers=(Daemon("nova-compute", "nova-compute", PATHS),),
+)
 
 
 class _UneditedNodes(Rpc):
@@ -40,8 +48,7 @@ class _UneditedNodes(Rpc):
     ) -> Iterator[Outcome]:
         del agent, action
         self.request_count += len(requests)
-        text = "file nova_config\n" + "".join(f"option DEFAULT/{name}\nline {name}=1\n" for name in OPTION_NAMES)
-        output = {"stdout": base64.encodebytes(text.encode()), "stderr": b"", "exit_code": 0}
+        output = {"stdout": msgspec.json.encode({"result": {"nova_config": NOVA_CONF}}), "stderr": b"", "exit_code": 0}
         return (Reply(node_id, output) for node_id in requests)
 
     def discover(self, *, timeout: float, expected: Collection[str] = ()) -> list[str]:

@@ -23,9 +23,9 @@ from configdb_sync.fuel.nodes.option_descriptions import OptionQuestion
 from configdb_sync.fuel.nodes.option_survey import (
     OptionFacts,
     OptionQuestions,
+    OptionSurveyor,
     Survey,
     build_failed_survey,
-    survey_options,
 )
 
 if TYPE_CHECKING:
@@ -74,9 +74,14 @@ class OptionChecker:
             )
         return get_provider(source).get_services(replace(self.session, settings=settings))
 
+    @cached_property
+    def surveyor(self) -> OptionSurveyor | None:
+        """What asks those nodes about options."""
+        return OptionSurveyor(self.services) if self.services else None
+
     def survey(self, questions: OptionQuestions) -> Survey:
         """Return what the nodes have for some options, or why that is unknown. Raises ``ConfigDBError``."""
-        if not questions or self.services is None:
+        if not questions or self.surveyor is None:
             return build_failed_survey(questions, "the nodes are not read over MCollective")
         with self.session.open_client() as client:
             inventory = self.session.load_inventory(client, self.environment_id)
@@ -87,7 +92,7 @@ class OptionChecker:
         online_questions = {
             node_id: node_questions for node_id, node_questions in questions.items() if node_id in roles
         }
-        survey = survey_options(self.services, online_questions, roles)
+        survey = self.surveyor.survey(online_questions, roles)
         return build_failed_survey(questions, "the node is offline, or has left the environment") | survey
 
     def _list_online_ids(self) -> set[str] | None:

@@ -29,7 +29,7 @@ from configdb_sync.core.deploy.interruption import Interruption
 from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.deploy.new_nodes import NewNodeFinisher
 from configdb_sync.core.deploy.option_check import PlanOptionCheck
-from configdb_sync.core.deploy.plan import Batch, BatchSize, NodeChanges, NodeCondition, PlanOptions, RolloutPlan
+from configdb_sync.core.deploy.plan import BatchSize, NodeChanges, NodeCondition, PlanOptions, RolloutPlan
 from configdb_sync.core.deploy.planning import build_plan
 from configdb_sync.core.deploy.probe import CommandProbe
 from configdb_sync.core.deploy.report import RolloutReport
@@ -153,7 +153,7 @@ def deploy(
             target=target,
             transactions=target.transactions,
             tracker=target.finder.tracker,
-            services=ServiceSupervisor(node_services, safeguards.allow_agent_restart),
+            services=ServiceSupervisor(node_services, safeguards.allow_agent_restart, target.checker.surveyor),
             health=HealthMonitor(
                 node_services,
                 session.clock,
@@ -238,21 +238,17 @@ class _Target:
     checker: OptionChecker
 
     def plan(self) -> RolloutPlan:
-        nodes = dict(self.find_changes(None, is_retry=self.request.options.is_retry, with_values=True))
-        plan = self._build_plan(nodes)
-        option_keys = {node_id: keys for node_id, keys in plan.keys.items() if nodes[node_id].wanted_options}
-        if unread := ServiceSupervisor(self.checker.services).find_unread_types(Batch(option_keys)):
-            for node_id, resource_types in unread.items():
-                nodes[node_id] = replace(nodes[node_id], unread_types=frozenset(resource_types))
-            plan = self._build_plan(nodes)
-        plan = announce_starts(plan, nodes, self.checker.services)
-        return self.option_check.add_to(plan, list(nodes.values()))
-
-    def _build_plan(self, nodes: Mapping[str, NodeChanges]) -> RolloutPlan:
         request = self.request
-        return build_plan(request.environment_id, list(nodes.values()), self.node_ids, request.options)
+        nodes = self._find_changes(None, is_retry=request.options.is_retry, with_values=True)
+        build = partial(build_plan, request.environment_id, selected_ids=self.node_ids, options=request.options)
+        plan = self.option_check.plan(list(nodes.values()), build, request.options)
+        return announce_starts(plan, nodes, self.checker.services)
 
-    def find_changes(
+    def find_changes(self, node_ids: Collection[str]) -> Mapping[str, NodeChanges]:
+        nodes = self._find_changes(node_ids)
+        return {node_id: self.option_check.hide_skipped_keys(changes) for node_id, changes in nodes.items()}
+
+    def _find_changes(
         self, node_ids: Collection[str] | None, *, is_retry: bool = False, with_values: bool = False
     ) -> Mapping[str, NodeChanges]:
         with open_view(self.session, self.request.environment_id) as view:
@@ -310,7 +306,7 @@ def _open_target(
         transactions = FuelTransactions(nailgun, environment_id, journal, session.clock) if nailgun else None
         checker = OptionChecker(session, environment_id, source, is_patient=not dry_run)
         load_masker = partial(_load_masker, session, environment_id)
-        option_check = PlanOptionCheck(checker.survey, load_masker, checker.cache_file, dry_run)
+        option_check = PlanOptionCheck(checker.survey, checker.services, load_masker, checker.cache_file, dry_run)
         yield _Target(session, request, node_ids, finder, transactions, option_check, checker)
 
 

@@ -241,7 +241,7 @@ def _format_explanation(explanation: Explanation) -> Iterator[str]:
 
 def _format_option(option: ExplainedOption) -> Iterator[str]:
     if option.origin == "file":
-        yield f"The file on node {option.node} has {option.title} = {format_value(option.value)}"
+        yield f"{option.path} on node {option.node} has {option.title} = {format_value(option.value)}"
     elif option.origin == "default":
         yield f"The file on node {option.node} does not set it. The service's default is {format_value(option.value)}"
     if option.problem:

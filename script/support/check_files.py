@@ -25,7 +25,7 @@ PAGE = re.compile(r"(?<![\w./:*{}<>-])(?:[\w-]+/|\.\./)*[\w-]+\.md\b")
 """A reference to a Markdown page. Parts of URLs and glob patterns do not match."""
 PAGE_DIRECTORIES = ("", "docs", "docs/design", "docs/how-to", "docs/reference")
 EXTERNAL_CITATION = re.compile(
-    r"\b[Ii]ssue[s]? (?:\d|\"[\w ])|\bfact[s] \d|\(fact[s](?::|/| of )|\bfact[s]/\w|``fact[s]``"
+    r"\b[Ii]ssue[s]? (?:\d|\"[\w ])|\bfact[s] \d|\(fact[s](?::(?! [A-Z]\w*[,)])|/| of )|\bfact[s]/\w|``fact[s]``"
 )
 """Citations of notes and trackers that aren't in the repository."""
 

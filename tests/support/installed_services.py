@@ -6,6 +6,7 @@ To ask Mitaka's Nova instead of the small one, set ``TEST_NOVA_PYTHON`` to a Pyt
 from __future__ import annotations
 
 import os
+import re
 import shlex
 import subprocess
 import sys
@@ -14,8 +15,7 @@ from contextlib import nullcontext
 from pathlib import Path
 from typing import Any
 
-from configdb_sync.basics.hiera.option_files import OPTION_FILES
-from configdb_sync.fuel.mcollective.outcomes import NoReply, Outcome
+from configdb_sync.fuel.mcollective.outcomes import NoReply, Outcome, Reply
 from configdb_sync.fuel.nodes.services import NodeServices
 from tests.fuel.nodes.shell import PATH, ShellRpc
 from tests.support.manifests import write_files
@@ -101,13 +101,14 @@ class InstalledServices(ShellRpc):
         self.contacted_ids.add(identity)
         if identity in self.silent_ids:
             return NoReply(identity, "the node is down")
-        if "cmd" in data:
-            words, root = shlex.split(data["cmd"]), f"{self.root}/{identity}"  # timeout -k 5 60 sh -c TEXT NAME
-            paths = {file.path for file in OPTION_FILES.values()}
-            command = shlex.join(root + word if word in paths else word for word in words)
-            if words[7] == "describe":
-                self.asked_ids.append(identity)
-            elif words[7] == "options-read":
-                command += f" | base64 -d | sed 's|^file {root}|file |' | base64"
-            data = {"cmd": command}
-        return super().call_node(identity, agent, action, data)
+        if "cmd" not in data:
+            return super().call_node(identity, agent, action, data)
+        root = f"{self.root}/{identity}"
+        if shlex.split(data["cmd"])[7:9] == ["python", "describe"]:  # timeout -k 5 60 sh -c TEXT NAME
+            self.asked_ids.append(identity)
+        command = re.sub(r'"(/etc/|/var/)', rf'"{root}\1', data["cmd"])
+        # The daemons of other tests must not pass for this node's.
+        command = re.sub(r'"(nova|cinder|neutron|keystone|heat)-', r'"\1-installed-', command)
+        outcome = super().call_node(identity, agent, action, {"cmd": command})
+        assert isinstance(outcome, Reply)
+        return Reply(identity, {**outcome.data, "stdout": outcome.data["stdout"].replace(root.encode(), b"")})

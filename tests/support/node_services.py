@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-import base64
 import itertools
 import posixpath
 import re
@@ -20,7 +19,14 @@ from configdb_sync.basics.hiera.option_files import OPTION_FILES, OPTION_PATHS
 from configdb_sync.errors import NodeError
 from configdb_sync.fuel.mcollective.outcomes import NoReply, Outcome, Reply, Rpc
 from configdb_sync.fuel.nodes.health import QUORUM_ITEM, HealthSample, get_program
-from configdb_sync.fuel.nodes.option_descriptions import OptionDescription, OptionDescriptions, OptionQuestion
+from configdb_sync.fuel.nodes.option_descriptions import (
+    OptionDescription,
+    OptionDescriptions,
+    OptionQuestion,
+    RejectedLine,
+)
+from configdb_sync.fuel.nodes.option_survey import parse_texts
+from configdb_sync.fuel.nodes.service_files import Daemon, OptionName, OptionSource, OptionWrites, ServiceFile
 from configdb_sync.fuel.nodes.services import NodeServices
 
 _ticks = itertools.count(1)
@@ -55,8 +61,12 @@ class ServiceNode:
     Attributes:
         options: The lines of that file.
         option_types: The resource types whose files exist.
-        read_hiera: Returns the node's merged ``configuration``.
-        saved_options: The old lines that a direct batch has kept.
+        own_options: By daemon, the lines of a second file that only it reads, and that wins.
+        jobs: By daemon, the name of its job, if that is another.
+        repeated_sections: The sections that the file has twice.
+        rejected_values: The values that the services' types do not accept.
+        saved_options: The copy of the file that a direct batch has kept, if any.
+        originals: The original value of each option for which the node has a copy. None stands for no line.
         writes_lists: Puppet's types write every item of a list, and not only the first.
         unmanaged: The daemons that no supervisor knows, or that Pacemaker has as ``items`` but leaves alone.
         starting: The services whose job has not stopped while they have no process.
@@ -71,8 +81,12 @@ class ServiceNode:
     processes: dict[str, Process] = field(default_factory=dict)
     options: dict[str, Any] = field(default_factory=dict)
     option_types: frozenset[str] = TYPES_BY_ROLE["controller"]
-    read_hiera: Callable[[], dict[str, Any]] = dict
-    saved_options: dict[str, Any] = field(default_factory=dict)
+    own_options: dict[str, dict[str, Any]] = field(default_factory=dict)
+    jobs: dict[str, str] = field(default_factory=dict)
+    repeated_sections: tuple[str, ...] = ()
+    rejected_values: set[str] = field(default_factory=set)
+    saved_options: dict[str, Any] | None = None
+    originals: dict[str, Any] = field(default_factory=dict)
     writes_lists: bool = False
     unmanaged: set[str] = field(default_factory=set)
     starting: set[str] = field(default_factory=set)
@@ -91,7 +105,7 @@ class ServiceNode:
         """Start a daemon, unless it runs."""
         self._started_names.add(name)
         if name not in self._list_broken(self.options):
-            self.processes.setdefault(name, Process(next(_ticks), dict(self.options)))
+            self.processes.setdefault(name, Process(next(_ticks), self.options | self.own_options.get(name, {})))
 
     def stop(self, name: str) -> None:
         self.processes.pop(name, None)
@@ -121,7 +135,7 @@ class ServiceNode:
         absent = crashed if crashed and self.is_respawning() else set()
         outside_init = {get_program(item) for item in self.items if item.startswith(("pacemaker:", "apache:"))}
         healthy = {
-            item: str(process.pid)
+            self.jobs.get(item, item): str(process.pid)
             for item in self.items | (self.processes.keys() - outside_init - self.unmanaged)
             if (process := self.processes.get(get_program(item)))
             and get_program(item) not in absent
@@ -136,9 +150,10 @@ class ServiceNode:
 
     def restart_supervised(self, names: Collection[str]) -> frozenset[str]:
         """Restart or start those of the daemons that have a supervisor, and return them."""
-        supervised = frozenset(names) - self.unmanaged
+        programs = {job: program for program, job in self.jobs.items()}
+        supervised = frozenset(names) - self.unmanaged - self.jobs.keys()
         for name in supervised:
-            self.restart(name)
+            self.restart(programs.get(name, name))
         return supervised
 
     def _has_fatal_value(self, name: str) -> bool:
@@ -148,57 +163,73 @@ class ServiceNode:
     def _list_broken(self, options: Mapping[str, Any]) -> set[str]:
         return {item for value, item in self.bad_values.items() if value in options.values()}
 
+    def begin(self, script: str) -> None:
+        """Begin any script, or an action of the Python programs. A test may have this raise ``ScriptError``."""
+
     def run(self, script: str, arguments: list[str]) -> list[str]:
-        """Return the lines that a script prints."""
-        if script == "programs":
-            return [
-                f"{'current' if self.processes[name].pid > self.changed_at else 'outdated'} {name}"
-                for name in arguments[1:]
-                if name in self.processes
-            ]
-        if script.startswith("options-"):
-            return self._run_options_script(script.removeprefix("options-"), arguments)
+        """Return the lines that a shell script prints."""
+        self.begin(script)
+        if script == "options-lists":
+            return ["all" if self.writes_lists else "first"]
         if script == "quorum":
             self.quorum_policy = "stop"
         else:
             assert script == "puppet"
             resources = re.findall(r"(\w+) \{ '(.*?)': ensure => absent \}", arguments[0])
-            assert {resource_type for resource_type, _ in resources} <= OPTION_FILES.keys()
+            assert {resource_type for resource_type, _ in resources}.isdisjoint(OPTION_FILES)
             self.write_options({title: None for _, title in resources})
         return []
 
-    def _run_options_script(self, action: str, arguments: list[str]) -> list[str]:
-        if action == "lists":
-            return ["all" if self.writes_lists else "first"]
-        if action == "read":
-            return [base64.b64encode("\n".join(self._iter_option_lines(arguments)).encode()).decode()]
-        if action == "write":
-            for resource_type, names in zip(arguments[1::3], arguments[2::3], strict=True):
-                if not self.has_directory(resource_type):
-                    raise ScriptError("No such file or directory")
-                entries = self.read_hiera()[resource_type]
-                self.write_options({title: entries[title]["value"] for title in names.split("\n")})
-            return []
-        titles = [title for names in arguments[1::2] for title in names.split("\n")]
-        if action == "save":
-            self.saved_options = {title: self.options.get(title) for title in titles}
-        elif not self.saved_options:
-            raise ScriptError("the old lines were not kept")
-        else:
-            assert action == "restore"
-            self.write_options({title: self.saved_options.get(title) for title in titles})
-        return []
+    def read_file(self, resource_type: str, titles: Collection[str]) -> ServiceFile:
+        """Like the action ``read``, for a file that exists."""
+        path, programs = OPTION_FILES[resource_type]
+        readers, others = [], []
+        for program in filter(self.processes.__contains__, programs):
+            paths = [path]
+            if program in self.own_options:
+                own_files = (file.path for file in OPTION_FILES.values() if file.programs == (program,))
+                paths.append(next(own_files, f"{posixpath.dirname(path)}/{program}.conf"))
+                others.append(OptionSource(paths[-1], _format_lines(self.own_options[program], titles)))
+            changed_paths = (path,) if self.processes[program].pid < self.changed_at else ()
+            readers.append(Daemon(self.jobs.get(program, program), program, tuple(paths), changed_paths))
+        own = OptionSource(path, _format_lines(self.options, titles), self.repeated_sections)
+        originals = dict.fromkeys(self.originals.keys() & set(titles), ()) | _format_lines(self.originals, titles)
+        return ServiceFile(own, tuple(others), tuple(readers), originals)
 
-    def _iter_option_lines(self, arguments: list[str]) -> Iterator[str]:
-        for resource_type, names in zip(arguments[1::3], arguments[2::3], strict=True):
-            if resource_type not in self.option_types:
-                continue
-            yield f"file {resource_type}"
-            for title in names.split("\n"):
-                value = self.options.get(title, [])
-                items = value if isinstance(value, list) else [value]
-                for item in items if self.writes_lists else items[:1]:
-                    yield from (f"option {title}", f"line {title.partition('/')[2]}={item}")
+    def list_rejected_lines(self, files: Collection[ServiceFile]) -> list[RejectedLine]:
+        """Like the action ``lint``."""
+        return [
+            RejectedLine(file.own.path, number, title, "Float")
+            for file in files
+            for number, (title, value) in enumerate(self.options.items(), start=2)
+            if str(value) in self.rejected_values and any(map(file.is_outdated, file.readers))
+        ]
+
+    def keep_files(self, titles: Mapping[str, Collection[str]], originals: Collection[OptionName]) -> None:
+        """Like the action ``keep``."""
+        self.originals = {title: self.originals[title] for _, title in originals if title in self.originals}
+        self.originals |= {title: self.options.get(title) for names in titles.values() for title in names}
+        self.saved_options = dict(self.options) if titles else None
+
+    def write_texts(self, writes: OptionWrites) -> None:
+        """Like the action ``write``."""
+        writes = {title: texts for (name, title), texts in writes.items() if name in self.option_types}
+        if any(texts is None and title not in self.originals for title, texts in writes.items()):
+            raise ScriptError("the original lines were not kept")
+        self.write_options(
+            {title: self.originals[title] if texts is None else parse_texts(texts) for title, texts in writes.items()}
+        )
+
+    def restore_files(self, options: Collection[OptionName]) -> None:
+        """Like the action ``restore``."""
+        if self.saved_options is None:
+            raise ScriptError("the old lines were not kept")
+        self.write_options({title: self.saved_options.get(title) for _, title in options})
+
+
+def _format_lines(options: Mapping[str, Any], titles: Collection[str]) -> dict[str, tuple[str, ...]]:
+    values = {title: options[title] for title in titles if options.get(title) is not None}
+    return {title: tuple(map(str, value if isinstance(value, list) else [value])) for title, value in values.items()}
 
 
 @dataclass
@@ -243,7 +274,7 @@ class ServiceBus(Rpc):
 
 @dataclass(frozen=True)
 class _SimulatedServices(NodeServices):
-    """Skips the output formats of Pacemaker, HAProxy and Apache, which have tests of their own."""
+    """Skips the formats of Pacemaker, HAProxy, Apache and the Python programs, which have tests of their own."""
 
     bus: ServiceBus
 
@@ -257,6 +288,36 @@ class _SimulatedServices(NodeServices):
             return self.bus.installed.describe_options(questions)
         return {node_id: dict.fromkeys(group, OptionDescription()) for node_id, group in questions.items()}
 
+    def read_files(self, titles: Mapping[str, Mapping[str, Collection[str]]]) -> dict[str, Any]:
+        def read(node_id: str) -> dict[str, ServiceFile]:
+            node, requests = self.bus.nodes[node_id], titles[node_id].items()
+            return {name: node.read_file(name, names) for name, names in requests if name in node.option_types}
+
+        return self._call("read", [node_id for node_id in titles if titles[node_id]], read)
+
+    def find_rejected_lines(self, files: Mapping[str, Mapping[str, ServiceFile]]) -> dict[str, Any]:
+        readers = {
+            node_id: [reader for file in files[node_id].values() for reader in file.readers] for node_id in files
+        }
+        node_ids = [node_id for node_id in files if any(reader.changed_paths for reader in readers[node_id])]
+        nodes = self.bus.nodes
+        return self._call("lint", node_ids, lambda node_id: nodes[node_id].list_rejected_lines(files[node_id].values()))
+
+    def keep_files(
+        self, titles: Mapping[str, Mapping[str, Collection[str]]], originals: Mapping[str, Collection[OptionName]]
+    ) -> dict[str, NodeError | None]:
+        nodes = self.bus.nodes
+        return self._call(
+            "keep", titles, lambda node_id: nodes[node_id].keep_files(titles[node_id], originals[node_id])
+        )
+
+    def write_options(self, writes: Mapping[str, OptionWrites]) -> dict[str, NodeError | None]:
+        node_ids = [node_id for node_id in writes if writes[node_id]]
+        return self._call("write", node_ids, lambda node_id: self.bus.nodes[node_id].write_texts(writes[node_id]))
+
+    def restore_files(self, options: Mapping[str, Collection[OptionName]]) -> dict[str, NodeError | None]:
+        return self._call("restore", options, lambda node_id: self.bus.nodes[node_id].restore_files(options[node_id]))
+
     def restart(self, programs: Mapping[str, Collection[str]]) -> dict[str, frozenset[str] | NodeError]:
         nodes = self.bus.nodes
         return self._call("restart", programs, lambda node_id: nodes[node_id].restart_supervised(programs[node_id]))
@@ -265,7 +326,13 @@ class _SimulatedServices(NodeServices):
         if node_ids:
             self.bus.calls.append((script, sorted(node_ids)))
             self.bus.on_call()
-        return {
-            node_id: action(node_id) if self.bus.nodes[node_id].is_reachable else NodeError("the node is down")
-            for node_id in node_ids
-        }
+        results = {}
+        for node_id in node_ids:
+            try:
+                if not self.bus.nodes[node_id].is_reachable:
+                    raise ScriptError("the node is down")
+                self.bus.nodes[node_id].begin(script)
+                results[node_id] = action(node_id)
+            except ScriptError as error:
+                results[node_id] = NodeError(str(error), node=node_id)
+        return results

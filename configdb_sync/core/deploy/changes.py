@@ -10,12 +10,17 @@ from configdb_sync.basics.common.jsonvalues import ABSENT, Json, find_changed_pa
 from configdb_sync.basics.common.masking import Masker, contains_mask
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
-from configdb_sync.basics.hiera.option_files import OPTION_FILES
 from configdb_sync.core.deploy import direct
 from configdb_sync.core.deploy.plan import ChangedKey, NodeChanges, NodeCondition, SecretDigests
 from configdb_sync.core.deploy.plan_values import ValueFinder
 from configdb_sync.core.deploy.tracker import DeploymentTracker
-from configdb_sync.core.deploy.tracking import NodeKeys, add_sync, can_be_reset
+from configdb_sync.core.deploy.tracking import (
+    NodeKeys,
+    add_sync,
+    can_be_reset,
+    list_kept_options,
+    list_untouched_options,
+)
 from configdb_sync.core.inventory.keys import get_value, is_overlapping
 from configdb_sync.core.inventory.nodes import Inventory, Node
 from configdb_sync.core.overrides.derived_values import GLOBALS
@@ -29,7 +34,7 @@ from configdb_sync.core.overrides.service_options import (
     OptionTexts,
     ServiceOption,
     format_option_texts,
-    is_file_option,
+    is_known_option,
     list_options,
 )
 from configdb_sync.core.overrides.states import KeyDeployment, list_pending_keys
@@ -114,7 +119,7 @@ class ChangeFinder:
                 changed_names=tuple(name for key in keys for name in _name_changes(rendering, key, masker)),
                 values=value_finder.find(rendering, keys, tracked.get(node.id, ())) if with_values else (),
             )
-            changes[node.id] = self._add_options(node_changes, rendering, masker)
+            changes[node.id] = self._add_options(node_changes, rendering, entries, masker)
 
         # The plan must know who else has a secret that has changed on any node. Those secrets are known only now, and
         # nodes are too large to keep in memory, so they are read again.
@@ -143,19 +148,25 @@ class ChangeFinder:
             changes[node.id] = NodeChanges(node, (), condition=condition, is_pending=is_pending)
         return changes
 
-    def _add_options(self, changes: NodeChanges, rendering: Rendering, masker: Masker) -> NodeChanges:
+    def _add_options(
+        self, changes: NodeChanges, rendering: Rendering, entries: NodeKeys, masker: Masker
+    ) -> NodeChanges:
         """Return a node's changes with what they want in the services' files, and whether that needs Fuel's tasks."""
-        options = {option for key in changes.keys for option in key.options}
+        options = {option for key in changes.keys for option in key.options | key.dropped_options}
         if not options:
             return changes
         wanted = {option: entry for option, entry in list_wanted_options(rendering).items() if option in options}
+        released = {option for key in changes.keys for option in key.released_options} - wanted.keys()
+        kept, untouched = list_kept_options(entries) & released, list_untouched_options(entries) & released
         data_obstacle = self.find_data_obstacle(rendering, masker)
-        direct_obstacle = data_obstacle or direct.find_key_obstacle(changes.keys, wanted)
+        direct_obstacle = data_obstacle or direct.find_key_obstacle(changes.keys, wanted, kept | untouched)
         reverted = dict(_iter_own_texts(rendering, options - wanted.keys()))
         return replace(
             changes,
             wanted_options=wanted,
             reverted_options=reverted,
+            kept_options=kept,
+            untouched_options=untouched,
             direct_obstacle=direct_obstacle,
             data_obstacle=data_obstacle,
         )
@@ -243,7 +254,7 @@ def _iter_own_texts(
 ) -> Iterator[tuple[ServiceOption, OptionTexts]]:
     """Yield the lines that Fuel's own data gives some options. Those that Hiera joins or expands are omitted."""
     for option in options:
-        if option.resource_type not in OPTION_FILES or not is_file_option(option):
+        if not is_known_option(option):
             continue
         parameters: dict[str, Json] = {}
         for source in reversed(rendering.data.hierarchy):

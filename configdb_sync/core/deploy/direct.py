@@ -37,13 +37,21 @@ def find_release_obstacle(task_ids: Collection[str]) -> str | None:
     return None
 
 
-def find_key_obstacle(keys: Collection[ChangedKey], wanted: Mapping[ServiceOption, WantedOption]) -> str | None:
-    """Judge a node's changed keys, given what its overrides want in the files."""
+def find_key_obstacle(
+    keys: Collection[ChangedKey],
+    wanted: Mapping[ServiceOption, WantedOption],
+    returning: Collection[ServiceOption] = (),
+) -> str | None:
+    """Judge a node's changed keys, given what its overrides want in the files.
+
+    ``returning`` are the released options whose original lines are known, and are still Fuel's last word (U40).
+    """
     for key in keys:
-        name = format_key(key.key)
-        if key.is_removed or key.dropped_options:
+        name, released = format_key(key.key), key.released_options
+        if (key.is_removed or released) and not (released and released.issubset(returning)):
             return f"only Fuel's tasks know which value {name} has without the override"
-        if not key.options or not all(option in wanted and wanted[option].texts for option in key.options):
+        has_values = key.options and all(option in wanted and wanted[option].texts for option in key.options)
+        if not (key.is_removed or has_values):
             return f"only Fuel's tasks can apply {name}"
     return None
 

@@ -6,8 +6,8 @@ The journal says what the next rollout must do if this one is killed:
 the batch is        the nodes' files have                the next rollout
 ==================  ===================================  ====================================
 not open            the old lines                        plans it again
-open                either, and the old lines are kept   writes, restarts and checks again
-open, rolling back  either, and the old lines are kept   restores, restarts and checks again
+open                either, and the old files are kept   writes, restarts and checks again
+open, rolling back  either, and the old files are kept   restores, restarts and checks again
 closed              what the tracker says                plans what is left
 ==================  ===================================  ====================================
 """
@@ -68,14 +68,14 @@ def finish_direct(rollout: Rollout, request: OpenBatch) -> None:
         peer_ids = request.services.keys() - batch.keys.keys()
         rollback = replace(request.select(failed_ids | peer_ids), is_rolling_back=True)
 
-    rollout.tracker.record_lines(batch.select(passed_ids), None)
+    rollout.tracker.record_written(batch.select(passed_ids))
     rollout.tracker.record_options(batch.select(passed_ids), verdict.unread)
     stop_values(rollout, batch, verdict.failed)
     close_batch(rollout, batch, verdict.down, rollback)
     if rollback:
         _roll_back(rollout, rollback)
     report_outcome(rollout, batch.select(passed_ids), passed_ids, verdict.unread)
-    rollout.services.discard_saved_options(passed_ids)
+    rollout.discard_copies(passed_ids)
 
 
 def resume_direct(rollout: Rollout, request: OpenBatch) -> None:
@@ -136,7 +136,7 @@ def _abandon(rollout: Rollout, request: OpenBatch, withdrawn: Collection[tuple[s
     down = check_health(rollout, request)
     journal = rollout.transactions.journal
     journal.save(journal.load().close_batch(batch, down).add_unrestored(standing.select(failures)))
-    rollout.services.discard_saved_options(batch.keys.keys() - failures.keys())
+    rollout.discard_copies(batch.keys.keys() - failures.keys())
     rollout.target.refresh()
 
 
@@ -145,7 +145,7 @@ def _restore_lines(rollout: Rollout, batch: Batch) -> dict[str, NodeError]:
     # An earlier attempt may have recorded a success, and been killed before it could close the batch.
     node_keys = batch.keys.items()
     rollout.tracker.mark_undeployed({(node_id, key.path, key.digest) for node_id, keys in node_keys for key in keys})
-    failures = rollout.services.restore_options(batch.options)
+    failures = rollout.services.restore_options(batch.known_options)
     for node_id, failure in failures.items():
         rollout.add_errors(build_node_error(node_id, "put the old lines back", failure))
     return failures
@@ -177,7 +177,7 @@ def _roll_back(rollout: Rollout, request: OpenBatch) -> None:
     rolled_back_ids = sorted({*rollout.report.rolled_back_ids, *recovered_ids}, key=natural_sort_key)
     rollout.set_outcome(request.batch.select(recovered_ids), {})
     rollout.report = replace(rollout.report, rolled_back_ids=tuple(rolled_back_ids))
-    rollout.services.discard_saved_options(request.batch.keys.keys() - failures.keys())
+    rollout.discard_copies(request.batch.keys.keys() - failures.keys())
     rollout.target.refresh()
 
 

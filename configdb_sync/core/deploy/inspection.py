@@ -63,7 +63,7 @@ def take_baseline(rollout: Rollout, batch: Batch) -> dict[str, frozenset[str]]:
 def activate_options(rollout: Rollout, request: OpenBatch) -> Mapping[str, Collection[str]] | None:
     """Have the services read a batch's options. Return ``Verdict.unread``, or None after a failure."""
     batch = request.batch
-    changes = rollout.target.find_changes(batch.node_ids) if any(batch.options.values()) else {}
+    changes = rollout.target.find_changes(batch.node_ids) if any(batch.options.values()) or batch.is_direct else {}
     if find_withdrawn_options(batch, changes):
         # The later batches rely on this one's check. A resumed batch has none, because a new plan follows it.
         if rollout.report.plan.batches:
@@ -94,7 +94,12 @@ def find_withdrawn_options(batch: Batch, nodes: Mapping[str, NodeChanges]) -> se
 
     A restart would activate their former values.
     """
-    digests = {(node_id, key.path): key.digest for node_id, keys in batch.keys.items() for key in keys if key.options}
+    digests = {
+        (node_id, key.path): key.digest
+        for node_id, keys in batch.keys.items()
+        for key in keys
+        if key.options or (batch.is_direct and key.dropped_options)
+    }
     return {
         (node_id, key.path)
         for node_id, changes in nodes.items()

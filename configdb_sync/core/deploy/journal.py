@@ -97,7 +97,7 @@ class JournalEntry:
 
     def add_unrestored(self, batch: Batch) -> JournalEntry:
         """Return the entry after the old lines of a batch's options could not be put back."""
-        unrestored = {node_id: frozenset(options) for node_id, options in batch.options.items()}
+        unrestored = {node_id: frozenset(options) for node_id, options in batch.known_options.items()}
         return replace(self, unrestored={**self.unrestored, **unrestored})
 
 

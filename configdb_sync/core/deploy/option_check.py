@@ -1,78 +1,304 @@
-"""Check the service options of a plan against the installed services, before anything restarts (U38)."""
+"""Make a plan that fits the nodes' files, daemons and installed services, before anything restarts (U38, U40)."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+import re
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import NamedTuple
 
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.wording import group_by_line
-from configdb_sync.core.deploy.plan import NodeChanges, RolloutPlan
+from configdb_sync.basics.hiera.keys import format_key
+from configdb_sync.basics.hiera.option_files import OPTION_FILES
+from configdb_sync.core.deploy.direct import find_key_obstacle
+from configdb_sync.core.deploy.file_checks import (
+    NodeFacts,
+    find_file_errors,
+    list_deciding_readers,
+    list_outdated_readers,
+)
+from configdb_sync.core.deploy.plan import Batch, ChangedKey, NodeChanges, PlanOptions, RolloutPlan
 from configdb_sync.core.deploy.plan_values import add_option_facts
 from configdb_sync.core.overrides.option_cache import update_name_problems
-from configdb_sync.core.overrides.option_check import collect_warnings, describe_rejection
-from configdb_sync.core.overrides.service_options import ServiceOption, is_same_option
+from configdb_sync.core.overrides.option_check import (
+    collect_warnings,
+    describe_rejection,
+    describe_repeated_sections,
+    is_ignored,
+)
+from configdb_sync.core.overrides.service_options import OptionTexts, ServiceOption, is_same_option
+from configdb_sync.errors import BusError, NodeError
 from configdb_sync.fuel.nodes.option_descriptions import OptionQuestion
 from configdb_sync.fuel.nodes.option_survey import OptionFacts, OptionQuestions, Survey
+from configdb_sync.fuel.nodes.services import NodeServices
 
 _REJECTION_HINT = "correct or remove the override"
+_UNWRITABLE = re.compile(r"[\t\n\v\f\r]")
+"""Puppet's types reject a tab, which fails Fuel's task, and would write a line break as it is."""
 
 
-class _OptionVerdict(NamedTuple):
+class _Replies(NamedTuple):
+    """What the nodes have said. ``file_errors`` are pairs of node ID and message."""
+
     questions: OptionQuestions
-    warnings: Sequence[str] = ()
-    errors: Sequence[str] = ()
-    survey: Survey | None = None
+    survey: Survey
+    file_errors: Sequence[tuple[str, str]] = ()
+
+    def get_facts(self, node_id: str) -> NodeFacts:
+        return {ServiceOption(*question.name): facts for question, facts in self.survey.get(node_id, {}).items()}
 
 
 @dataclass
 class PlanOptionCheck:
-    """Adds the services' objections to the plans of one rollout. If they cannot be asked, that is only a warning."""
+    """Makes the plans of one rollout. If the nodes cannot be asked, that is only a warning.
+
+    Attributes:
+        services: None if the nodes are directories.
+        skipped_keys: By node ID, the keys that the last plan has found to need no batch, or to have no effect.
+    """
 
     survey: Callable[[OptionQuestions], Survey]
+    services: NodeServices | None
     load_masker: Callable[[], Masker]
     cache_file: Path
     is_dry_run: bool
-    _verdict: _OptionVerdict = field(default_factory=lambda: _OptionVerdict({}), init=False, repr=False)
+    skipped_keys: dict[str, tuple[ChangedKey, ...]] = field(default_factory=dict, init=False)
+    _replies: _Replies = field(default_factory=lambda: _Replies({}, {}), init=False, repr=False)
 
-    def add_to(self, plan: RolloutPlan, nodes: Sequence[NodeChanges]) -> RolloutPlan:
-        """Return the plan with warnings and errors. Only the nodes in its batches count."""
-        planned_ids = plan.keys.keys()
-        planned = {changes.node.id: changes for changes in nodes if changes.node.id in planned_ids}
-        questions = {
-            node_id: [OptionQuestion(*option, wanted.texts) for option, wanted in changes.wanted_options.items()]
-            for node_id, changes in planned.items()
-            if any(wanted.texts for wanted in changes.wanted_options.values())
-        }
+    def plan(
+        self, nodes: Sequence[NodeChanges], build: Callable[[Sequence[NodeChanges]], RolloutPlan], options: PlanOptions
+    ) -> RolloutPlan:
+        """Return what ``build`` makes of the nodes once those in its batches have been asked, with their objections."""
+        due_ids = build(nodes).keys.keys()
+        due = {changes.node.id: changes for changes in nodes if changes.node.id in due_ids}
+        replies = self._ask(due)
+        settled, ignored, planned = {}, {}, dict(due)
+        for node_id in replies.survey:
+            changes, facts = due[node_id], replies.get_facts(node_id)
+            settled[node_id] = _find_settled_keys(changes, facts) if options.allows_direct else ()
+            ignored[node_id] = _find_ignored_keys(changes, facts)
+            planned[node_id] = _add_facts(_drop_keys(changes, settled[node_id] + ignored[node_id]), facts)
+        self.skipped_keys = {node_id: settled[node_id] + ignored[node_id] for node_id in replies.survey}
+        plan = build([planned.get(changes.node.id, changes) for changes in nodes])
+        if replies.survey:
+            masker = self.load_masker()
+            plan = add_option_facts(self._add_objections(plan, due, masker), replies.survey, masker, planned)
+        return _add_skipped_keys(self._add_endangered_files(plan, due), settled, ignored)
+
+    def hide_skipped_keys(self, changes: NodeChanges) -> NodeChanges:
+        """Return a node's changes without the ``skipped_keys``, unless their overrides have changed again."""
+        effects = {key.effect for key in self.skipped_keys.get(changes.node.id, ())}
+        return _drop_keys(changes, [key for key in changes.keys if key.effect in effects])
+
+    def _ask(self, nodes: Mapping[str, NodeChanges]) -> _Replies:
+        questions = {node_id: group for node_id, changes in nodes.items() if (group := _list_questions(changes))}
         # A rollout plans again after its first sync, usually with the same options.
-        if questions != self._verdict.questions:
-            self._verdict = self._judge(questions, planned)
-        _, warnings, errors, survey = self._verdict
-        plan = add_option_facts(plan, survey, self.load_masker()) if survey else plan
-        return replace(plan, warnings=(*plan.warnings, *warnings), errors=(*plan.errors, *errors))
+        if questions != self._replies.questions:
+            replies = _Replies(questions, self.survey(questions))
+            with suppress(BusError):
+                facts = {node_id: replies.get_facts(node_id) for node_id in replies.survey}
+                errors = list(find_file_errors(self.services, facts)) if self.services else []
+                replies = replies._replace(file_errors=errors)
+            self._replies = replies
+        return self._replies
 
-    def _judge(self, questions: OptionQuestions, nodes: Mapping[str, NodeChanges]) -> _OptionVerdict:
-        survey, masker = self.survey(questions), self.load_masker()
+    def _add_objections(self, plan: RolloutPlan, nodes: Mapping[str, NodeChanges], masker: Masker) -> RolloutPlan:
+        """Return a plan with what the services and their files have against its options."""
+        survey = {
+            node_id: {
+                question: facts
+                for question, facts in node_facts.items()
+                if question.name in nodes[node_id].wanted_options
+            }
+            for node_id, node_facts in self._replies.survey.items()
+        }
         name_problems = update_name_problems(self.cache_file, survey, dry_run=self.is_dry_run)
         warnings = [
             (node_id, warning.message)
             for warning, node_ids in collect_warnings(survey, name_problems, masker).items()
             for node_id in node_ids
         ]
-        errors = []
-        for node_id, node_facts in survey.items():
-            for question, facts in node_facts.items():
-                if not facts.description.is_rejected:
-                    continue
-                key = nodes[node_id].wanted_options[ServiceOption(*question.name)].key
-                message = describe_rejection(key, question, facts, masker)
-                if _may_be_way_back(nodes[node_id], question, facts):
-                    warnings.append((node_id, message))
-                else:
-                    errors.append((node_id, f"{message}; {_REJECTION_HINT}"))
-        return _OptionVerdict(questions, list(group_by_line(warnings)), list(group_by_line(errors)), survey)
+        errors: list[tuple[str, str]] = []
+        planned_ids = plan.keys.keys()
+        for node_id, message in self._replies.file_errors:
+            # The tasks that repair a node may well be what corrects the line.
+            is_harmless = node_id not in planned_ids or nodes[node_id].condition.has_failed or plan.is_noop
+            (warnings if is_harmless else errors).append((node_id, message))
+        for node_id in filter(survey.__contains__, planned_ids):
+            for question, facts in survey[node_id].items():
+                objection = _describe_bad_value(nodes[node_id], question, facts, masker)
+                if objection and _may_be_way_back(nodes[node_id], question, facts):
+                    warnings.append((node_id, objection))
+                elif objection:
+                    errors.append((node_id, f"{objection}; {_REJECTION_HINT}"))
+        return _add_messages(plan, warnings, errors)
+
+    def _add_endangered_files(self, plan: RolloutPlan, nodes: Mapping[str, NodeChanges]) -> RolloutPlan:
+        """Return a plan that names the files which its tasks would damage. It is refused if it changes one."""
+        task_ids = [node_id for batch in plan.batches if not batch.is_direct for node_id in batch.node_ids]
+        if self.services is None or plan.is_noop:
+            return plan
+        warnings: list[tuple[str, str]] = []
+        errors: list[tuple[str, str]] = []
+        with suppress(BusError):
+            replies = self.services.read_files(dict.fromkeys(task_ids, dict.fromkeys(OPTION_FILES, ())))
+            for node_id, files in replies.items():
+                changed_types = {name for key in nodes[node_id].keys for name in key.option_types}
+                for resource_type, file in () if isinstance(files, NodeError) else files.items():
+                    if message := describe_repeated_sections(file.own):
+                        (errors if resource_type in changed_types else warnings).append((node_id, message))
+        return _add_messages(plan, warnings, errors)
+
+
+def _add_messages(
+    plan: RolloutPlan, warnings: Collection[tuple[str, str]], errors: Collection[tuple[str, str]] = ()
+) -> RolloutPlan:
+    """Return a plan with further messages, each given with a node ID."""
+    all_warnings = dict.fromkeys((*plan.warnings, *group_by_line(warnings)))
+    return replace(plan, warnings=tuple(all_warnings), errors=(*plan.errors, *group_by_line(errors)))
+
+
+def _add_skipped_keys(
+    plan: RolloutPlan, settled: Mapping[str, tuple[ChangedKey, ...]], ignored: Mapping[str, tuple[ChangedKey, ...]]
+) -> RolloutPlan:
+    settled = {node_id: keys for node_id, keys in settled.items() if keys}
+    notes = [
+        (node_id, f"{format_key(key.key)} needs no restart, because the service already runs with that value")
+        for node_id, keys in settled.items()
+        for key in keys
+    ]
+    left_out = {
+        node_id: f"no running service would read {', '.join(format_key(key.key) for key in keys)}; see the notes"
+        for node_id, keys in ignored.items()
+        if keys
+    }
+    return replace(
+        _add_messages(plan, notes),
+        settled=Batch(settled),
+        pending_ids=plan.pending_ids.union(settled),
+        left_out={**plan.left_out, **left_out},
+    )
+
+
+def _list_questions(changes: NodeChanges) -> list[OptionQuestion]:
+    options = {option for key in changes.keys for option in key.known_options}
+    texts = {option: wanted.texts for option, wanted in changes.wanted_options.items()}
+    return [OptionQuestion(*option, texts.get(option, ())) for option in sorted(options)]
+
+
+def _find_new_texts(changes: NodeChanges, facts: NodeFacts) -> dict[ServiceOption, OptionTexts]:
+    """Return the lines that a direct batch would leave, for the options of which they are known."""
+    texts = {option: wanted.texts for option, wanted in changes.wanted_options.items()}
+    texts |= {option: facts[option].texts for option in changes.untouched_options}
+    texts |= {option: original for option in changes.kept_options if (original := facts[option].original) is not None}
+    return {option: lines for option, lines in texts.items() if option in facts}
+
+
+def _has_texts(facts: OptionFacts, texts: OptionTexts) -> bool:
+    return facts.texts == texts or is_same_option(facts.texts, texts)
+
+
+def _is_in_use(facts: OptionFacts, texts: OptionTexts) -> bool:
+    is_readable = facts.file is not None and not facts.file.problems
+    return is_readable and _has_texts(facts, texts) and not list_outdated_readers(facts)
+
+
+def _find_settled_keys(changes: NodeChanges, facts: NodeFacts) -> tuple[ChangedKey, ...]:
+    """Return the keys with whose options a node's daemons already run."""
+    condition = changes.condition
+    if condition.has_failed or condition.has_unchecked_lines or changes.failures:
+        return ()
+    settled_options = {
+        option for option, texts in _find_new_texts(changes, facts).items() if _is_in_use(facts[option], texts)
+    } - _find_ignored_options(changes, facts)
+    # A value that only Fuel's tasks have brought still needs its health check.
+    keys = (key for key in _iter_option_keys(changes) if key.was_deployed or not key.was_read)
+    return tuple(key for key in keys if key.known_options <= settled_options)
+
+
+def _find_ignored_keys(changes: NodeChanges, facts: NodeFacts) -> tuple[ChangedKey, ...]:
+    """Return the keys with an option that all of its readers take from elsewhere."""
+    options = _find_ignored_options(changes, facts)
+    return tuple(key for key in _iter_option_keys(changes) if key.options & options)
+
+
+def _find_ignored_options(changes: NodeChanges, facts: NodeFacts) -> set[ServiceOption]:
+    texts = _find_new_texts(changes, facts)
+    planned = {(OPTION_FILES[option.resource_type].path, option.title): lines for option, lines in texts.items()}
+    return {
+        option for option in changes.wanted_options.keys() & texts if is_ignored(facts[option], texts[option], planned)
+    }
+
+
+def _iter_option_keys(changes: NodeChanges) -> Iterator[ChangedKey]:
+    """Yield the keys that have nothing but options of known files. One for all of ``configuration`` may have more."""
+    for key in changes.keys:
+        if key.path[1:] and key.known_options and key.known_options == key.options | key.dropped_options:
+            yield key
+
+
+def _drop_keys(changes: NodeChanges, dropped: Collection[ChangedKey]) -> NodeChanges:
+    """Return a node's changes as if some keys of ``_iter_option_keys`` had not changed."""
+    if not dropped:
+        return changes
+    keys = tuple(key for key in changes.keys if key not in dropped)
+    gone = {name for key in dropped for name in key.known_options} - {
+        name for key in keys for name in key.known_options
+    }
+    changes = replace(
+        changes,
+        keys=keys,
+        changed_names=tuple(name for name in changes.changed_names if name not in set(map(str, gone))),
+        values=tuple(leaf for leaf in changes.values if leaf.option not in gone),
+        wanted_options={option: wanted for option, wanted in changes.wanted_options.items() if option not in gone},
+        kept_options=changes.kept_options - gone,
+        untouched_options=changes.untouched_options - gone,
+    )
+    return _judge_keys_again(changes)
+
+
+def _judge_keys_again(changes: NodeChanges) -> NodeChanges:
+    returning = changes.kept_options | changes.untouched_options
+    obstacle = changes.data_obstacle or find_key_obstacle(changes.keys, changes.wanted_options, returning)
+    return replace(changes, direct_obstacle=obstacle)
+
+
+def _add_facts(changes: NodeChanges, facts: NodeFacts) -> NodeChanges:
+    """Return a node's changes with the daemons that restart, and without a way back for which it has no copy."""
+    facts = {option: facts[option] for key in changes.keys for option in key.known_options}
+    if any(not (entry.file or entry.lacks_file) for entry in facts.values()):
+        return changes
+    texts = _find_new_texts(changes, facts)
+    written_types = {
+        option.resource_type for option in facts if option not in texts or not _has_texts(facts[option], texts[option])
+    }
+    readers = []
+    for option, entry in facts.items():
+        is_written = option.resource_type in written_types
+        readers += list_deciding_readers(entry) if is_written else list_outdated_readers(entry)
+    changes = replace(
+        changes,
+        kept_options=changes.kept_options.intersection(texts),
+        restarts=tuple(sorted({reader.name for reader in readers})),
+        unread_types=frozenset(
+            option.resource_type for option, entry in facts.items() if entry.file and not entry.readers
+        ),
+    )
+    return _judge_keys_again(changes)
+
+
+def _describe_bad_value(
+    changes: NodeChanges, question: OptionQuestion, facts: OptionFacts, masker: Masker
+) -> str | None:
+    option = ServiceOption(*question.name)
+    if facts.description.is_rejected:
+        return describe_rejection(changes.wanted_options[option].key, question, facts, masker)
+    if any(map(_UNWRITABLE.search, question.texts)):
+        return f"the value of {option} has a tab or a line break, which Puppet cannot write"
+    return None
 
 
 def _may_be_way_back(changes: NodeChanges, question: OptionQuestion, facts: OptionFacts) -> bool:
@@ -82,5 +308,5 @@ def _may_be_way_back(changes: NodeChanges, question: OptionQuestion, facts: Opti
     not apply to the value that was last deployed, which is synced again as soon as its successor has failed.
     """
     is_line_proof = any(key.is_pending or key.was_deployed for key in changes.keys if question.name in key.options)
-    has_value = is_same_option(facts.lines.get(question.title, ()), question.texts)
+    has_value = is_same_option(facts.texts, question.texts)
     return bool(changes.condition.down) or (is_line_proof and has_value)

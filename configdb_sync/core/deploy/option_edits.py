@@ -7,32 +7,33 @@ from __future__ import annotations
 
 import logging
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from functools import cache
 from typing import NamedTuple
 
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
-from configdb_sync.basics.hiera.option_files import OPTION_FILES
 from configdb_sync.core.deploy.changes import ChangeFinder
+from configdb_sync.core.deploy.file_checks import NodeFacts
 from configdb_sync.core.deploy.tracker import Deployments
 from configdb_sync.core.deploy.tracking import NodeKeys
 from configdb_sync.core.deploy.transactions import FuelTransactions
 from configdb_sync.core.inventory.nodes import Node
+from configdb_sync.core.overrides.option_check import is_ignored
 from configdb_sync.core.overrides.option_values import WantedOption, list_wanted_options
 from configdb_sync.core.overrides.rendering import Rendering, render
-from configdb_sync.core.overrides.service_options import ServiceOption, is_file_option, is_same_option
+from configdb_sync.core.overrides.service_options import ServiceOption, is_known_option, is_same_option
 from configdb_sync.core.overrides.states import KeyDeployment
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.errors import NodeError
-from configdb_sync.fuel.nodes.option_lines import FileOptions
+from configdb_sync.fuel.nodes.option_survey import OptionFacts, OptionSurveyor
 from configdb_sync.fuel.nodes.services import NodeServices
 
 _LOG = logging.getLogger(__name__)
 
 
 class OptionEdit(NamedTuple):
-    """An option whose lines on a node are not those of its override. ``entry`` is the override's tracked key."""
+    """An option for which a node's files no longer give its override's value. ``entry`` is the tracked key."""
 
     node_id: str
     entry: KeyDeployment
@@ -41,7 +42,7 @@ class OptionEdit(NamedTuple):
 
 def list_deployed_options(tracked: Deployments) -> dict[str, set[ServiceOption]]:
     """Return the options of known files under the deployed keys, by ID of the nodes that have any."""
-    is_readable = cache(lambda option: option.resource_type in OPTION_FILES and is_file_option(option))
+    is_readable = cache(is_known_option)
     options_by_node = {}
     for node_id, keys in tracked.items():
         options = (option for entry in keys if not entry.state.is_outstanding for option in entry.options)
@@ -66,11 +67,13 @@ class OptionEditFinder:
         """
         idle_options = {node_id: options[node_id] for node_id in self._list_idle_ids() if node_id in options}
         files = {}
-        for node_id, result in self.services.read_options(idle_options).items():
+        for node_id, result in OptionSurveyor(self.services).inspect(idle_options).items():
             if isinstance(result, NodeError):
                 _LOG.warning("cannot check the service options of node %s for edits: %s", node_id, result.message)
-            elif result:
-                files[node_id] = result
+            elif readable := {
+                option: facts for option, facts in result.items() if facts.file and not facts.file.own.problem
+            }:
+                files[node_id] = readable
         edits = [
             edit
             for rendering in self._render(self._list_suspects(tracked, files))
@@ -92,7 +95,7 @@ class OptionEditFinder:
             if condition.is_online and not condition.obstacle and node_id not in busy_ids
         ]
 
-    def _list_suspects(self, tracked: Deployments, files: Mapping[str, FileOptions]) -> list[Node]:
+    def _list_suspects(self, tracked: Deployments, files: Mapping[str, NodeFacts]) -> list[Node]:
         """Return the nodes that may have an edit.
 
         Reading a node's data from ConfigDB is slow. So of the nodes with the same overrides and the same lines, one
@@ -102,7 +105,7 @@ class OptionEditFinder:
         for node in self.view.inventory.nodes:
             if node.id in files:
                 digests = frozenset((entry.key, entry.digest) for entry in tracked[node.id] if entry.options)
-                groups[digests, frozenset(files[node.id].items())].append(node)
+                groups[digests, frozenset(map(_summarize, files[node.id].items()))].append(node)
         cleared_ids = set()
         for rendering in self._render((nodes[0] for nodes in groups.values()), {CONFIGURATION_KEY}):
             node_id = rendering.data.node.id
@@ -111,17 +114,13 @@ class OptionEditFinder:
                 cleared_ids.add(node_id)
         return [node for nodes in groups.values() if nodes[0].id not in cleared_ids for node in nodes]
 
-    def _find_on_node(self, rendering: Rendering, keys: NodeKeys, texts: FileOptions) -> Iterator[OptionEdit]:
+    def _find_on_node(self, rendering: Rendering, keys: NodeKeys, facts: NodeFacts) -> Iterator[OptionEdit]:
         node_id, entries = rendering.data.node.id, {entry.key: entry for entry in keys}
         wanted = _list_settled_options(rendering, keys)
-        for option in _list_differing_options(wanted, texts):
+        for option in _list_differing_options(wanted, facts):
             # Where only Fuel's tasks write options, a rollout accepts a file that no daemon on the node reads.
-            if self.finder.find_data_obstacle(rendering, self.view.base_masker):
-                file = OPTION_FILES[option.resource_type]
-                readers = self.services.check_programs([node_id], file.path, file.programs)[node_id]
-                if not readers or isinstance(readers, NodeError):
-                    continue
-            yield OptionEdit(node_id, entries[wanted[option].key], option)
+            if facts[option].readers or not self.finder.find_data_obstacle(rendering, self.view.base_masker):
+                yield OptionEdit(node_id, entries[wanted[option].key], option)
 
     def _render(self, nodes: Iterable[Node], keys: Collection[str] | None = None) -> Iterator[Rendering]:
         rule_set = self.view.read_rules()
@@ -143,5 +142,15 @@ def _list_settled_options(rendering: Rendering, keys: NodeKeys) -> dict[ServiceO
     }
 
 
-def _list_differing_options(wanted: Mapping[ServiceOption, WantedOption], texts: FileOptions) -> list[ServiceOption]:
-    return [option for option in wanted if option in texts and not is_same_option(texts[option], wanted[option].texts)]
+def _summarize(item: tuple[ServiceOption, OptionFacts]) -> Hashable:
+    """Return all that decides whether an option has been edited."""
+    option, facts = item
+    return option, facts.texts, frozenset(map(facts.find_winner, facts.readers))
+
+
+def _list_differing_options(wanted: Mapping[ServiceOption, WantedOption], facts: NodeFacts) -> list[ServiceOption]:
+    return [
+        option
+        for option, (_, texts) in wanted.items()
+        if option in facts and (not is_same_option(facts[option].texts, texts) or is_ignored(facts[option], texts, {}))
+    ]

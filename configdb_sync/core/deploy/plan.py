@@ -14,7 +14,7 @@ from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.option_values import WantedOption
 from configdb_sync.core.overrides.rules import Failure
-from configdb_sync.core.overrides.service_options import OptionTexts, ServiceOption, is_file_option
+from configdb_sync.core.overrides.service_options import OptionTexts, ServiceOption, is_file_option, is_known_option
 from configdb_sync.errors import SettingsError
 
 if TYPE_CHECKING:
@@ -91,6 +91,16 @@ class ChangedKey:
         return self.path, self.digest, self.dropped_options
 
     @property
+    def released_options(self) -> frozenset[ServiceOption]:
+        """The service options that it no longer overrides."""
+        return self.dropped_options | self.options if self.is_removed else self.dropped_options
+
+    @property
+    def known_options(self) -> frozenset[ServiceOption]:
+        """The options that change with the key, as far as they are in one of the ``OPTION_FILES``."""
+        return frozenset(filter(is_known_option, self.options | self.dropped_options))
+
+    @property
     def option_types(self) -> frozenset[str]:
         """The resource types of the options in configuration files that change with the key."""
         return frozenset(
@@ -148,12 +158,14 @@ class NodeCondition(NamedTuple):
         obstacle: Why no task may run on it, if there is a reason.
         has_failed: Its last deployment failed, or has left something down.
         down: The health items that a rollout has left down.
+        has_unchecked_lines: Its files may have the options of a batch that is open, or could not be rolled back.
     """
 
     obstacle: str | None = None
     has_failed: bool = False
     is_online: bool = True
     down: frozenset[str] = frozenset()
+    has_unchecked_lines: bool = False
 
 
 @dataclass(frozen=True)
@@ -167,6 +179,9 @@ class NodeChanges:
         changed_names: The single keys and options that change, with secrets masked. A rule on a mapping has several.
         wanted_options: What the overrides want in the services' files, for the options under ``keys``.
         reverted_options: What Fuel's own ``configuration`` has for those that are no longer overridden.
+        kept_options, untouched_options: The released options that can go back without Fuel's tasks (U40). The node has
+            a copy of the former's original lines. The latter still have theirs.
+        restarts: The daemons that will restart to read the options, or None if that is unknown.
         direct_obstacle: Why writing those options would not replace Fuel's tasks. See ``direct``.
         data_obstacle: Why those tasks may not write them either.
         unread_types: The resource types of those options whose file the node has, but of whose readers none runs.
@@ -187,6 +202,9 @@ class NodeChanges:
     changed_names: tuple[str, ...] = ()
     wanted_options: Mapping[ServiceOption, WantedOption] = field(default_factory=dict, repr=False)
     reverted_options: Mapping[ServiceOption, OptionTexts] = field(default_factory=dict, repr=False)
+    kept_options: frozenset[ServiceOption] = frozenset()
+    untouched_options: frozenset[ServiceOption] = frozenset()
+    restarts: tuple[str, ...] | None = None
     direct_obstacle: str | None = None
     data_obstacle: str | None = None
     unread_types: frozenset[str] = frozenset()
@@ -229,6 +247,11 @@ class Batch:
         return {node_id: {option for key in keys for option in key.options} for node_id, keys in self.keys.items()}
 
     @property
+    def known_options(self) -> dict[str, set[ServiceOption]]:
+        """The keys' ``known_options``, by node ID."""
+        return {node_id: {name for key in keys for name in key.known_options} for node_id, keys in self.keys.items()}
+
+    @property
     def node_ids(self) -> list[str]:
         """The nodes, in natural order."""
         return sorted(self.keys, key=natural_sort_key)
@@ -240,7 +263,7 @@ class RolloutPlan:
 
     Attributes:
         batches: In order. A sync of its nodes precedes each.
-        left_out: The selected nodes that need a deployment or a sync but cannot get it, each with the reason.
+        left_out: The selected nodes that need a deployment or a sync but cannot get all of it, each with the reason.
         postponed_ids: The nodes that need a deployment, but were not selected.
         pending_ids: The selected nodes that need a sync, even if there are no batches, except those that are left out.
         is_deployed_known: False without Nailgun. The plan may then list nodes that Fuel has deployed.
@@ -253,6 +276,7 @@ class RolloutPlan:
         repair_ids: The planned nodes that have failed, and any that were selected together with one, as in a way back.
         restarts: The daemons that restart to read changed options, by ID of the nodes that could be asked (U40).
         interruptions: What the cloud's users may notice, even if all goes well. ``warnings`` has everything else.
+        settled: The keys that need no batch, because the daemons already run with their options (U40).
         values: The old and new values, by ID of the nodes in the batches (U40).
     """
 
@@ -274,6 +298,7 @@ class RolloutPlan:
     repair_ids: frozenset[str] = frozenset()
     restarts: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     interruptions: tuple[str, ...] = ()
+    settled: Batch = field(default_factory=lambda: Batch({}))
     values: Mapping[str, tuple[PlannedValue, ...]] = field(default_factory=dict)
 
     @property

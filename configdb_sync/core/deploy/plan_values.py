@@ -17,7 +17,7 @@ from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent, find_ch
 from configdb_sync.basics.common.masking import Masker, contains_mask
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import KeyPath
-from configdb_sync.core.deploy.plan import ChangedKey, PlannedValue, RolloutPlan, ShownValue
+from configdb_sync.core.deploy.plan import ChangedKey, NodeChanges, PlannedValue, RolloutPlan, ShownValue
 from configdb_sync.core.inventory.keys import get_value, is_overlapping, is_prefix
 from configdb_sync.core.overrides.derived_values import GLOBALS
 from configdb_sync.core.overrides.ledger import compute_digest
@@ -32,7 +32,7 @@ from configdb_sync.core.overrides.service_options import (
     parse_option,
 )
 from configdb_sync.core.overrides.states import NO_OVERRIDE, KeyDeployment
-from configdb_sync.fuel.nodes.option_survey import OptionFacts, Survey
+from configdb_sync.fuel.nodes.option_survey import OptionFacts, Survey, parse_texts
 
 _UNKNOWN, _FUELS_VALUE = ShownValue("unknown"), ShownValue("fuel")
 _NO_FACTS = OptionFacts(problem="the node was not asked")
@@ -184,24 +184,42 @@ def _look_up_option(data: NodeData, documents: Documents, resource: KeyPath) -> 
     return None if value is ABSENT or value is None else ShownValue("value", value)
 
 
-def add_option_facts(plan: RolloutPlan, survey: Survey, masker: Masker) -> RolloutPlan:
+def add_option_facts(
+    plan: RolloutPlan, survey: Survey, masker: Masker, nodes: Mapping[str, NodeChanges]
+) -> RolloutPlan:
     """Return the plan with what the nodes report as the old values of its options. A service may call one secret."""
     # What is secret for one node's service is so on the nodes that could not be asked too.
     masker = masker.with_secrets(keys=find_secret_options(survey, masker))
-    values = {}
+    values, direct_ids = {}, {node_id for batch in plan.batches if batch.is_direct for node_id in batch.keys}
     for node_id, leaves in plan.values.items():
         facts = {ServiceOption(*question.name): entry for question, entry in survey.get(node_id, {}).items()}
+        shown = [_show_way_back(leaf, facts, nodes[node_id]) for leaf in leaves] if node_id in direct_ids else leaves
         values[node_id] = tuple(
-            _apply_facts(leaf, facts.get(leaf.option, _NO_FACTS), masker) if leaf.option else leaf for leaf in leaves
+            _apply_facts(leaf, facts.get(leaf.option, _NO_FACTS), masker) if leaf.option else leaf for leaf in shown
         )
     return replace(plan, values=values)
+
+
+def _show_way_back(
+    leaf: PlannedValue, facts: Mapping[ServiceOption, OptionFacts], changes: NodeChanges
+) -> PlannedValue:
+    """Return a leaf with the unmasked line that a direct batch puts back, if its option is no longer overridden."""
+    if leaf.option not in changes.kept_options | changes.untouched_options or leaf.option not in facts:
+        return leaf
+    entry = facts[leaf.option]
+    texts = entry.original if leaf.option in changes.kept_options else entry.texts
+    if texts is None:
+        return leaf
+    return replace(leaf, after=ShownValue("value", parse_texts(texts)) if texts else ShownValue("absent"))
 
 
 def _apply_facts(leaf: PlannedValue, facts: OptionFacts, masker: Masker) -> PlannedValue:
     before, after = leaf.before, leaf.after
     if facts.origin != "unknown":
         before = ShownValue("default", facts.value) if facts.origin == "default" else ShownValue.build(facts.value)
-    if contains_mask([leaf.before.value, after.value, masker.mask(leaf.key, before.value)]):
+    if contains_mask(
+        [leaf.before.value, after.value, *(masker.mask(leaf.key, side.value) for side in (before, after))]
+    ):
         masker = masker.with_secrets(keys=[leaf.key])
     before, after = (
         replace(shown, value=mask_option_value(leaf.key, shown.value, facts, masker)) for shown in (before, after)

@@ -8,6 +8,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from configdb_sync.basics.common.names import format_names
 from configdb_sync.basics.common.wording import describe_outage, format_node_ids, group_by_line
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
+from configdb_sync.basics.hiera.option_files import OPTION_FILES
 from configdb_sync.core.deploy.clusters import list_peers
 from configdb_sync.core.deploy.hazards import HAZARDS, LOST_TRAFFIC, NETWORK_ROLES, match_keys
 from configdb_sync.core.deploy.plan import (
@@ -27,6 +28,7 @@ def list_warnings(plan: RolloutPlan, nodes: Sequence[NodeChanges], selected: Seq
     if not plan.is_noop:
         warnings += _warn_about_hazards(plan, nodes, is_interruption=False)
         warnings += _warn_about_reset_keys(plan, nodes)
+        warnings += _warn_about_stopped_readers(plan, nodes)
     elif plan.batches:
         warnings.append(f"a noop run misses the changes of the values that Fuel's task {GLOBALS_TASK} computes")
     return warnings
@@ -73,6 +75,18 @@ def _warn_about_reset_keys(plan: RolloutPlan, nodes: Sequence[NodeChanges]) -> l
         for changes in nodes
         for key in changes.reset_keys
         if key in planned_keys.get(changes.node.id, ())
+    )
+
+
+def _warn_about_stopped_readers(plan: RolloutPlan, nodes: Sequence[NodeChanges]) -> list[str]:
+    direct_ids = {node_id for batch in plan.batches if batch.is_direct for node_id in batch.keys}
+    return group_by_line(
+        (
+            changes.node.id,
+            f"no service that reads {OPTION_FILES[name].path} is running; it is written, and none is started",
+        )
+        for changes in nodes
+        for name in (sorted(changes.unread_types) if changes.node.id in direct_ids else ())
     )
 
 

@@ -10,7 +10,6 @@ from typing import NamedTuple
 
 from configdb_sync.basics.common.names import format_names, natural_sort_key
 from configdb_sync.basics.hiera.keys import KeyPath
-from configdb_sync.basics.hiera.option_files import OPTION_FILES
 from configdb_sync.core.deploy.clusters import CLUSTERS, CONTROL_PLANE, ClusterKind, list_clustered_roles
 from configdb_sync.core.deploy.hazards import match_keys
 from configdb_sync.core.deploy.plan import (
@@ -94,6 +93,7 @@ def build_plan(
         listed_options=dict(_iter_listed_options(scope.planned)),
         failures=tuple(dict.fromkeys(failure for changes in scope.selected for failure in changes.failures)),
         is_retry=options.is_retry,
+        restarts={changes.node.id: changes.restarts for changes in scope.planned if changes.restarts is not None},
         values={changes.node.id: changes.values for changes in scope.planned},
         repair_ids=frozenset() if options.is_noop else _find_repair_ids(scope.planned, selected_ids),
     )
@@ -132,21 +132,21 @@ def _iter_listed_options(nodes: Sequence[NodeChanges]) -> Iterator[tuple[Service
                 yield option, changes.node.id
 
 
+def _has_options(changes: NodeChanges) -> bool:
+    return bool(changes.wanted_options) or any(key.known_options & key.released_options for key in changes.keys)
+
+
 def _choose_direct_nodes(
     nodes: Sequence[NodeChanges], groups: Sequence[_Group], options: PlanOptions
 ) -> tuple[set[str], dict[str, str]]:
-    """Return the nodes that need no task, and why each of the other nodes with an option to set does."""
-    candidates = [changes for changes in nodes if changes.wanted_options and options.allows_direct]
+    """Return the nodes that need no task, and why each of the other nodes with an option to change does."""
+    candidates = [changes for changes in nodes if _has_options(changes) and options.allows_direct]
     reasons = {}
     for changes in candidates:
         if changes.condition.has_failed:
             reasons[changes.node.id] = "the last deployment failed, so Fuel's tasks must repair the node"
         elif changes.direct_obstacle:
             reasons[changes.node.id] = changes.direct_obstacle
-        elif changes.unread_types:
-            # Only the manifests know whether a service should run. If one is down, they start it.
-            path = OPTION_FILES[max(changes.unread_types)].path
-            reasons[changes.node.id] = f"no service that reads {path} is running, and Fuel's tasks may start one"
     direct_ids = {changes.node.id for changes in candidates} - reasons.keys()
     for group in groups:
         node_ids = {changes.node.id for changes in group.nodes}
@@ -177,7 +177,8 @@ def _sort_members(members: Sequence[NodeChanges]) -> list[NodeChanges]:
     def rank(changes: NodeChanges) -> tuple[object, ...]:
         condition = changes.condition
         is_primary = any(role.startswith("primary-") for role in changes.node.roles)
-        return not condition.down, not condition.has_failed, not is_primary, natural_sort_key(changes.node.id)
+        urgency = not condition.down, not condition.has_failed, bool(changes.unread_types), not is_primary
+        return *urgency, natural_sort_key(changes.node.id)
 
     return sorted(members, key=rank)
 
@@ -207,12 +208,14 @@ def _split_into_batches(
     nodes: Sequence[NodeChanges], size: BatchSize, direct_ids: Collection[str]
 ) -> Iterator[list[NodeChanges]]:
     """Yield each canary alone, and then the rest. The direct batches come last."""
-    # A node that has failed goes first, so that a second attempt puts no other node at risk.
+    # A node that has failed goes first, so that a second attempt puts no other node at risk. One whose service is
+    # stopped can try nothing, so it gets only values that have passed.
     ordered = sorted(
         nodes,
         key=lambda changes: (
             not changes.condition.has_failed,
             changes.node.id in direct_ids,
+            bool(changes.unread_types),
             natural_sort_key(changes.node.id),
         ),
     )
@@ -232,14 +235,14 @@ def _choose_canaries(nodes: Sequence[NodeChanges]) -> list[NodeChanges]:
     The first node always does. A later one does if it is the first that can try one of the shared changes. For the
     nodes 4 to 8, which all get the same option of ``nova.conf``:
 
-    ====  =======  ======================  =====================================
+    ====  =======  ======================  =========================================
     node  role     ``nova-compute``        goes alone
-    ====  =======  ======================  =====================================
-    4     compute  is down                 yes, as the first, but proves nothing
+    ====  =======  ======================  =========================================
+    4     compute  is stopped              no; it would prove nothing, and goes last
     5     compute  runs                    yes
     6     compute  runs                    no, node 5 has tried it
     7, 8  cinder   is not installed there  only node 7, because of its role
-    ====  =======  ======================  =====================================
+    ====  =======  ======================  =========================================
     """
     node_counts = Counter(trial for changes in nodes for trial in _list_trials(changes, changes.keys))
     untried = {trial for trial, count in node_counts.items() if count > 1}

@@ -128,6 +128,11 @@ class Rollout:
         synced_ids = {node.plan.node for node in report.nodes if not node.failures and not node.plan.is_skipped}
         return [node_id for node_id in node_ids if node_id not in synced_ids]
 
+    def discard_copies(self, node_ids: Collection[str]) -> None:
+        """Have nodes delete the copies of their files that no way back needs any longer."""
+        if node_ids:
+            self.services.discard_saved_options(node_ids, self.tracker.list_keys())
+
     @property
     def is_probe_missing(self) -> bool:
         """Whether this call has neither the operator's command nor a waiver for it."""

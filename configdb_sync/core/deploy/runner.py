@@ -98,7 +98,19 @@ def _deploy(rollout: Rollout) -> None:
         return
     left_out = {node_id: "the node could not be synced" for node_id in unsynced_ids if node_id not in plan.keys}
     rollout.report = replace(rollout.report, plan=replace(plan, left_out={**plan.left_out, **left_out}))
+    _record_settled_keys(rollout, first_ids.difference(unsynced_ids))
     _run_batches(rollout, first_ids, unsynced_ids)
+
+
+def _record_settled_keys(rollout: Rollout, synced_ids: Collection[str]) -> None:
+    """Count the keys that need no batch as deployed on the nodes that have been synced (U40)."""
+    plan = rollout.report.plan
+    settled = plan.settled.select(synced_ids)
+    if settled.keys:
+        rollout.tracker.record_settled(settled)
+        rollout.target.refresh()
+        finished = settled.select(settled.keys.keys() - plan.keys.keys() - plan.left_out.keys())
+        rollout.set_outcome(finished, {}, deployed_ids=finished.keys)
 
 
 def _finish_earlier_rollout(rollout: Rollout) -> None:
@@ -130,6 +142,7 @@ def _run_batches(rollout: Rollout, first_ids: set[str], unsynced_ids: Collection
                     f"{format_node_ids(failed_ids)} could not be synced, so the batch was not started",
                     hint="see `configdb-sync plan` for the cause, or leave the nodes out with `node`",
                 )
+            _record_settled_keys(rollout, batch.node_ids)
             _finish(rollout, _start(rollout, batch, noop=plan.is_noop), is_resumed=False)
         if rollout.report.errors or _is_trial_unfinished(rollout, batch, plan.batches[number:]):
             return
@@ -236,8 +249,9 @@ def _start(rollout: Rollout, batch: Batch, *, noop: bool) -> OpenBatch:
         return rollout.transactions.start(batch, expected, rollout.masker, noop=True)
     restore_leftovers(rollout, batch)
     if batch.is_direct:
+        rollout.services.check_files(batch)
         # A resumed batch must not take its own lines for the old ones, so they are kept before it is opened.
-        rollout.services.save_options(batch)
+        rollout.services.save_options(batch, rollout.tracker.list_keys())
         request = OpenBatch(batch, expected, is_noop=False, previous_id=rollout.transactions.find_last_id())
         rollout.tracker.record_lines(batch, OriginalLines.PRESERVED)
         rollout.transactions.save(request)

@@ -1,25 +1,42 @@
-"""Do on the nodes what Fuel's tasks leave undone in a batch, or all that a direct batch needs (U34, U37, U38).
+"""Do on the nodes what Fuel's tasks leave undone in a batch, or all that a direct batch needs (U34, U37, U38, U40).
 
-Fuel never removes a service option, and writes a new one after it has started the service. So each program must be seen
-to have started after its options were written. ``health`` then checks that it works.
+Fuel never removes a service option, and writes a new one after it has started the service. So each daemon that takes an
+option from a file must be seen to have started after that file was written. ``health`` then checks that it works.
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping
-from contextlib import suppress
 from dataclasses import dataclass, field
+from itertools import chain
 
 from configdb_sync.basics.common.names import format_names
-from configdb_sync.basics.hiera.option_files import OPTION_FILES
+from configdb_sync.basics.hiera.option_files import KNOWN_PROGRAMS, OPTION_FILES
+from configdb_sync.core.deploy.file_checks import (
+    NodeFacts,
+    find_file_errors,
+    list_deciding_readers,
+    list_outdated_readers,
+)
 from configdb_sync.core.deploy.hazards import ROUTING_AGENTS
 from configdb_sync.core.deploy.plan import Batch, NodeChanges
 from configdb_sync.core.deploy.report import RETRY_HINT, RolloutFailedError, build_node_error, unwrap_results
-from configdb_sync.core.overrides.service_options import OptionTexts, ServiceOption, is_file_option, is_same_option
-from configdb_sync.errors import BusError, NodeError, SettingsError, UnsafeError
-from configdb_sync.fuel.nodes.health import QUORUM_ITEM, get_program
-from configdb_sync.fuel.nodes.option_lines import FileOptions
+from configdb_sync.core.deploy.tracker import Deployments
+from configdb_sync.core.deploy.tracking import list_kept_options, list_untouched_options
+from configdb_sync.core.overrides.option_check import describe_unreached_readers, is_ignored
+from configdb_sync.core.overrides.service_options import (
+    OptionTexts,
+    ServiceOption,
+    is_file_option,
+    is_known_option,
+    is_same_option,
+)
+from configdb_sync.errors import NodeError, SettingsError, UnsafeError
+from configdb_sync.fuel.nodes.health import QUORUM_ITEM, HealthSample, get_program, is_daemon
+from configdb_sync.fuel.nodes.option_descriptions import OptionQuestion
+from configdb_sync.fuel.nodes.option_survey import OptionSurveyor
+from configdb_sync.fuel.nodes.service_files import Daemon, group_titles
 from configdb_sync.fuel.nodes.services import NodeServices
 
 
@@ -30,20 +47,26 @@ class ServiceSupervisor:
     Attributes:
         nodes: None if the nodes are directories.
         may_restart_agents: The operator accepts the traffic that a restart of the ``ROUTING_AGENTS`` loses.
+        surveyor: The one that the plan has used, so that no service is asked twice.
         notes, unchecked: What it has done, and what it could not check, as pairs of node ID and text.
     """
 
     nodes: NodeServices | None
     may_restart_agents: bool = False
+    surveyor: OptionSurveyor | None = None
     notes: list[tuple[str, str]] = field(default_factory=list)
     unchecked: list[tuple[str, str]] = field(default_factory=list)
+
+    def __post_init__(self) -> None:
+        if self.nodes and self.surveyor is None:
+            self.surveyor = OptionSurveyor(self.nodes)
 
     def check_lists(self, listed_options: Mapping[ServiceOption, str]) -> None:
         """Raise ``SettingsError`` if Puppet would drop all but one of an option's values. See ``RolloutPlan``."""
         if self.nodes is None:
             return
         for option, node_id in listed_options.items():
-            # If the node cannot tell, `ensure_options` still finds the missing lines.
+            # If the node cannot tell, the watch still finds the lines missing after Fuel's next deployment.
             if self.nodes.check_list_support([node_id], option.resource_type)[node_id] is False:
                 raise SettingsError(
                     f"{option} has several values, but Puppet's type {option.resource_type} on node {node_id} writes"
@@ -51,55 +74,48 @@ class ServiceSupervisor:
                     hint="set a single value. If the option is a comma-separated list, give that list as one string",
                 )
 
-    def find_unread_types(self, batch: Batch) -> dict[str, set[str]]:
-        """Return, by node ID, the types of a batch's options whose file the node has, but of whose readers none runs.
-
-        Nodes that cannot be asked are omitted, because their batch will fail anyway.
-        """
-        unread_types: dict[str, set[str]] = defaultdict(set)
-        if self.nodes is None:
-            return unread_types
-        with suppress(BusError):
-            for resource_type, node_ids in self._group_by_option_type(batch).items():
-                path, programs = OPTION_FILES[resource_type]
-                running = self.nodes.check_programs(node_ids, path, programs)
-                # Any option tells whether the file exists.
-                options = {node_id: [(resource_type, "DEFAULT/debug")] for node_id in running if not running[node_id]}
-                for node_id, texts in self.nodes.read_options(options).items():
-                    if texts and not isinstance(texts, NodeError):
-                        unread_types[node_id].add(resource_type)
-        return unread_types
-
     def check_restartable(self, batch: Batch) -> None:
         """Raise ``UnsafeError`` if a direct batch could not be finished without stopping the ``ROUTING_AGENTS``."""
-        for resource_type, node_ids in self._group_by_option_type(batch).items():
-            path, programs = OPTION_FILES[resource_type]
-            agents = sorted(self._protected_programs.intersection(programs))
-            if self.nodes is None or not agents:
-                continue
-            for node_id, running in self.nodes.check_programs(node_ids, path, agents).items():
-                if running and not isinstance(running, NodeError):
+        options = {
+            node_id: [name for name in names if self._protected_programs & {*OPTION_FILES[name.resource_type].programs}]
+            for node_id, names in batch.known_options.items()
+        }
+        for node_id, node_facts in self._inspect(options).items():
+            for option, facts in () if isinstance(node_facts, NodeError) else node_facts.items():
+                if agents := self._protected_programs & {reader.program for reader in list_deciding_readers(facts)}:
                     raise UnsafeError(
-                        f"{format_names(sorted(running))} on node {node_id} would have to restart to read {path}, and"
+                        f"{format_names(sorted(agents))} on node {node_id} would have to restart to read {option}, and"
                         " instances lose traffic meanwhile",
                         hint="to accept that, give `allow_agent_restart`",
                     )
 
-    def save_options(self, batch: Batch) -> None:
-        """Have the nodes keep the present lines of a direct batch's options. Raises ``RolloutFailedError``."""
+    def check_files(self, batch: Batch) -> None:
+        """Raise ``RolloutFailedError`` if a daemon could not start again with what its files have now (U40)."""
         if self.nodes:
-            unwrap_results(self.nodes.save_options(batch.options), "keep the old lines of the options")
+            facts = unwrap_results(self._inspect(batch.known_options), "read the options")
+            for node_id, message in find_file_errors(self.nodes, facts):
+                raise RolloutFailedError(message, node=node_id, hint=f"then {RETRY_HINT}")
+
+    def save_options(self, batch: Batch, tracked: Deployments) -> None:
+        """Have the nodes copy the files that a direct batch changes. Raises ``RolloutFailedError``."""
+        if self.nodes is None:
+            return
+        titles = {}
+        for node_id, options in batch.known_options.items():
+            untouched = group_titles(options & list_untouched_options(tracked.get(node_id, ())))
+            titles[node_id] = {option.resource_type: untouched.get(option.resource_type, ()) for option in options}
+        unwrap_results(self.nodes.keep_files(titles, _list_originals(titles, tracked)), "keep the old files")
 
     def restore_options(self, options: Mapping[str, Collection[ServiceOption]]) -> dict[str, NodeError]:
-        """Put back the lines that ``save_options`` has kept. Return the errors by node ID."""
+        """Put back what ``save_options`` has kept. Return the errors by node ID."""
         if self.nodes is None:
             return dict.fromkeys(options, NodeError("that needs MCollective"))
-        return {node_id: error for node_id, error in self.nodes.restore_options(options).items() if error}
+        return {node_id: error for node_id, error in self.nodes.restore_files(options).items() if error}
 
-    def discard_saved_options(self, node_ids: Collection[str]) -> None:
-        """Delete the kept lines. Where that fails, the node's next direct batch does it."""
+    def discard_saved_options(self, node_ids: Collection[str], tracked: Deployments) -> None:
+        """Delete the copies that no way back needs. Where that fails, the node's next direct batch does it."""
         if self.nodes:
-            self.nodes.save_options(dict.fromkeys(node_ids, ()))
+            self.nodes.keep_files({node_id: {} for node_id in node_ids}, _list_originals(node_ids, tracked))
 
     def ensure_options(self, batch: Batch, changes: Mapping[str, NodeChanges]) -> dict[str, RolloutFailedError]:
         """Write those of a synced batch's options that the files lack. Return the errors by node ID.
@@ -107,39 +123,21 @@ class ServiceSupervisor:
         This also follows Fuel's tasks. A single entry with ``notify`` makes them skip all options that no manifest
         declares, and they still succeed. For the same reason, only the file itself can prove a success.
         """
-        nodes = self.nodes
-        if nodes is None:
+        if self.nodes is None:
             return {}
         errors: dict[str, RolloutFailedError] = {}
-
-        def note_errors(results: Mapping[str, object], action: str) -> None:
-            for node_id, result in results.items():
-                if isinstance(result, NodeError):
-                    errors.setdefault(node_id, build_node_error(node_id, action, result))
-
-        def find_differences(options: Mapping[str, Collection[ServiceOption]]) -> dict[str, list[ServiceOption]]:
-            files = nodes.read_options(options)
-            note_errors(files, "read the options")
-            return {
-                node_id: _list_differences(texts, changes[node_id].file_options)
-                for node_id, texts in files.items()
-                if not isinstance(texts, NodeError)
-            }
-
-        batch_options = batch.select(changes).options.items()
-        differences = find_differences(
-            {node_id: names & changes[node_id].file_options.keys() for node_id, names in batch_options}
-        )
-        writes, removals = _plan_corrections(differences, changes)
-        note_errors(nodes.write_options(writes), "write the options")
-        note_errors(nodes.remove_resources(removals), "remove the service options")
-
-        for node_id, options in find_differences(differences).items():
-            for option in options:
-                path, programs = OPTION_FILES[option.resource_type]
-                # Before 9.2, Fuel's tasks write an option only on the nodes that run its service.
-                if not changes[node_id].data_obstacle or nodes.check_programs([node_id], path, programs)[node_id]:
-                    errors.setdefault(node_id, _build_unwritten_error(option, changes[node_id]))
+        writes = {}
+        for node_id, node_facts in self._inspect(batch.select(changes).known_options).items():
+            if isinstance(node_facts, NodeError):
+                errors[node_id] = build_node_error(node_id, "read the options", node_facts)
+                continue
+            try:
+                writes[node_id] = _plan_writes(node_facts, changes[node_id], is_direct=batch.is_direct)
+            except RolloutFailedError as error:
+                errors[node_id] = error
+        for node_id, failure in self.nodes.write_options(writes).items():
+            if failure:
+                errors[node_id] = build_node_error(node_id, "write the options", failure)
         return errors
 
     def restore_quorum_policy(self, baseline: Mapping[str, frozenset[str]]) -> None:
@@ -157,14 +155,18 @@ class ServiceSupervisor:
         Puppet leaves a line alone once no resource manages it. Whether Fuel manages an option cannot be told from the
         outside, so this must precede the tasks, which then write Fuel's value if there is one.
         """
+        writes: dict[str, dict[ServiceOption, OptionTexts]] = defaultdict(dict)
         removals = defaultdict(set)
         for node_id, keys in batch.keys.items():
             for option in sorted(option for key in keys for option in key.dropped_options):
-                if is_file_option(option):
+                if is_known_option(option):
+                    writes[node_id][option] = ()
+                elif is_file_option(option):  # Only Puppet knows where its file is.
                     removals[node_id].add(option)
                 else:
                     self.notes.append((node_id, f"{option} is no longer overridden, but was left as it is"))
         if self.nodes:
+            unwrap_results(self.nodes.write_options(writes), "remove the service options")
             unwrap_results(self.nodes.remove_resources(removals), "remove the service options")
 
     def revive(self, batch: Batch, down: Mapping[str, Collection[str]]) -> None:
@@ -176,103 +178,137 @@ class ServiceSupervisor:
         if self.nodes is None:
             return
         changed_types = {name for keys in batch.keys.values() for key in keys for name in key.option_types}
-        for resource_type, (path, programs) in OPTION_FILES.items():
-            prefix = "" if resource_type in changed_types else "pacemaker:"
-            wanted = {
-                node_id: {get_program(item) for item in items if item.startswith(prefix)}.intersection(programs)
-                for node_id, items in down.items()
-            }
-            states = self.nodes.check_programs([node_id for node_id, names in wanted.items() if names], path, programs)
-            running = unwrap_results(states, f"check {path}")
-            self._restart(self.nodes, {node_id: wanted[node_id] - running[node_id].keys() for node_id in running}, path)
+        wanted = {node_id: _find_lost_readers(items, changed_types) for node_id, items in down.items()}
+        titles = {node_id: dict.fromkeys(readers, ()) for node_id, readers in wanted.items()}
+        stopped = {}
+        for node_id, files in unwrap_results(self.nodes.read_files(titles), "list the daemons").items():
+            readers = [reader for file in files.values() for reader in file.readers]
+            running = {name for reader in readers for name in (reader.name, reader.program)}
+            if names := set(chain(*wanted[node_id].values())) - running:
+                stopped[node_id] = names
+        # A daemon may also run without reading any of these files.
+        for node_id, health in self.nodes.check_health(stopped).items():
+            if isinstance(health, HealthSample):
+                stopped[node_id] -= {get_program(item) for item in health.healthy if is_daemon(item)}
+        for node_id, started in self._restart(self.nodes, stopped).items():
+            self.notes.append((node_id, f"started {format_names(sorted(started))}, which was down"))
 
     def reload_options(self, batch: Batch) -> dict[str, set[str]]:
-        """Restart the services that have not read the files of the changed options. Raises ``RolloutFailedError``.
+        """Restart the daemons that have not read the changed options, and no other. Raises ``RolloutFailedError``.
 
-        Returns, by node ID, the resource types whose options a program may still lack.
+        Returns, by node ID, the resource types whose options a daemon may still lack.
         """
-        node_ids_by_type = self._group_by_option_type(batch)
-        unread_types: dict[str, set[str]] = defaultdict(set)
-        for resource_type, node_ids in node_ids_by_type.items():
-            if self.nodes is None:
-                unread_ids = node_ids
-            else:
-                # Controllers are restarted one by one, so that the others keep serving.
-                groups = [[node_id] for node_id in node_ids] if batch.is_control_plane else [node_ids]
-                unread_ids = [node_id for group in groups for node_id in self._reload(self.nodes, resource_type, group)]
-            for node_id in unread_ids:
-                unread_types[node_id].add(resource_type)
+        unread_types: dict[str, set[str]] = {}
+        for node_id, keys in batch.keys.items():
+            resource_types = {name for key in keys for name in key.option_types}
+            for resource_type in sorted(resource_types - OPTION_FILES.keys()):
+                self.unchecked.append((node_id, f"it is unknown which service reads {resource_type}; restart it"))
+            if self.nodes is None and (known_types := resource_types & OPTION_FILES.keys()):
+                unread_types[node_id] = known_types
+        if self.nodes:
+            # Controllers are restarted one by one, so that the others keep serving.
+            for group in [[node_id] for node_id in batch.node_ids] if batch.is_control_plane else [batch.node_ids]:
+                unread_types |= self._reload(self.nodes, batch.select(group).known_options)
         return unread_types
 
-    def _group_by_option_type(self, batch: Batch) -> dict[str, list[str]]:
-        node_ids_by_type = defaultdict(list)
-        for node_id, keys in batch.keys.items():
-            for resource_type in sorted({name for key in keys for name in key.option_types}):
-                if resource_type in OPTION_FILES:
-                    node_ids_by_type[resource_type].append(node_id)
-                else:
-                    self.unchecked.append((node_id, f"it is unknown which service reads {resource_type}; restart it"))
-        return node_ids_by_type
+    def _reload(self, nodes: NodeServices, options: Mapping[str, Collection[ServiceOption]]) -> dict[str, set[str]]:
+        before = unwrap_results(self._inspect(options), "read the options")
+        outdated: dict[str, dict[str, set[str]]] = defaultdict(lambda: defaultdict(set))
+        for node_id, node_facts in before.items():
+            for option, facts in node_facts.items():
+                for reader in list_outdated_readers(facts):
+                    if facts.file and facts.file.problems:
+                        message = f"{reader.name} was not restarted, because {facts.file.problems[0]}"
+                        raise RolloutFailedError(message, node=node_id, hint=f"correct that, then {RETRY_HINT}")
+                    if reader.program not in self._protected_programs:
+                        outdated[node_id][OPTION_FILES[option.resource_type].path].add(reader.name)
+        names = {node_id: set(chain(*names_by_path.values())) for node_id, names_by_path in outdated.items()}
+        for node_id, restarted in self._restart(nodes, names).items():
+            for path, readers in outdated[node_id].items():
+                if readers & restarted:
+                    self.notes.append((node_id, f"restarted {', '.join(sorted(readers & restarted))} to read {path}"))
+        after = unwrap_results(self._inspect({node_id: options[node_id] for node_id in names}), "read the options")
+        unread_types = {
+            node_id: set(self._review_readers(node_id, node_facts, after.get(node_id, node_facts)))
+            for node_id, node_facts in before.items()
+        }
+        return {node_id: resource_types for node_id, resource_types in unread_types.items() if resource_types}
 
-    def _reload(self, nodes: NodeServices, resource_type: str, node_ids: list[str]) -> Iterator[str]:
-        """Restart the outdated readers of one file, and yield the nodes on which one remains."""
-        path, programs = OPTION_FILES[resource_type]
-        before = unwrap_results(nodes.check_programs(node_ids, path, programs), f"check {path}")
-        restartable = set(programs) - self._protected_programs
-        self._restart(nodes, {node_id: _list_outdated(restartable, states) for node_id, states in before.items()}, path)
-        for node_id, states in unwrap_results(nodes.check_programs(node_ids, path, programs), f"check {path}").items():
-            if outdated := _list_outdated(programs, states):
+    def _review_readers(self, node_id: str, before: NodeFacts, after: NodeFacts) -> Iterator[str]:
+        """Note what the restarts have left undone on a node. Yield the resource types that a daemon has yet to read."""
+        for option, old_facts in before.items():
+            facts, path = after.get(option, old_facts), OPTION_FILES[option.resource_type].path
+            if outdated := list_outdated_readers(facts):
                 advice = f"restart it, then {RETRY_HINT}"
-                if outdated & self._protected_programs:
+                if any(reader.program in self._protected_programs for reader in outdated):
                     advice = "a restart loses traffic, so it needs `configdb-sync deploy --allow-agent-restart`"
-                self.notes.append((node_id, f"{', '.join(sorted(outdated))} started before {path} changed; {advice}"))
-                yield node_id
-            elif vanished := sorted(before[node_id].keys() - states.keys()):
+                self.notes.append((node_id, f"{_join_names(outdated)} started before {path} changed; {advice}"))
+                yield option.resource_type
+            elif vanished := [old for old in old_facts.readers if old.name not in {new.name for new in facts.readers}]:
                 # It has crashed, or Pacemaker has moved its single instance to a node that may have the old file.
-                self.unchecked.append((node_id, f"{', '.join(vanished)} was not seen running with the new {path}"))
-            elif not states:
-                self.unchecked.append((node_id, f"no running service was found that reads {path}"))
+                self.unchecked.append((node_id, f"{_join_names(vanished)} was not seen running with the new {path}"))
+            elif not facts.readers:
+                self.unchecked.append((node_id, f"no service that reads {path} is running, and none was started"))
 
-    def _restart(self, nodes: NodeServices, programs: Mapping[str, set[str]], path: str) -> None:
-        results = nodes.restart({node_id: sorted(names) for node_id, names in programs.items() if names})
-        for node_id, restarted in unwrap_results(results, "restart a service").items():
-            if restarted:
-                self.notes.append((node_id, f"restarted {', '.join(sorted(restarted))} to read {path}"))
+    def _inspect(self, options: Mapping[str, Collection[ServiceOption]]) -> Mapping[str, NodeFacts | NodeError]:
+        return self.surveyor.inspect(options) if self.surveyor else {}
+
+    def _restart(self, nodes: NodeServices, names: Mapping[str, set[str]]) -> dict[str, frozenset[str]]:
+        """Restart or start daemons. Return those for which that was done, by ID of the nodes that have any."""
+        results = nodes.restart({node_id: sorted(daemons) for node_id, daemons in names.items() if daemons})
+        return {node_id: done for node_id, done in unwrap_results(results, "restart a service").items() if done}
 
     @property
     def _protected_programs(self) -> frozenset[str]:
         return frozenset() if self.may_restart_agents else ROUTING_AGENTS
 
 
-def _list_outdated(programs: Collection[str], is_current: Mapping[str, bool]) -> set[str]:
-    return {name for name in programs if is_current.get(name) is False}
+def _join_names(readers: Collection[Daemon]) -> str:
+    return ", ".join(sorted({reader.name for reader in readers}))
 
 
-def _list_differences(actual: FileOptions, expected: Mapping[ServiceOption, OptionTexts]) -> list[ServiceOption]:
-    return [option for option in expected if option in actual and not is_same_option(actual[option], expected[option])]
+def _list_originals(node_ids: Collection[str], tracked: Deployments) -> dict[str, frozenset[ServiceOption]]:
+    return {node_id: list_kept_options(tracked.get(node_id, ())) for node_id in node_ids}
 
 
-def _plan_corrections(
-    differences: Mapping[str, Collection[ServiceOption]], changes: Mapping[str, NodeChanges]
-) -> tuple[dict[str, list[ServiceOption]], dict[str, list[ServiceOption]]]:
-    """Return the options to write, and those to remove, by node ID."""
-    writes, removals = defaultdict(list), defaultdict(list)
-    for node_id, options in differences.items():
-        if changes[node_id].data_obstacle:
-            continue  # The line might last only until Fuel's next deployment.
-        for option in options:
-            if changes[node_id].file_options[option]:
-                writes[node_id].append(option)
-            else:
-                removals[node_id].append(option)
-    return writes, removals
+def _find_lost_readers(items: Collection[str], changed_types: Collection[str]) -> dict[str, set[str]]:
+    """Return the daemons behind some health items that ``revive`` may start, by the resource type of their file.
+
+    A daemon that is down has no command line to tell its files. So the table decides, or else the name of its job.
+    """
+    readers = {}
+    for resource_type, file in OPTION_FILES.items():
+        is_changed = resource_type in changed_types
+        names = {get_program(item) for item in items if is_changed or item.startswith("pacemaker:")} & {*file.programs}
+        if is_changed:
+            names.update(item for item in items if item.startswith(f"{file.project}-") and item not in KNOWN_PROGRAMS)
+        if names:
+            readers[resource_type] = names
+    return readers
 
 
-def _build_unwritten_error(option: ServiceOption, changes: NodeChanges) -> RolloutFailedError:
-    hint = "if the file has several lines for this option, remove the others; else give the value as one string"
+def _plan_writes(facts: NodeFacts, changes: NodeChanges, *, is_direct: bool) -> dict[ServiceOption, OptionTexts | None]:
+    """Return the lines that a node's files lack, with None for the original ones. Raises ``RolloutFailedError``."""
+    wanted = {option: entry.texts for option, entry in changes.wanted_options.items() if option in facts}
+    planned = {(OPTION_FILES[option.resource_type].path, option.title): texts for option, texts in wanted.items()}
+    for option, texts in wanted.items():
+        if is_ignored(facts[option], texts, planned):
+            message = next(describe_unreached_readers(OptionQuestion(*option, texts), facts[option], planned))
+            raise RolloutFailedError(message, node=changes.node.id)
+    targets = wanted if is_direct else changes.file_options
+    writes: dict[ServiceOption, OptionTexts | None] = {
+        option: targets[option]
+        for option in facts.keys() & targets.keys()
+        if not is_same_option(facts[option].texts, targets[option])
+    }
     if changes.data_obstacle:
-        hint = f"{changes.data_obstacle}; look for Override_resources in /var/log/puppet.log there"
-    path = OPTION_FILES[option.resource_type].path
-    return RolloutFailedError(
-        f"Puppet did not write {option.title} to {path} on node {changes.node.id} as expected", hint=hint
-    )
+        # A line of ours might last only until Fuel's next deployment. Before 9.2, Fuel's tasks write an option only on
+        # the nodes that run its service.
+        for option in sorted(option for option in writes if facts[option].readers):
+            raise RolloutFailedError(
+                f"Puppet did not write {option.title} to {OPTION_FILES[option.resource_type].path} on node"
+                f" {changes.node.id} as expected",
+                hint=f"{changes.data_obstacle}; look for Override_resources in /var/log/puppet.log there",
+            )
+        return {}
+    return writes | dict.fromkeys(changes.kept_options & facts.keys()) if is_direct else writes

@@ -79,7 +79,7 @@ def finish_transaction(rollout: Rollout, request: OpenBatch, *, is_resumed: bool
     stop_values(rollout, remaining.batch, verdict.failed)
     leftover_ids = rollout.transactions.journal.load().unrestored.keys() & remaining.batch.keys.keys()
     close_batch(rollout, request.batch, verdict.down)
-    rollout.services.discard_saved_options(leftover_ids)
+    rollout.discard_copies(leftover_ids)
     report_outcome(rollout, request.batch, verdict.healthy_ids, verdict.unread)
 
 

@@ -66,8 +66,9 @@ def _render_node_outcomes(report: RolloutReport) -> Iterator[str]:
     yield from (f"May have a part of the change: {line}" for line in group_by_line(names))
     removals = (
         (node_id, str(option))
-        for node_id, keys in report.plan.keys.items()
-        if report.errors and node_id in report.undeployed
+        for batch in report.plan.batches
+        for node_id, keys in batch.keys.items()
+        if report.errors and node_id in report.undeployed and not batch.is_direct
         for key in keys
         for option in sorted(filter(is_file_option, key.dropped_options))
     )

@@ -183,7 +183,15 @@ class DeploymentTracker:
             lambda node_id, keys: tracking.apply_options(keys, batch.keys[node_id], unread.get(node_id, ())),
         )
 
-    def record_lines(self, batch: Batch, location: OriginalLines | None) -> None:
+    def record_settled(self, batch: Batch) -> None:
+        """Store that the daemons were seen to run with a batch's options, although nothing was written."""
+        self._update(batch.node_ids, lambda node_id, keys: tracking.mark_deployed(keys, batch.keys[node_id]))
+
+    def record_written(self, batch: Batch) -> None:
+        """Store that a direct batch will not be rolled back, so that its original lines are now only in copies."""
+        self._update(batch.node_ids, lambda node_id, keys: tracking.note_written(keys, batch.keys[node_id]))
+
+    def record_lines(self, batch: Batch, location: OriginalLines) -> None:
         """Store where the original lines of a batch's keys are now, for the keys of which that was known."""
 
         def update(node_id: str, keys: NodeKeys) -> NodeKeys:

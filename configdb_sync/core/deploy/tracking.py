@@ -7,6 +7,7 @@ no deployment, and neither does its removal (U40). ``tracker`` does the I/O.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from types import MappingProxyType
 from typing import NamedTuple
@@ -24,6 +25,7 @@ from configdb_sync.core.deploy.task_effects import (
     is_watched_by_agent_tasks,
 )
 from configdb_sync.core.inventory.keys import is_overlapping
+from configdb_sync.core.overrides.service_options import ServiceOption, is_known_option
 from configdb_sync.core.overrides.states import NOT_WRITTEN, DeploymentState, KeyDeployment, OriginalLines
 from configdb_sync.core.sync.observations import KeyObservation, NodeObservation
 from configdb_sync.core.sync.run_options import Stage
@@ -161,6 +163,36 @@ def _follow_original_lines(old: KeyDeployment | None, entry: KeyDeployment, obse
     return entry
 
 
+def list_untouched_options(keys: NodeKeys) -> frozenset[ServiceOption]:
+    """Return the overridden options that a node's files still have on their original lines (U40)."""
+    counts = Counter(option for entry in keys for option in entry.options | entry.dropped_options)
+    # The lines of an option under two keys may be those of the other one.
+    return frozenset(
+        option
+        for entry in keys
+        for option in (entry.options | entry.dropped_options if entry.original_lines else ())
+        if counts[option] == 1 and is_known_option(option)
+    )
+
+
+def list_kept_options(keys: NodeKeys) -> frozenset[ServiceOption]:
+    """Return the options whose original lines a node has in a copy, and may go back to (U40)."""
+    return frozenset(option for entry in keys for option in entry.kept_options)
+
+
+def note_written(keys: NodeKeys, changes: Collection[ChangedKey]) -> NodeKeys:
+    """Return a node's keys once a direct batch has written the options of ``changes`` for good."""
+    untouched, changes_by_path = list_untouched_options(keys), {change.path: change for change in changes}
+    new_keys = []
+    for entry in keys:
+        if change := changes_by_path.get(entry.key):
+            kept_options = (entry.kept_options | (change.options & untouched)) - change.released_options
+            new_keys.append(replace(entry, original_lines=None, kept_options=kept_options))
+        else:
+            new_keys.append(entry)
+    return tuple(new_keys)
+
+
 def _forget_original_lines(entry: KeyDeployment) -> KeyDeployment:
     return replace(entry, original_lines=None, kept_options=frozenset())
 
@@ -253,9 +285,14 @@ def apply_batch(
 
 def apply_options(keys: NodeKeys, changes: Collection[ChangedKey], unread: Collection[str]) -> NodeKeys:
     """Return a node's keys once its services have read the options of ``changes``, apart from the ``unread`` types."""
-    deployed = {(change.path, change.digest) for change in changes if change.option_types.isdisjoint(unread)}
-    keys = _note_agent_options(keys, changes)
-    return tuple(
+    read_changes = [change for change in changes if change.option_types.isdisjoint(unread)]
+    return mark_deployed(_note_agent_options(keys, changes), read_changes)
+
+
+def mark_deployed(keys: NodeKeys, changes: Collection[ChangedKey]) -> NodeKeys:
+    """Return a node's keys with ``changes`` deployed, unless their overrides have changed again."""
+    deployed = {(change.path, change.digest) for change in changes}
+    return _drop_finished_removals(
         replace(entry, state=DeploymentState.DEPLOYED, dropped_options=frozenset())
         if (entry.key, entry.digest) in deployed
         else entry

@@ -100,12 +100,14 @@ class FuelTransactions:
         """Return the condition of each node of the environment, by ID."""
         entry = self.journal.load()
         open_ids = entry.open_transaction.batch.keys if entry.open_transaction else {}
+        unchecked_ids = {*entry.unrestored, *(entry.open_batch.batch.keys if entry.open_batch else ())}
         return {
             node.uid: NodeCondition(
                 _get_obstacle(node, is_ours=node.uid in open_ids),
                 has_failed=node.status in FAILED_STATUSES or node.uid in entry.stopped_services,
                 is_online=node.online,
                 down=entry.stopped_services.get(node.uid, frozenset()),
+                has_unchecked_lines=node.uid in unchecked_ids,
             )
             for node in self.nailgun.list_nodes(self.environment_id)
         }

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent
@@ -15,15 +15,18 @@ from configdb_sync.basics.hiera.keys import KeyPath, get_option_title
 from configdb_sync.basics.hiera.option_files import FILE_NAMES, OPTION_FILES
 from configdb_sync.core.overrides.results import ValueChange
 from configdb_sync.core.overrides.service_options import (
+    OptionTexts,
     ServiceOption,
     format_option_texts,
-    is_file_option,
+    is_known_option,
+    is_same_option,
     iter_option_leaves,
     parse_option,
 )
 from configdb_sync.core.overrides.warnings import OverrideWarning, WarningKind
 from configdb_sync.fuel.nodes.option_descriptions import OptionQuestion
-from configdb_sync.fuel.nodes.option_survey import OptionFacts, Survey
+from configdb_sync.fuel.nodes.option_survey import OptionFacts, OptionLines, PlannedLines, Survey
+from configdb_sync.fuel.nodes.service_files import Daemon, OptionSource
 
 _REFERENCE = re.compile(r"\$(?:\$|(?P<named>[_a-z][.\w]*)|\{(?P<braced>[_a-z][.\w]*)\})", re.ASCII | re.IGNORECASE)
 """The syntax of oslo.config, for when no node can be asked."""
@@ -34,7 +37,7 @@ def list_questions(key: KeyPath, value: JsonOrAbsent) -> list[OptionQuestion]:
     questions = []
     for path, leaf in iter_option_leaves(key, value):
         option = parse_option(path)
-        if option is None or option.resource_type not in OPTION_FILES or not is_file_option(option):
+        if option is None or not is_known_option(option):
             continue
         if path[3:] == ("value",):
             questions.append(OptionQuestion(*option, format_option_texts(leaf)))
@@ -145,6 +148,58 @@ def _has_odd_reference(text: str, *, is_secret: bool) -> bool:
     return False
 
 
+def list_planned_lines(questions: Iterable[OptionQuestion]) -> PlannedLines:
+    """Return what a node's files will have once the values of these questions are written."""
+    return {(OPTION_FILES[question.resource_type].path, question.title): question.texts for question in questions}
+
+
+def find_unreached_readers(facts: OptionFacts, texts: OptionTexts, planned: PlannedLines) -> dict[Daemon, OptionLines]:
+    """Return the daemons that will read another value than ``texts``, each with the lines that win (U40)."""
+    winners = {reader: winner for reader in facts.readers if (winner := facts.find_winner(reader, planned))}
+    return {reader: winner for reader, winner in winners.items() if not is_same_option(winner.texts[-1:], texts)}
+
+
+def is_ignored(facts: OptionFacts, texts: OptionTexts, planned: PlannedLines) -> bool:
+    """Return whether daemons read an option's file, but none of them will have the value ``texts`` (U40)."""
+    return bool(facts.readers) and len(find_unreached_readers(facts, texts, planned)) == len(facts.readers)
+
+
+def describe_unreached_readers(question: OptionQuestion, facts: OptionFacts, planned: PlannedLines) -> Iterator[str]:
+    """Yield, for each place that wins over a question's value, who reads that place, and what to do about it."""
+    names_by_place = defaultdict(list)
+    for reader, winner in find_unreached_readers(facts, question.texts, planned).items():
+        names_by_place[winner.path, winner.title].append(reader.name)
+    for (path, title), names in names_by_place.items():
+        resource_type = next((name for name, file in OPTION_FILES.items() if file.path == path), None)
+        advice = f"set {ServiceOption(resource_type, title)}" if resource_type else "remove that line"
+        yield sanitize_line(
+            f"{format_option(question)} does not reach {format_names(sorted(names))}, because {title} in {path} wins;"
+            f" {advice}"
+        )
+
+
+def describe_repeated_sections(source: OptionSource) -> str | None:
+    """Return a warning if a file has a section twice. oslo.config merges the two, but Puppet's provider does not."""
+    if not source.repeated_sections:
+        return None
+    return sanitize_line(
+        f"{source.path} has {format_names(f'[{name}]' for name in source.repeated_sections)} more than once, so Fuel's"
+        " tasks will delete options there when they next write to the file; merge the sections by hand"
+    )
+
+
+def find_file_warnings(question: OptionQuestion, facts: OptionFacts, planned: PlannedLines) -> list[OverrideWarning]:
+    """Return what the files of a node do to an option's value, or Fuel's tasks to them (U40)."""
+    warnings = []
+    if facts.file and (message := describe_repeated_sections(facts.file.own)):
+        warnings.append(OverrideWarning(WarningKind.OPTION_FILE, (CONFIGURATION_KEY, question.resource_type), message))
+    # A newer name in the same file has a warning of its own, which needs no running daemon.
+    if facts.description.is_unknown or not _find_name_problem(question, facts, {}):
+        messages = describe_unreached_readers(question, facts, planned)
+        warnings += [OverrideWarning(WarningKind.OPTION_HIDDEN, _build_key(question), text) for text in messages]
+    return warnings
+
+
 def collect_warnings(
     survey: Survey, name_problems: Mapping[str, Mapping[str, str]], masker: Masker
 ) -> dict[OverrideWarning, list[str]]:
@@ -155,8 +210,9 @@ def collect_warnings(
     unchecked_files = _list_unchecked_files(survey, checked)
     node_ids: dict[OverrideWarning, list[str]] = defaultdict(list)
     for node_id, node_facts in survey.items():
-        warnings = []
+        warnings, planned = [], list_planned_lines(node_facts)
         for question, facts in node_facts.items():
+            warnings += find_file_warnings(question, facts, planned)
             if not question.texts:
                 continue
             if message := name_problems.get(node_id, {}).get(format_option(question)):

@@ -76,6 +76,11 @@ def is_file_option(option: ServiceOption) -> bool:
     return bool(is_option_type and re.fullmatch(r"[^/]+/.+", option.title) and option.title.isprintable())
 
 
+def is_known_option(option: ServiceOption) -> bool:
+    """Return whether a resource is a line in one of the ``OPTION_FILES``."""
+    return option.resource_type in OPTION_FILES and is_file_option(option)
+
+
 def parse_option(path: KeyPath) -> ServiceOption | None:
     """Return the resource that a path under ``configuration`` sets a parameter of, with Puppet's name for its type."""
     if len(path) < _PARAMETER_DEPTH:

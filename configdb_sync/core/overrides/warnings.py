@@ -51,6 +51,8 @@ class WarningKind(StrEnum):
     NO_READER = "no-reader"
     NO_SERVICE = "no-service"
     PARTIAL_MAPPING = "partial-mapping"
+    OPTION_FILE = "option-file"
+    OPTION_HIDDEN = "option-hidden"
     OPTION_NAME = "option-name"
     OPTION_UNCHECKED = "option-unchecked"
     OPTION_VALUE = "option-value"

@@ -56,13 +56,15 @@ class OtherResult(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class ExplainedOption(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """What a node has for a service option: the masked value in its file, or else the service's default.
+    """What a node has for a service option: the masked value that its daemons read, or else the service's default.
 
-    "title" is the name under which the file has it. "problem" says why the node or its service could not be asked.
+    "path" is the file that wins, and "title" the name under which that has the option. "problem" says why the node or
+    its service could not be asked.
     """
 
     node: str
     origin: OptionOrigin
+    path: str | None
     title: str | None
     type: str | None
     help: str | None

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections import defaultdict
+from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
 import msgspec
@@ -10,6 +11,8 @@ import msgspec
 from configdb_sync.basics.common.jsonvalues import ABSENT
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import format_names, sanitize_line
+from configdb_sync.basics.common.value_format import format_value
+from configdb_sync.basics.common.wording import group_by_line
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.overrides.option_check import mask_option_value
 from configdb_sync.core.overrides.service_options import format_option_texts
@@ -31,18 +34,23 @@ def add_option_facts(
     masked_value = mask_option_value(key, facts.value, facts, masker)
     details = lookup.explanation
     if details is not None:
+        lines = facts.list_lines(facts.common_reader)
         option = ExplainedOption(
             node=node_id,
             origin=facts.origin,
-            title=next(iter(facts.lines), None),
+            path=lines[0].path if lines else None,
+            title=lines[0].title if lines else None,
             type=facts.description.type,
             help=facts.description.help,
             problem=facts.problem,
             value=msgspec.UNSET if masked_value is ABSENT else masked_value,
         )
         details = msgspec.structs.replace(details, service=option)
-    lookup = replace(lookup, explanation=details)
-    notes = list(lookup.notes)
+    node_notes = (
+        (other_id, note) for other_id, other in known_facts.items() for note in _describe_readers(key, other, masker)
+    )
+    notes = [*lookup.notes, *group_by_line(node_notes)]
+    lookup = replace(lookup, explanation=details, notes=tuple(notes))
     if lookup.exists:
         texts = format_option_texts(lookup.value)
         if all(other.value is ABSENT or format_option_texts(other.value) == texts for other in known_facts.values()):
@@ -65,6 +73,20 @@ def add_option_facts(
         notes=tuple(notes),
         explanation=details and msgspec.structs.replace(details, node=node_id, exists=True, value=masked_value),
     )
+
+
+def _describe_readers(key: KeyPath, facts: OptionFacts, masker: Masker) -> Iterator[str]:
+    """Yield which daemons take an option from another file than the named one, or may not have read it yet (U40)."""
+    names_by_note = defaultdict(list)
+    for reader in facts.readers:
+        winner = next(iter(facts.list_lines(reader)), None)
+        if winner and facts.file and winner.path != facts.file.own.path:
+            value = format_value(mask_option_value(key, facts.find_value(reader), facts, masker))
+            names_by_note[f"{value} from {winner.path} is what counts for"].append(reader.name)
+        if winner and winner.path in reader.changed_paths:
+            names_by_note[f"{winner.path} has changed since the start of"].append(reader.name)
+    for note, names in names_by_note.items():
+        yield sanitize_line(f"{note} {format_names(sorted(names))}")
 
 
 def _build_error(key: KeyPath, node_id: str, facts: OptionFacts) -> MissingKeyError:

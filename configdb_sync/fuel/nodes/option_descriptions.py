@@ -2,20 +2,14 @@
 
 from __future__ import annotations
 
-import base64
-import gzip
-import json
 from collections.abc import Mapping, Sequence
-from importlib.resources import files
 from typing import NamedTuple, TypeAlias
 
 import msgspec
 
-from configdb_sync.basics.common.names import sanitize_line
 from configdb_sync.basics.hiera.option_files import OPTION_FILES
 from configdb_sync.errors import NodeError
-
-QUESTIONS_FILE = "questions.json"
+from configdb_sync.fuel.nodes.remote.programs import parse_reply
 
 
 class OptionQuestion(NamedTuple):
@@ -61,9 +55,13 @@ class OptionDescription(msgspec.Struct, frozen=True):
 OptionDescriptions: TypeAlias = Mapping[OptionQuestion, OptionDescription | NodeError]
 
 
-class _FileReply(msgspec.Struct):
-    options: tuple[OptionDescription, ...] = ()
-    error: str | None = None
+class RejectedLine(msgspec.Struct, frozen=True):
+    """A line whose value its option's ``type`` does not accept (U40). ``number`` counts from 1."""
+
+    path: str
+    number: int
+    title: str
+    type: str
 
 
 def _group_by_type(questions: Sequence[OptionQuestion]) -> dict[str, list[OptionQuestion]]:
@@ -73,32 +71,23 @@ def _group_by_type(questions: Sequence[OptionQuestion]) -> dict[str, list[Option
     return groups
 
 
-def encode_questions(questions: Sequence[OptionQuestion]) -> bytes:
-    """Return the content of ``QUESTIONS_FILE``."""
-    groups = _group_by_type(questions)
-    return json.dumps({name: [(title, texts) for _, title, texts in group] for name, group in groups.items()}).encode()
+def build_question_upload(questions: Sequence[OptionQuestion]) -> dict[str, list[tuple[str, tuple[str, ...]]]]:
+    """Return the titles and the values for the action ``describe``, by resource type."""
+    return {name: [(title, texts) for _, title, texts in group] for name, group in _group_by_type(questions).items()}
 
 
-def build_describe_arguments(directory: str, questions: Sequence[OptionQuestion]) -> list[str]:
-    """Return the arguments of ``describe.sh``. They contain no value."""
-    program = (files("configdb_sync.fuel.nodes.remote") / "scripts" / "describe_options.py").read_bytes()
-    arguments = [directory, base64.b64encode(gzip.compress(program, mtime=0)).decode()]
-    for resource_type in _group_by_type(questions):
-        file = OPTION_FILES[resource_type]
-        arguments += [resource_type, file.project, file.path]
-    return arguments
+def build_describe_requests(questions: Sequence[OptionQuestion]) -> list[dict[str, str]]:
+    """Return one request for each file. They contain no value."""
+    return [
+        {"type": name, "project": OPTION_FILES[name].project, "path": OPTION_FILES[name].path}
+        for name in _group_by_type(questions)
+    ]
 
 
 def parse_descriptions(questions: Sequence[OptionQuestion], lines: Sequence[str]) -> OptionDescriptions:
-    """Parse what ``describe.sh`` has printed. Raises ``ValueError``."""
+    """Parse the replies to ``build_describe_requests``. Raises ``ValueError``."""
     descriptions: dict[OptionQuestion, OptionDescription | NodeError] = {}
     for group, line in zip(_group_by_type(questions).values(), lines, strict=True):
-        try:
-            reply = msgspec.json.decode(line, type=_FileReply)
-        except (msgspec.DecodeError, RecursionError):
-            raise ValueError("unexpected line") from None
-        if reply.error is None:
-            descriptions.update(zip(group, reply.options, strict=True))
-        else:
-            descriptions.update(dict.fromkeys(group, NodeError(sanitize_line(reply.error))))
+        reply = parse_reply(line, list[OptionDescription])
+        descriptions.update(zip(group, [reply] * len(group) if isinstance(reply, NodeError) else reply, strict=True))
     return descriptions

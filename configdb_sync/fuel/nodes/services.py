@@ -2,29 +2,26 @@
 
 from __future__ import annotations
 
+import json
 import re
+from collections import defaultdict
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
-from typing import TypeVar
+from typing import Any, TypeVar
 
+from configdb_sync.basics.common.clock import generate_run_id
+from configdb_sync.basics.hiera.option_files import OPTION_FILES
 from configdb_sync.errors import NodeError
 from configdb_sync.fuel.mcollective.outcomes import Rpc
 from configdb_sync.fuel.nodes.health import CHECK_SECONDS, CHECKS, HealthSample, parse_health
 from configdb_sync.fuel.nodes.option_descriptions import (
-    QUESTIONS_FILE,
     OptionDescriptions,
     OptionQuestion,
-    build_describe_arguments,
-    encode_questions,
+    RejectedLine,
+    build_describe_requests,
+    build_question_upload,
     parse_descriptions,
-)
-from configdb_sync.fuel.nodes.option_lines import (
-    FileOptions,
-    OptionName,
-    build_file_arguments,
-    build_type_arguments,
-    parse_option_lines,
 )
 from configdb_sync.fuel.nodes.remote.agents import Agents, get_agent_error
 from configdb_sync.fuel.nodes.remote.command_output import (
@@ -34,6 +31,15 @@ from configdb_sync.fuel.nodes.remote.command_output import (
     split_lines,
 )
 from configdb_sync.fuel.nodes.remote.commands import CommandBuilder
+from configdb_sync.fuel.nodes.remote.programs import UPLOAD_FILE, build_call_arguments, parse_reply
+from configdb_sync.fuel.nodes.service_files import (
+    OptionName,
+    OptionWrites,
+    ServiceFile,
+    build_request,
+    build_upload,
+    group_titles,
+)
 from configdb_sync.fuel.nodes.supervisors import SUPERVISOR_CHECKS, plan_restart
 
 T = TypeVar("T")
@@ -47,7 +53,6 @@ _MIN_TIMEOUT_SECONDS = 300
 """Nova finishes its requests before it stops, which can take minutes."""
 _IMPORT_SECONDS = 30
 """How long a busy node may take to import the options of one service."""
-_PROGRAM_LINE = re.compile(r"(?P<state>current|outdated) (?P<name>[ -~]{1,256})")
 
 
 @dataclass(frozen=True)
@@ -78,55 +83,83 @@ class NodeServices:
     def describe_options(
         self, questions: Mapping[str, Sequence[OptionQuestion]]
     ) -> dict[str, OptionDescriptions | NodeError]:
-        """Ask the installed services about options and their values, given by node ID (U38).
+        """Ask the installed services about options and their values, given by node ID (U38)."""
+        requests = {node_id: build_describe_requests(group) for node_id, group in questions.items()}
+        return self._call_with_values(
+            "describe",
+            requests,
+            {node_id: build_question_upload(group) for node_id, group in questions.items()},
+            lambda node_id, lines: parse_descriptions(questions[node_id], lines),
+            self._get_import_timeout(requests),
+        )
 
-        The values are uploaded into a private directory, because a command is visible in the process list.
+    def read_files(
+        self, titles: Mapping[str, Mapping[str, Collection[str]]]
+    ) -> dict[str, Mapping[str, ServiceFile] | NodeError]:
+        """Return the files that exist, with their readers, by resource type. This is one request per node (U40).
+
+        ``titles`` has, by node ID and resource type, the options whose lines are wanted.
         """
 
-        def parse(node_id: str, lines: list[str]) -> OptionDescriptions:
-            return parse_descriptions(questions[node_id], lines)
+        def parse(node_id: str, lines: list[str]) -> Mapping[str, ServiceFile]:
+            files: dict[str, ServiceFile] = _parse_result(lines, dict[str, ServiceFile])
+            return {resource_type: files[resource_type] for resource_type in titles[node_id] if resource_type in files}
 
-        directories = self._run("describe-begin", dict.fromkeys(questions, ()), _parse_directory, self.timeout)
-        errors, arguments = {}, {}
-        for node_id, directory in directories.items():
-            if isinstance(directory, NodeError):
-                errors[node_id] = directory
-            elif error := self._upload(node_id, f"{directory}/{QUESTIONS_FILE}", encode_questions(questions[node_id])):
-                errors[node_id] = error
-            else:
-                arguments[node_id] = build_describe_arguments(directory, questions[node_id])
-        file_count = len(
-            {question.resource_type for node_questions in questions.values() for question in node_questions}
-        )
-        return {**errors, **self._run("describe", arguments, parse, max(self.timeout, file_count * _IMPORT_SECONDS))}
+        requests = {node_id: build_request(names) for node_id, names in titles.items() if names}
+        arguments = {node_id: build_call_arguments("read", [request]) for node_id, request in requests.items()}
+        return self._run("python", arguments, parse, self.timeout)
 
-    def check_programs(
-        self, node_ids: Collection[str], path: str, programs: Collection[str]
-    ) -> dict[str, Mapping[str, bool] | NodeError]:
-        """Return, for each of the programs that runs, whether it started after a file last changed."""
-        return self._run("programs", dict.fromkeys(node_ids, (path, *programs)), _parse_programs, self.timeout)
+    def find_rejected_lines(
+        self, files: Mapping[str, Mapping[str, ServiceFile]]
+    ) -> dict[str, list[RejectedLine] | NodeError]:
+        """Return the values that the installed services reject in the files of these results of ``read_files`` (U40).
 
-    def read_options(self, options: Mapping[str, Collection[OptionName]]) -> dict[str, FileOptions | NodeError]:
-        """Return what the services' files have for some options, given by node ID, with one request per node (U38)."""
-        arguments = {node_id: build_type_arguments(names) for node_id, names in options.items() if names}
-        return self._run(
-            "options-read", arguments, lambda node_id, lines: parse_option_lines(options[node_id], lines), self.timeout
-        )
+        Only a file that has changed since a reader started is judged. The daemon evidently lives with any other.
+        """
+        changed_paths: dict[str, set[str]] = defaultdict(set)
+        requests = defaultdict(list)
+        for node_id, node_files in files.items():
+            for resource_type, file in node_files.items():
+                readers = [reader for reader in file.readers if reader.changed_paths]
+                if readers and not file.problems and not OPTION_FILES[resource_type].is_paste:
+                    changed_paths[node_id].update(path for reader in readers for path in reader.changed_paths)
+                    paths = sorted({reader.paths for reader in readers})
+                    requests[node_id].append({"project": OPTION_FILES[resource_type].project, "readers": paths})
 
-    def save_options(self, options: Mapping[str, Collection[OptionName]]) -> dict[str, NodeError | None]:
-        """Keep the options' lines on each node for ``restore_options``. No options merely discard the earlier ones."""
-        arguments = {node_id: build_file_arguments(names) for node_id, names in options.items()}
-        return self._run("options-save", arguments, lambda *_: None, self.timeout)
+        def parse(node_id: str, lines: list[str]) -> list[RejectedLine]:
+            rejected = (entry for line in lines for entry in _parse_result([line], list[RejectedLine]))
+            return list(dict.fromkeys(entry for entry in rejected if entry.path in changed_paths[node_id]))
 
-    def write_options(self, options: Mapping[str, Collection[OptionName]]) -> dict[str, NodeError | None]:
-        """Have Puppet write options with the values in each node's Hiera data, so that no command has a value."""
-        arguments = {node_id: build_type_arguments(names) for node_id, names in options.items() if names}
-        return self._run("options-write", arguments, lambda *_: None, self.long_timeout)
+        arguments = {node_id: build_call_arguments("lint", group) for node_id, group in requests.items()}
+        return self._run("python", arguments, parse, self._get_import_timeout(requests))
 
-    def restore_options(self, options: Mapping[str, Collection[OptionName]]) -> dict[str, NodeError | None]:
-        """Put back the lines that ``save_options`` has kept. An option that had none is removed."""
-        arguments = {node_id: build_file_arguments(names) for node_id, names in options.items()}
-        return self._run("options-restore", arguments, lambda *_: None, self.timeout)
+    def keep_files(
+        self, titles: Mapping[str, Mapping[str, Collection[str]]], originals: Mapping[str, Collection[OptionName]]
+    ) -> dict[str, NodeError | None]:
+        """Have nodes copy whole files for ``restore_files``, and delete the copies that they had before (U40).
+
+        Args:
+            titles: By node ID, the files to copy, by resource type. Each has the options that are still on their
+                original lines, so that ``write_options`` can go back to this copy for them.
+            originals: By node ID, the options whose original lines must stay in an earlier copy.
+        """
+        arguments = {}
+        for node_id, names in titles.items():
+            pairs = [(OPTION_FILES[name].path, title) for name, title in sorted(originals.get(node_id, ()))]
+            arguments[node_id] = build_call_arguments("keep", [build_request(names) | {"originals": pairs}])
+        return self._run("python", arguments, _parse_success, self.timeout)
+
+    def write_options(self, writes: Mapping[str, OptionWrites]) -> dict[str, NodeError | None]:
+        """Change options, given by node ID, in the files that exist. A file that fails stays as it was (U40)."""
+        uploads = {node_id: build_upload(node_writes) for node_id, node_writes in writes.items() if node_writes}
+        requests = {node_id: [build_request(upload)] for node_id, upload in uploads.items()}
+        return self._call_with_values("write", requests, uploads, _parse_success, self.timeout)
+
+    def restore_files(self, options: Mapping[str, Collection[OptionName]]) -> dict[str, NodeError | None]:
+        """Put back the files of ``keep_files``. If one has other changes by now, only these options go back (U40)."""
+        requests = {node_id: build_request(group_titles(names)) for node_id, names in options.items()}
+        arguments = {node_id: build_call_arguments("restore", [request]) for node_id, request in requests.items()}
+        return self._run("python", arguments, _parse_success, self.timeout)
 
     def check_list_support(self, node_ids: Collection[str], resource_type: str) -> dict[str, bool | NodeError]:
         """Return whether each node's Puppet can write several lines for one option of a resource type."""
@@ -162,10 +195,32 @@ class NodeServices:
         manifests = {node_id: [_build_removal_manifest(pairs)] for node_id, pairs in resources.items()}
         return self._run("puppet", manifests, lambda *_: None, self.long_timeout)
 
-    def _upload(self, node_id: str, path: str, content: bytes) -> NodeError | None:
-        with self.connect() as rpc:
-            (outcome,) = Agents(rpc, self.timeout).upload(path, content, [node_id], overwrite=True)
-        return get_agent_error(outcome)
+    def _get_import_timeout(self, requests: Mapping[str, Sequence[object]]) -> float:
+        return max(self.timeout, max(map(len, requests.values()), default=0) * _IMPORT_SECONDS)
+
+    def _call_with_values(
+        self,
+        action: str,
+        requests: Mapping[str, Sequence[object]],
+        values: Mapping[str, object],
+        parse: Callable[[str, list[str]], T],
+        timeout: float,
+    ) -> dict[str, T | NodeError]:
+        """Call a program with values, which are uploaded because a command is visible in the process list."""
+        inboxes = self._run("inbox", dict.fromkeys(requests, (generate_run_id(),)), _parse_directory, self.timeout)
+        errors = {node_id: inbox for node_id, inbox in inboxes.items() if isinstance(inbox, NodeError)}
+        arguments, node_ids_by_upload = {}, defaultdict(list)
+        for node_id, inbox in inboxes.items():
+            if not isinstance(inbox, NodeError):
+                arguments[node_id] = build_call_arguments(action, requests[node_id], inbox)
+                node_ids_by_upload[f"{inbox}/{UPLOAD_FILE}", json.dumps(values[node_id]).encode()].append(node_id)
+        for (path, content), node_ids in node_ids_by_upload.items():
+            with self.connect() as rpc:
+                for outcome in Agents(rpc, self.timeout).upload(path, content, node_ids, overwrite=True):
+                    if error := get_agent_error(outcome):
+                        errors[outcome.identity] = error
+                        del arguments[outcome.identity]
+        return {**errors, **self._run("python", arguments, parse, timeout)}
 
     def _run(
         self,
@@ -215,8 +270,15 @@ def _parse_health(_node_id: str, lines: list[str]) -> HealthSample:
     return parse_health(split_check_outputs(lines, [check.name for check in CHECKS]))
 
 
-def _parse_programs(_node_id: str, lines: list[str]) -> Mapping[str, bool]:
-    return {match["name"]: match["state"] == "current" for match in match_lines(_PROGRAM_LINE, lines)}
+def _parse_result(lines: list[str], result_type: object) -> Any:
+    (line,) = lines
+    if isinstance(result := parse_reply(line, result_type), NodeError):
+        raise result
+    return result
+
+
+def _parse_success(_node_id: str, lines: list[str]) -> None:
+    _parse_result(lines, None)
 
 
 def _build_removal_manifest(resources: Collection[tuple[str, str]]) -> str:

@@ -127,7 +127,7 @@ class FuelCloud:
         neutron = {"database": {"passwd": OLD_PASSWORD}}
         self.cloud.add_node(node_id, role, debug=False, external_ntp="a", use_cow_images=True, quantum_settings=neutron)
         node = self.get_node(node_id)
-        node.read_hiera, node.option_types = partial(self.read_configuration, node_id), frozenset()
+        node.option_types = frozenset()
         node.start("ssh")
 
     def install(self, node_id: int, option_types: Collection[str]) -> None:

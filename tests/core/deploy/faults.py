@@ -38,12 +38,11 @@ def interrupt_after(fuel: FuelCloud, step: str, **options: Any) -> None:
 def break_script(fuel: FuelCloud, node_id: int, name: str) -> set[str]:
     """Make a script fail on a node from the next change of its file until the returned set is cleared."""
     node, broken = fuel.get_node(node_id), {name}
-    run, changed_at = node.run, node.changed_at
+    changed_at = node.changed_at
 
-    def run_or_fail(script: str, arguments: list[str]) -> list[str]:
+    def fail(script: str) -> None:
         if script in broken and node.changed_at > changed_at:
             raise ScriptError("Input/output error")
-        return run(script, arguments)
 
-    vars(node)["run"] = run_or_fail
+    vars(node)["begin"] = fail
     return broken

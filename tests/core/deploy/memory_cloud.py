@@ -6,6 +6,7 @@ Most of the time of a ``FuelCloud`` goes to ConfigDB and the sync, so here the r
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import closing, contextmanager
 from dataclasses import dataclass, field, replace
@@ -24,6 +25,7 @@ from configdb_sync.core.deploy.clusters import parse_clusters
 from configdb_sync.core.deploy.health import MAX_WAIT_SECONDS, HealthMonitor
 from configdb_sync.core.deploy.interruption import Interruption
 from configdb_sync.core.deploy.journal import JournalEntry, RolloutJournal
+from configdb_sync.core.deploy.option_check import PlanOptionCheck
 from configdb_sync.core.deploy.plan import Batch, BatchSize, NodeChanges, PlanOptions, RolloutPlan
 from configdb_sync.core.deploy.planning import build_plan
 from configdb_sync.core.deploy.probe import CommandProbe
@@ -51,6 +53,7 @@ from configdb_sync.core.sync.report import NodeReport, Report
 from configdb_sync.core.sync.run_options import Stage
 from configdb_sync.errors import NodeError
 from configdb_sync.fuel.nailgun.client import NailgunClient
+from configdb_sync.fuel.nodes.option_survey import OptionSurveyor
 from configdb_sync.infrastructure.http.transport import InProcessTransport
 from configdb_sync.infrastructure.store.bootstrap import open_store
 from configdb_sync.infrastructure.store.database import Database
@@ -75,10 +78,9 @@ class FaultyNode(ServiceNode):
 
     broken_scripts: set[str] = field(default_factory=set)
 
-    def run(self, script: str, arguments: list[str]) -> list[str]:
+    def begin(self, script: str) -> None:
         if script in self.broken_scripts:
             raise ScriptError("Input/output error")
-        return super().run(script, arguments)
 
 
 @dataclass
@@ -144,6 +146,7 @@ class MemoryCloud:
         self.options = PlanOptions(BatchSize.parse("100%"))
         self.selected_ids: Collection[str] | None = None
         self._view = MemoryView(self.clock)
+        self._option_check: PlanOptionCheck | None = None
         for task in ("pre_hiera_config", "nova", "create_resources", "update_hosts"):
             self.engine.add_task(task, ["/.*/"])
         self.engine.actions = {"nova": self._run_nova_task, "create_resources": self._write_options}
@@ -238,6 +241,7 @@ class MemoryCloud:
             listener=RolloutListener(),
             check_lock=lambda: None,
         )
+        self._option_check = None
         return run_rollout(replace(rollout, **fields))
 
     def deploy_until(self, owner: type, method: str, **options: Any) -> None:
@@ -278,12 +282,19 @@ class MemoryCloud:
     def plan(self) -> RolloutPlan:
         conditions = self.transactions.find_conditions()
         nodes = self.finder.find(self.view, conditions, is_retry=self.options.is_retry, with_values=True)
-        return build_plan(ENVIRONMENT_ID, nodes, self.selected_ids, self.options)
+        services = self.bus.services
+        survey = partial(OptionSurveyor(services).survey, roles={node.id: node.roles for node in self._view.nodes})
+        self._option_check = PlanOptionCheck(survey, services, lambda: MASKER, Path(os.devnull), is_dry_run=True)
+        build = partial(build_plan, ENVIRONMENT_ID, selected_ids=self.selected_ids, options=self.options)
+        return self._option_check.plan(nodes, build, self.options)
 
     def find_changes(self, node_ids: Collection[str]) -> Mapping[str, NodeChanges]:
         conditions = self.transactions.find_conditions()
         selected = {node_id: conditions[node_id] for node_id in node_ids if node_id in conditions}
-        return {changes.node.id: changes for changes in self.finder.find(self.view, selected)}
+        nodes = self.finder.find(self.view, selected)
+        if self._option_check:
+            nodes = list(map(self._option_check.hide_skipped_keys, nodes))
+        return {changes.node.id: changes for changes in nodes}
 
     def find_causes(self, keys: Collection[tuple[str, KeyPath]]) -> list[Change]:
         node_keys = [(self._view.data[node_id].node, key) for node_id, key in keys]
@@ -312,7 +323,6 @@ class MemoryCloud:
         )
         self.bus.nodes[node.id] = self.nodes[node.id] = FaultyNode(
             option_types=option_types,
-            read_hiera=partial(self.read_hiera, node.id, CONFIGURATION_KEY),
             bad_values={BAD: SERVICE},
         )
         self._run_nova_task(node.id)

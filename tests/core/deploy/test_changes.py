@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from pathlib import Path
 from typing import Any
-from unittest import mock
 
 import pytest
 
@@ -12,9 +11,11 @@ from configdb_sync.core.deploy.direct import find_data_obstacle, find_release_ob
 from configdb_sync.core.deploy.option_check import PlanOptionCheck
 from configdb_sync.core.deploy.option_edits import OptionEditFinder, list_deployed_options
 from configdb_sync.core.deploy.plan import Batch, NodeCondition
+from configdb_sync.core.deploy.planning import build_plan
 from configdb_sync.core.deploy.services import ServiceSupervisor
 from configdb_sync.fuel.nodes.option_descriptions import OptionDescription
 from configdb_sync.fuel.nodes.option_survey import OptionFacts, OptionQuestions, Survey
+from configdb_sync.fuel.nodes.service_files import Daemon, OptionSource, ServiceFile
 from tests.core.deploy.memory_cloud import MASKER, OPTION, SECRET, SERVICE, TITLE, MemoryCloud
 
 BLOCK = "configuration.nova_config"
@@ -51,7 +52,9 @@ class TestChangeFinder:
         computes.override(BLOCK, None, "1")
         computes.sync("1")
         computes.override(OPTION, 2, "1")
-        assert {option.title for key in computes.plan().keys["1"] for option in key.dropped_options} == {"a/b"}
+        assert {option.title for key in computes.find_changes("1")["1"].keys for option in key.dropped_options} == {
+            "a/b"
+        }
 
     def test_shared_secret_is_recognized_inside_a_larger_rule(self, controllers: MemoryCloud) -> None:
         controllers.override("configuration.heat_config", {"DEFAULT/auth_encryption_key": {"value": "new"}}, "123")
@@ -73,13 +76,14 @@ class TestDirectObstacle:
         ],
     )
     def test_key_without_a_line_in_a_known_file_needs_tasks(self, computes: MemoryCloud, key: str, value: Any) -> None:
+        computes.nodes["1"].write_options({"a/b": 1})
         computes.override(OPTION, 9, "1")
         computes.override(key, value, "1")
         assert computes.plan().runs_tasks
 
-    def test_option_that_a_rule_no_longer_has_needs_tasks(self, computes: MemoryCloud) -> None:
+    def test_option_that_a_rule_no_longer_has_needs_tasks_once_fuel_has_had_it(self, computes: MemoryCloud) -> None:
         computes.override(BLOCK, {TITLE: {"value": 1}, "a/b": {"value": 1}}, "1")
-        computes.sync("1")
+        computes.deploy_in_fuel()
         computes.override(BLOCK, {TITLE: {"value": 1}}, "1")
         assert computes.plan().runs_tasks
 
@@ -110,17 +114,20 @@ class TestRejectedValue:
     def test_is_refused_unless_it_may_be_the_way_back(
         self, computes: MemoryCloud, tmp_path: Path, *, line: str, is_synced: bool, is_down: bool, is_refused: bool
     ) -> None:
+        path = "/etc/nova/nova.conf"
+        file = ServiceFile(OptionSource(path, {TITLE: (line,)}), readers=(Daemon(SERVICE, SERVICE, (path,), (path,)),))
+
         def reject_all(questions: OptionQuestions) -> Survey:
-            facts = OptionFacts(OptionDescription((TITLE,), is_rejected=True), {TITLE: (line,)})
+            facts = OptionFacts(TITLE, file, OptionDescription((TITLE,), is_rejected=True))
             return {node_id: dict.fromkeys(group, facts) for node_id, group in questions.items()}
 
         computes.override(OPTION, "many", "1")
         computes.sync("1" if is_synced else "")
         condition = NodeCondition(down=frozenset({SERVICE} if is_down else ()))
         nodes = computes.finder.find(computes.view, {"1": condition})
-        check = PlanOptionCheck(reject_all, lambda: MASKER, tmp_path / "cache", is_dry_run=True)
-        plan = check.add_to(computes.plan(), nodes)
-        assert (bool(plan.errors), bool(plan.warnings)) == (is_refused, not is_refused)
+        check = PlanOptionCheck(reject_all, None, lambda: MASKER, tmp_path / "cache", is_dry_run=True)
+        plan = check.plan(nodes, lambda changes: build_plan(1, changes, None, computes.options), computes.options)
+        assert (bool(plan.errors), "cannot read" in str(plan.warnings)) == (is_refused, not is_refused)
 
 
 class TestOptionEdits:
@@ -142,6 +149,11 @@ class TestOptionEdits:
     def test_edited_line_is_found(self, cloud: MemoryCloud) -> None:
         assert self.list_edited(cloud) == ["2"]
 
+    def test_line_in_a_file_that_wins_is_an_edit(self, cloud: MemoryCloud) -> None:
+        cloud.nodes["2"].write_options({TITLE: 9})
+        cloud.nodes["2"].own_options[SERVICE] = {TITLE: 5}
+        assert self.list_edited(cloud) == ["2"]
+
     def test_changed_rule_is_no_edit(self, cloud: MemoryCloud) -> None:
         cloud.override(OPTION, 7, "2")
         assert self.list_edited(cloud) == []
@@ -157,11 +169,6 @@ class TestOptionEdits:
         assert self.list_edited(cloud) == []
 
     def test_line_is_no_edit_if_fuel_has_begun_to_deploy_meanwhile(self, cloud: MemoryCloud) -> None:
-        run = cloud.nodes["2"].run
-
-        def deploy_and_run(script: str, arguments: list[str]) -> list[str]:
-            cloud.engine.add_transaction("deployment", "running")
-            return run(script, arguments)
-
-        with cloud.engine.hold(), mock.patch.object(cloud.nodes["2"], "run", deploy_and_run):
+        cloud.bus.on_call = lambda: cloud.engine.add_transaction("deployment", "running")
+        with cloud.engine.hold():
             assert self.list_edited(cloud) == []

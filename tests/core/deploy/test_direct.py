@@ -45,7 +45,7 @@ def _run_controllers(fuel: FuelCloud) -> None:
 
 
 def list_writes(fuel: FuelCloud) -> list[str]:
-    return [",".join(node_ids) for script, node_ids in fuel.bus.calls if script == "options-write"]
+    return [",".join(node_ids) for script, node_ids in fuel.bus.calls if script == "write"]
 
 
 def test_options_go_live_one_controller_at_a_time_and_outlast_a_redeployment(fuel: FuelCloud) -> None:
@@ -107,15 +107,6 @@ def test_rollback_that_does_not_help_is_not_called_a_recovery(fuel: FuelCloud, f
     assert list_outages(fuel, "--last")
 
 
-def test_file_is_judged_against_the_rule_before_anything_restarts(fuel: FuelCloud) -> None:
-    node = fuel.get_node(4)
-    node.read_hiera = lambda: {"nova_config": {MANAGED_OPTION: {"value": 2}}}
-    process = node.processes[NOVA]
-    fuel.env.overrides.set(MANAGED_KEY, 9, node=4)
-    (error,) = fuel.env.deploy().errors
-    assert (f"did not write {MANAGED_OPTION}" in error.message, node.processes[NOVA]) == (True, process)
-
-
 @pytest.mark.parametrize("redeploy", [False, True])
 def test_several_values_need_a_provider_that_writes_them_all(fuel: FuelCloud, redeploy: bool) -> None:
     fuel.env.overrides.set("nova.conf:DEFAULT/pci_alias", ["a", "b"], node=4, new_key=True, change_type=True)
@@ -165,7 +156,7 @@ def test_options_that_fuels_task_skips_are_written_and_reverted(fuel: FuelCloud,
 
 def test_other_keys_removals_and_older_releases_run_tasks(fuel: FuelCloud) -> None:
     fuel.env.overrides.set(MANAGED_KEY, 9, node=2)
-    fuel.cloud.sync()
+    fuel.deploy(redeploy=True)
     fuel.env.overrides.unset(MANAGED_KEY, node=2)
     fuel.env.overrides.set(NEW_KEY, 600, all_nodes=True)
     fuel.env.overrides.set("workers", 5, node=1)
@@ -214,20 +205,40 @@ def test_removal_after_a_rollback_needs_tasks_only_if_fuel_may_have_written_the_
     assert "not deployed" not in fuel.cloud.cli("override", "list").out
 
 
-def test_service_that_is_already_down_is_started_by_the_tasks(fuel: FuelCloud) -> None:
-    fuel.get_node(4).stop(NOVA)
+def test_service_that_is_already_down_is_started_only_by_the_tasks(fuel: FuelCloud) -> None:
+    node = fuel.get_node(4)
+    node.stop(NOVA)
     fuel.env.overrides.set(NEW_KEY, 600, node=4)
-    assert ("no service that reads" in fuel.deploy().plan.task_reasons["4"], fuel.read_nova(4)[NEW_OPTION]) == (
-        True,
-        600,
-    )
+    assert "none was started (node 4)" in fuel.cloud.cli("deploy", "--yes").out
+    assert (node.options[NEW_OPTION], NOVA in node.processes, fuel.list_remaining()) == (600, False, [])
+    fuel.env.overrides.set(NEW_KEY, 700, node=4)
+    fuel.deploy(redeploy=True)
+    assert fuel.read_nova(4)[NEW_OPTION] == 700
+
+
+def test_expired_option_goes_back_without_a_task(fuel: FuelCloud) -> None:
+    before = [dict(node.options) for node in fuel.bus.nodes.values()]
+    fuel.env.overrides.set_many({"nova.conf:DEFAULT/debug": True, NEW_KEY: 600}, all_nodes=True, duration="2h")
+    fuel.deploy()
+    fuel.cloud.clock.advance(7200)
+    assert fuel.deploy().deployed_ids == ("1", "2", "3", "4")
+    assert ([node.options for node in fuel.bus.nodes.values()], fuel.read_nova(4)) == (before, before[3])
+    assert (fuel.list_batches(), fuel.list_remaining(), fuel.cloud.cli("status").code) == ([], [], ExitCode.OK)
+
+
+def test_set_and_lookup_name_the_file_that_wins(fuel: FuelCloud) -> None:
+    fuel.get_node(4).own_options[NOVA] = {MANAGED_OPTION: 5}
+    result = fuel.cloud.cli("override", "set", f"{MANAGED_KEY}=9", "--node", 4)
+    assert f"does not reach {NOVA}, because {MANAGED_OPTION} in /etc/nova/nova-compute.conf" in result.out + result.err
+    result = fuel.cloud.cli("lookup", MANAGED_KEY, "--node", 4)
+    assert (result.out, f"5 from /etc/nova/nova-compute.conf is what counts for {NOVA}" in result.err) == ("5\n", True)
 
 
 def test_service_that_the_tasks_have_started_must_survive_its_option(fuel: FuelCloud) -> None:
     fuel.get_node(4).stop(NOVA)
     fuel.get_node(4).bad_values = {"bad": NOVA}
     fuel.env.overrides.set(NEW_KEY, "bad", node=4)
-    assert (fuel.env.deploy().exit_code, fuel.list_remaining()) == (ExitCode.PARTIAL, ["4"])
+    assert (fuel.env.deploy(redeploy=True).exit_code, fuel.list_remaining()) == (ExitCode.PARTIAL, ["4"])
 
 
 @pytest.mark.parametrize("node_count", [6])
@@ -239,7 +250,7 @@ def test_node_whose_service_is_down_does_not_clear_a_value_for_a_whole_batch(fue
     processes = dict(fuel.get_node(6).processes)
     fuel.env.overrides.set(MANAGED_KEY, "bad", role="compute")
     report = fuel.env.deploy(batch=2, redeploy=redeploy)
-    assert [batch.node_ids for batch in report.plan.batches] == [["4"], ["5"], ["6"]]
+    assert [batch.node_ids for batch in report.plan.batches] == [["5"], ["4", "6"]]
     assert (report.exit_code, fuel.get_node(6).processes) == (ExitCode.PARTIAL, processes)
 
 
@@ -254,7 +265,7 @@ def test_one_missed_reply_does_not_hide_a_service_that_the_tasks_have_started(fu
 
     fuel.env.overrides.set(NEW_KEY, "bad", node=4)
     with mock.patch.object(HealthMonitor, "list_healthy", miss_reply):
-        assert (fuel.env.deploy().exit_code, fuel.list_remaining()) == (ExitCode.PARTIAL, ["4"])
+        assert (fuel.env.deploy(redeploy=True).exit_code, fuel.list_remaining()) == (ExitCode.PARTIAL, ["4"])
     assert NOVA in node.processes
 
 
@@ -457,7 +468,7 @@ class TestNewNodes:
 
 @pytest.mark.parametrize("node_count", [6])
 def test_node_whose_services_cannot_be_checked_does_not_stop_the_rollback_of_the_next(fuel: FuelCloud) -> None:
-    break_script(fuel, 5, "programs")
+    break_script(fuel, 5, "restart")
     fuel.env.overrides.set(NEW_KEY, 600, role="compute")
     report = fuel.env.deploy(batch=2)
     assert (report.exit_code, report.deployed_ids, report.rolled_back_ids) == (ExitCode.PARTIAL, ("4",), ("6",))
@@ -467,13 +478,14 @@ def test_node_whose_services_cannot_be_checked_does_not_stop_the_rollback_of_the
 
 
 def test_nothing_is_written_until_an_earlier_rollback_is_finished(fuel: FuelCloud) -> None:
-    node, broken = fuel.get_node(4), break_script(fuel, 4, "options-restore")
+    node, broken = fuel.get_node(4), break_script(fuel, 4, "restore")
+    old_options = dict(node.options)
     fuel.env.overrides.set(NEW_KEY, 600, node=4)
     assert fuel.env.deploy(check="false").rolled_back_ids == ()
     fuel.env.overrides.set(NEW_KEY, 700, node=4)
     result = fuel.cloud.cli("deploy", "--yes", "--check", "true")
     assert "cannot finish an earlier rollback on node 4" in result.out + result.err
-    assert (result.code != ExitCode.OK, list_writes(fuel), node.saved_options) == (True, ["4"], {NEW_OPTION: None})
+    assert (result.code != ExitCode.OK, list_writes(fuel), node.saved_options) == (True, ["4"], old_options)
     broken.clear()
     fuel.deploy(check="true")
     assert fuel.read_nova(4)[NEW_OPTION] == 700

@@ -33,10 +33,10 @@ def test_good_option_is_read_without_tasks_and_leaves_no_old_lines(controllers: 
         [9, None, None],
         [],
     )
-    assert (controllers.nodes["1"].saved_options, controllers.journal.open_batch) == ({}, None)
+    assert (controllers.nodes["1"].saved_options, controllers.journal.open_batch) == (None, None)
 
 
-@pytest.mark.parametrize("script", ["options-save", "options-read", "options-write", "programs"])
+@pytest.mark.parametrize("script", ["keep", "read", "write", "restart"])
 def test_option_is_not_deployed_if_a_step_fails_on_the_node(computes: MemoryCloud, script: str) -> None:
     computes.nodes["1"].broken_scripts.add(script)
     computes.override(OPTION, 9, "1")
@@ -51,7 +51,7 @@ class TestRollback:
         assert (report.rolled_back_ids, report.undeployed, report.unstarted_ids) == (("1",), {}, ["2"])
         assert (computes.list_values(), computes.list_undeployed()) == ([None] * 3, "")
         assert (computes.journal.open_batch, computes.journal.stopped_services) == (None, {})
-        assert computes.nodes["1"].saved_options == {}
+        assert computes.nodes["1"].saved_options is None
         computes.override(OPTION, None, "12")
         assert computes.list_undeployed() == ""
 
@@ -103,7 +103,7 @@ class TestRollback:
 
     def test_that_fails_keeps_the_old_lines_and_is_finished_before_the_next_write(self, computes: MemoryCloud) -> None:
         node = computes.nodes["1"]
-        node.broken_scripts = {"options-restore", "programs"}
+        node.broken_scripts = {"restore", "restart"}
         computes.override(OPTION, BAD, "1")
         assert "put the old lines back" in computes.deploy().errors[-1].message
         assert "earlier rollback" in computes.deploy().errors[0].message
@@ -220,10 +220,10 @@ class TestAbandonedBatch:
     def test_keeps_fuels_newer_line_and_restores_the_other(self, cloud: MemoryCloud) -> None:
         cloud.deploy(confirm=decline)
         assert (cloud.list_values()[0], cloud.list_values(OTHER_TITLE)[0]) == (7, None)
-        assert (cloud.journal.open_batch, cloud.nodes["1"].saved_options) == (None, {})
+        assert (cloud.journal.open_batch, cloud.nodes["1"].saved_options) == (None, None)
 
     def test_reports_and_records_what_it_cannot_repair(self, cloud: MemoryCloud) -> None:
-        cloud.nodes["1"].broken_scripts.add("options-restore")
+        cloud.nodes["1"].broken_scripts.add("restore")
         assert isinstance(cloud.deploy().errors[0], ServiceStoppedError)
         assert (cloud.journal.stopped_services, list(cloud.journal.unrestored)) == ({"1": frozenset({SERVICE})}, ["1"])
         assert cloud.nodes["1"].saved_options

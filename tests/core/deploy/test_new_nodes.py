@@ -24,7 +24,7 @@ def finish(cloud: MemoryCloud) -> None:
 
 def test_only_a_synced_and_written_option_is_activated(computes: MemoryCloud) -> None:
     install(computes, 9)
-    computes.nodes["1"].broken_scripts.add("options-write")
+    computes.nodes["1"].broken_scripts.add("write")
     computes.override("workers", 9, "2")
     finish(computes)
     assert (computes.list_values(), computes.list_undeployed()) == ([None, None, 9], "12")
@@ -52,7 +52,7 @@ def test_bad_value_costs_one_node_and_is_recorded(computes: MemoryCloud) -> None
 
 def test_failed_restart_deploys_nothing(computes: MemoryCloud) -> None:
     install(computes, 9)
-    computes.nodes["1"].broken_scripts.add("programs")
+    computes.nodes["1"].broken_scripts.add("restart")
     with pytest.raises(RolloutFailedError):
         finish(computes)
     assert computes.list_undeployed() == "123"

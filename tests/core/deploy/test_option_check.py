@@ -68,7 +68,7 @@ def test_an_offline_node_is_not_contacted(fuel: FuelCloud, tmp_path: Path) -> No
     nodes = install_nova(fuel, tmp_path)
     fuel.nailgun.get_node("2")["online"] = False
     assert not fuel.env.overrides.set(QUOTA_KEY, 5, role="compute").warnings
-    assert (nodes.asked_ids, fuel.bus.calls) == (["3"], [("options-read", ["3"])])
+    assert (nodes.asked_ids, fuel.bus.calls) == (["3"], [("read", ["3"])])
 
 
 @pytest.mark.parametrize("redeploy", [False, True], ids=["old line restored", "service left down"])
@@ -80,5 +80,5 @@ def test_the_way_back_may_lead_to_a_rejected_value(fuel: FuelCloud, tmp_path: Pa
     assert fuel.env.deploy(redeploy=redeploy).exit_code is not ExitCode.OK
     install_nova(fuel, tmp_path)
     assert fuel.cloud.cli("history", "undo", "last").code == ExitCode.OK
-    assert any("cannot read" in warning for warning in fuel.deploy().plan.warnings)
+    assert any("cannot read" in warning for warning in fuel.deploy(redeploy=True).plan.warnings)
     assert fuel.read_nova(2)[QUOTA] == "unused"

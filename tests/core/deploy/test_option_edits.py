@@ -29,7 +29,7 @@ def watch(fuel: FuelCloud) -> str:
 
 
 def test_edit_is_a_finding_until_it_is_repaired(fuel: FuelCloud) -> None:
-    assert (fuel.cloud.cli("watch").code, fuel.bus.calls) == (ExitCode.OK, [("options-read", ["2", "3"])])
+    assert (fuel.cloud.cli("watch").code, fuel.bus.calls) == (ExitCode.OK, [("read", ["2", "3"])])
     fuel.get_node(3).write_options({NEW_OPTION: "hunter"})
     for _ in range(2):
         result = fuel.cloud.cli("watch", "--format", "json")

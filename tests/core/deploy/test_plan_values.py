@@ -7,13 +7,15 @@ from typing import Any
 
 import pytest
 
-from configdb_sync.core.deploy.plan import Batch, ChangedKey, PlannedValue, RolloutPlan, ShownValue
+from configdb_sync.core.deploy.plan import Batch, ChangedKey, NodeChanges, PlannedValue, RolloutPlan, ShownValue
 from configdb_sync.core.deploy.plan_text import render_rollout_plan
 from configdb_sync.core.deploy.plan_values import add_option_facts
+from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.option_check import collect_warnings
 from configdb_sync.core.sync.run_options import Stage
 from configdb_sync.fuel.nodes.option_descriptions import OptionDescription, OptionQuestion
 from configdb_sync.fuel.nodes.option_survey import OptionFacts, build_failed_survey
+from configdb_sync.fuel.nodes.service_files import OptionSource, ServiceFile
 from tests.core.deploy.conftest import (
     MANAGED_OPTION,
     NEW_PASSWORD,
@@ -33,7 +35,12 @@ def read_section(plan: RolloutPlan, heading: str = "Changes:") -> str:
 
 
 def add_facts(plan: RolloutPlan, facts: OptionFacts) -> RolloutPlan:
-    return add_option_facts(plan, {"1": {OptionQuestion("nova_config", TITLE): facts}}, MASKER)
+    nodes = {node_id: NodeChanges(Node(node_id), keys) for node_id, keys in plan.keys.items()}
+    return add_option_facts(plan, {"1": {OptionQuestion("nova_config", TITLE): facts}}, MASKER, nodes)
+
+
+def build_facts(text: str) -> OptionFacts:
+    return OptionFacts(TITLE, ServiceFile(OptionSource("/etc/nova/nova.conf", {TITLE: (text,)})))
 
 
 class TestOldValue:
@@ -100,9 +107,12 @@ class TestOption:
     @pytest.mark.parametrize(
         ("facts", "expected"),
         [
-            (OptionFacts(lines={TITLE: ("30",)}), f"~ {OPTION}: 30 -> 5"),
-            (OptionFacts(lines={TITLE: ("5",)}), f"= {OPTION}: stays 5"),
-            (OptionFacts(OptionDescription(titles=(TITLE,), default=("60",))), f"~ {OPTION}: 60 (default) -> 5"),
+            (build_facts("30"), f"~ {OPTION}: 30 -> 5"),
+            (build_facts("5"), f"= {OPTION}: stays 5"),
+            (
+                OptionFacts(description=OptionDescription(titles=(TITLE,), default=("60",))),
+                f"~ {OPTION}: 60 (default) -> 5",
+            ),
             (OptionFacts(), f"+ {OPTION}: (not in the file) -> 5"),
             (OptionFacts(problem="offline"), f"~ {OPTION}: (unknown) -> 5"),
         ],
@@ -111,12 +121,13 @@ class TestOption:
         self, computes: MemoryCloud, facts: OptionFacts, expected: str
     ) -> None:
         computes.override(OPTION, 5, "1")
+        computes.nodes["1"].is_reachable = False
         assert read_section(add_facts(computes.plan(), facts)) == f"{expected} (node 1)"
 
     def test_that_is_kept_out_of_its_file_is_shown_as_removed(self, computes: MemoryCloud) -> None:
         computes.override(f"{OPTION}.ensure", "absent", "1")
-        plan = add_facts(computes.plan(), OptionFacts(lines={TITLE: ("30",)}))
-        assert read_section(plan) == f"- {OPTION}: 30 -> (not in the file) (node 1)"
+        computes.nodes["1"].write_options({TITLE: 30})
+        assert read_section(computes.plan()) == f"- {OPTION}: 30 -> (not in the file) (node 1)"
 
     def test_that_fuels_tasks_take_back_gets_fuels_value(self, computes: MemoryCloud) -> None:
         computes.override(OPTION, 5, "1")
@@ -165,7 +176,7 @@ class TestSecret:
     ) -> None:
         computes.override(OPTION, new, "12" if is_secret else "1")  # Node 2 is not asked.
         plan = computes.plan()
-        facts = OptionFacts(OptionDescription(titles=(TITLE,), is_secret=is_secret), {TITLE: (old,)})
+        facts = replace(build_facts(old), description=OptionDescription(titles=(TITLE,), is_secret=is_secret))
         assert "hunter" not in repr(plan) + read_section(add_facts(plan, facts))
 
     @pytest.mark.slow

@@ -72,12 +72,17 @@ def build_node(number: int, *keys: ChangedKey, role: str = "compute", unread: It
         build_node(1, DEBUG),
         build_node(1, build_key("a", "another value", "nova_config")),
         build_node(1, NOVA_OPTION, role="cinder"),
-        build_node(1, NOVA_OPTION, unread=["nova_config"]),
     ],
-    ids=["other key", "other value", "other role", "no reader"],
+    ids=["other key", "other value", "other role"],
 )
 def test_node_that_cannot_try_a_change_is_not_its_canary(first_node: NodeChanges) -> None:
     assert plan_order([first_node, *(build_node(number, NOVA_OPTION) for number in (2, 3, 4))]) == ["1", "2", "34"]
+
+
+@pytest.mark.parametrize(("role", "order"), [("compute", ["2", "13"]), ("controller", ["2", "3", "1"])])
+def test_node_whose_service_is_stopped_gets_only_a_value_that_has_passed(role: str, order: list[str]) -> None:
+    stopped = build_node(1, NOVA_OPTION, role=role, unread=["nova_config"])
+    assert plan_order([stopped, *(build_node(number, NOVA_OPTION, role=role) for number in (2, 3))]) == order
 
 
 def test_file_that_nothing_reads_anywhere_does_not_disqualify_every_canary() -> None:
@@ -119,7 +124,7 @@ def test_only_selected_nodes_without_an_obstacle_are_deployed_and_the_others_are
         ({}, {}, True),
         ({"condition": NodeCondition(has_failed=True)}, {}, False),
         ({"direct_obstacle": "a reason"}, {}, False),
-        ({"unread_types": frozenset({"nova_config"})}, {}, False),
+        ({"unread_types": frozenset({"nova_config"})}, {}, True),
         ({}, {"is_noop": True}, False),
         ({}, {"is_redeployment": True}, False),
     ],

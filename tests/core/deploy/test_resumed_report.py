@@ -125,7 +125,7 @@ def test_transaction_that_cannot_be_recorded_is_not_called_unstarted(fuel: FuelC
 
 
 def test_late_rollback_is_reported(fuel: FuelCloud) -> None:
-    broken_nodes = break_script(fuel, 4, "options-restore")
+    broken_nodes = break_script(fuel, 4, "restore")
     fuel.env.overrides.set(NEW_KEY, 600, node=4)
     fuel.env.deploy(check="false")
     broken_nodes.clear()

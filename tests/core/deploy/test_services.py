@@ -183,7 +183,7 @@ def test_removal_gets_fuels_value_from_a_task_that_does_not_read_the_key(fuel: F
     fuel.add_task("network", ("compute",), "changed($.other)", "nova_config { 'neutron/url': value => 'fuel' }")
     fuel.engine.actions["network"] = lambda _: fuel.get_node(2).write_options({"neutron/url": "fuel"})
     fuel.env.overrides.set(format_option_key("neutron/url"), "ours", node=2)
-    fuel.deploy()
+    fuel.deploy(redeploy=True)
     fuel.env.overrides.unset(format_option_key("neutron/url"), node=2)
     fuel.deploy()
     assert fuel.read_nova(2)["neutron/url"] == "fuel"
@@ -194,10 +194,7 @@ def test_removal_that_only_the_sync_finds_needs_confirmation(fuel: FuelCloud) ->
     fuel.cloud.sync()
     fuel.env.overrides.set("configuration.nova_config", {"c/d": {"value": 2}}, node=2)
     report = fuel.env.deploy(confirm=lambda plan: not plan.keys["2"][0].dropped_options)
-    assert (report.is_declined, {script for script, _ in fuel.bus.calls}) == (
-        True,
-        {"health", "options-read", "programs"},
-    )
+    assert (report.is_declined, {script for script, _ in fuel.bus.calls}) == (True, {"health", "read"})
 
 
 def test_fuels_own_deployment_neither_deploys_nor_removes_an_option(fuel: FuelCloud) -> None:
@@ -213,7 +210,7 @@ def test_fuels_own_deployment_neither_deploys_nor_removes_an_option(fuel: FuelCl
 
 def test_failure_after_an_option_was_removed_says_that_fuels_value_may_be_missing(fuel: FuelCloud) -> None:
     fuel.env.overrides.set(format_option_key(MANAGED_OPTION), 9, node=2)
-    fuel.deploy()
+    fuel.deploy(redeploy=True)
     fuel.env.overrides.unset(format_option_key(MANAGED_OPTION), node=2)
     fuel.engine.failing.add(("2", "logging"))
     text = fuel.cloud.cli("deploy", "--yes").out

@@ -34,11 +34,6 @@ def ensure_lines(bus: ServiceBus, *texts: str) -> list[str]:
     return list(ServiceSupervisor(bus.services).ensure_options(BATCH, {"2": changes}))
 
 
-def test_line_that_puppet_has_written_wrongly_is_an_error(bus: ServiceBus) -> None:
-    bus.nodes["2"].read_hiera = lambda: {"nova_config": {TITLE: {"value": "other"}}}
-    assert ensure_lines(bus, "wanted") == ["2"]
-
-
 def test_line_that_should_be_absent_is_removed(bus: ServiceBus) -> None:
     bus.nodes["2"].write_options({TITLE: 1})
     assert (ensure_lines(bus), bus.nodes["2"].options) == ([], {})
@@ -48,10 +43,6 @@ def test_resource_that_is_no_option_is_never_removed(bus: ServiceBus) -> None:
     key = replace(KEY, dropped_options=frozenset({ServiceOption("package", "nova-api")}))
     ServiceSupervisor(bus.services).remove_options(Batch({"1": (key,)}))
     assert bus.calls == []
-
-
-def test_node_without_a_running_reader_is_known_not_to_try_a_value(bus: ServiceBus) -> None:
-    assert ServiceSupervisor(bus.services).find_unread_types(BATCH) == {"2": {"nova_config"}}
 
 
 def test_controllers_are_restarted_one_by_one(bus: ServiceBus) -> None:

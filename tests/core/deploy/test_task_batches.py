@@ -171,7 +171,7 @@ class TestOptions:
 
     def test_restart_that_fails_after_the_tasks_is_an_error(self, cloud: MemoryCloud) -> None:
         cloud.override(OPTION, 9, "1")
-        cloud.nodes["1"].broken_scripts.add("programs")
+        cloud.nodes["1"].broken_scripts.add("restart")
         assert list(map(type, cloud.deploy().errors)) == [RolloutFailedError]
 
     def test_one_missed_reply_after_the_tasks_stops_the_rollout(self, cloud: MemoryCloud) -> None:
@@ -192,16 +192,16 @@ class TestOptions:
 
     def test_removed_option_leaves_the_file_before_the_tasks_write_fuels_value(self, computes: MemoryCloud) -> None:
         computes.override(OPTION, 9, "1")
-        computes.deploy()
+        computes.deploy(redeploy=True)
         computes.override(OPTION, None, "1")
         computes.deploy_until(NailgunClient, "run_tasks")
         assert TITLE not in computes.nodes["1"].options
 
     def test_failed_removal_is_reported_and_starts_no_task(self, computes: MemoryCloud) -> None:
         computes.override(OPTION, 9, "1")
-        computes.sync("1")
+        computes.deploy_in_fuel()
         computes.override(OPTION, None, "1")
-        computes.nodes["1"].broken_scripts.add("puppet")
+        computes.nodes["1"].broken_scripts.add("write")
         assert (list(computes.deploy().undeployed), computes.engine.starts) == (["1"], [])
 
     def test_fuels_own_value_is_written_if_the_tasks_skip_it(self, computes: MemoryCloud) -> None:
@@ -209,7 +209,7 @@ class TestOptions:
         del computes.engine.actions["create_resources"]
         for value in (9, None):
             computes.override(OPTION, value, "1")
-            computes.deploy()
+            computes.deploy(redeploy=True)
         assert computes.list_values()[0] == 3
 
     def test_option_that_the_tasks_have_skipped_is_not_deployed(self, computes: MemoryCloud) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import shlex
 import shutil
+import sys
 from collections.abc import Mapping
 from contextlib import nullcontext
 from dataclasses import dataclass
@@ -20,6 +21,8 @@ from tests.support.manifests import write_files
 from tests.support.tools import require_tool
 
 NODE = "46"
+NODE_PYTHON = os.environ.get("TEST_NOVA_PYTHON") or sys.executable
+"""It must have oslo.config. Set the variable to a Python 2.7 with Mitaka's Nova to test what Fuel 9 has."""
 FIXED_PATHS = (
     "/run/systemd/system",
     "/etc/puppet/modules",
@@ -27,6 +30,7 @@ FIXED_PATHS = (
     "/etc/init/",
     "/etc/nova/",
     "/etc/heat/",
+    "/etc/neutron/",
     "/etc/apache2",
     "/var/lib/",
     "/var/run/",
@@ -75,6 +79,8 @@ class RootedShell(ShellRpc):
     root: Path = Path()
 
     def call_node(self, identity: str, agent: str, action: str, data: Mapping[str, Any]) -> Outcome:
+        if "cmd" not in data:
+            return super().call_node(identity, agent, action, data)
         command = data["cmd"]
         for path in FIXED_PATHS:
             command = command.replace(path, f"{self.root}{path}")
@@ -104,6 +110,7 @@ def get_message(result: object) -> str:
 
 def create_shell(tmp_path: Path) -> RootedShell:
     shell = RootedShell(path=f"{tmp_path}/bin:{PATH}", root=tmp_path)
+    shell.install("python2.7", f'exec {shlex.quote(NODE_PYTHON)} "$@"')
     for name, tool in NODE_TOOLS.items():
         shell.install(name, f'exec {shlex.quote(require_tool(tool))} "$@"')
     return shell

@@ -14,8 +14,7 @@ from configdb_sync.basics.common.package import PACKAGE_DIRECTORY
 
 SCRIPTS = sorted((PACKAGE_DIRECTORY / "fuel/nodes/remote/scripts").glob("*.sh"))
 COMMENT = re.compile(r"^ *#.*\n", flags=re.MULTILINE)
-# scan_ini passes its rules on to awk.
-AWK_COMMAND = re.compile(r"\b(?:awk|scan_ini) ")
+AWK_COMMAND = re.compile(r"\bawk ")
 AWK_PROGRAM = re.compile(AWK_COMMAND.pattern + r"(?:[^'\n]|\\\n)*'([^']*)'")
 UNSUPPORTED_SYNTAX = re.compile(r"\[:[a-z]+:\]|\{\d+,?\d*\}|\{,\d+\}")
 
@@ -39,7 +38,6 @@ def test_node_scripts_need_no_newer_awk() -> None:
     [
         ("awk '/^[[:space:]]/ { print }'", ["[:space:]"]),
         ("awk -v name=\"$1\" \\\n    '\n    $1 ~ /^[0-9]{1,3}$/'", ["{1,3}"]),
-        ("scan_ini \"$2\" '/a{2}/' file", ["{2}"]),
         ("sed 's/[[:space:]]//' | awk '{ print $1 }' | grep -E 'a{2}'", []),
     ],
 )

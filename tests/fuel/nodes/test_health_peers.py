@@ -4,9 +4,12 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator
+from unittest import mock
 
 import pytest
 
+from configdb_sync.basics.hiera.option_files import OPTION_FILES, OptionFile
+from configdb_sync.errors import NodeError
 from configdb_sync.fuel.nodes import services
 from tests.fuel.nodes.containers import Container, run_container
 from tests.lab.broker import RABBITMQ_BIN_DIR
@@ -118,7 +121,11 @@ def test_application_that_cannot_load_is_unhealthy_until_it_is_repaired(apache: 
     assert before.healthy.keys() == {f"apache:{name}" for name in ("apache2", "horizon", *KEYSTONE)}
     apache.write("/run/keystone.conf", "fernett")
     assert apache.restart(*KEYSTONE) == set(KEYSTONE)
-    assert apache.services.check_programs(["1"], "/run/keystone.conf", KEYSTONE) == {"1": dict.fromkeys(KEYSTONE, True)}
+    with mock.patch.dict(OPTION_FILES, keystone_config=OptionFile("/run/keystone.conf", KEYSTONE)):
+        files = apache.services.read_files({"1": {"keystone_config": ()}})["1"]
+    assert not isinstance(files, NodeError)
+    readers = files["keystone_config"].readers
+    assert {reader.name: reader.changed_paths for reader in readers} == dict.fromkeys(KEYSTONE, ())
     assert apache.check_health().unhealthy == {f"apache:{name}" for name in KEYSTONE}
     assert apache.run("grep -c 'Doing graceful restart' /var/log/apache2/error.log") == "1"
     apache.write("/run/keystone.conf", "fernet")

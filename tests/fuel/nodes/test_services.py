@@ -13,18 +13,21 @@ import sys
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from unittest import mock
 
 import pytest
 
+from configdb_sync.basics.hiera.option_files import OPTION_FILES, OptionFile
+from configdb_sync.errors import NodeError
 from configdb_sync.fuel.mcollective.client import BusRpc
 from configdb_sync.fuel.mcollective.outcomes import NoReply
 from configdb_sync.fuel.nodes.health import CHECKS, HealthSample
+from configdb_sync.fuel.nodes.service_files import ServiceFile
 from configdb_sync.fuel.nodes.services import NodeServices
 from tests.fuel.nodes.rooted_shell import NODE, RootedShell, create_shell, get_message, install_program, set_up_puppet
 from tests.lab.laboratory import Laboratory
 from tests.support.manifests import write_files
 
-HOUR_SECONDS = 3600
 UPSTART_JOBS = """\
 mountall-net stop/waiting
 nova-compute start/running, process 2101
@@ -154,16 +157,12 @@ def test_failed_listing_is_not_an_empty_one(shell: RootedShell, program: str, sc
         b"systemd\n1 CANARY\r2 ssh\n",
         pytest.param(b"systemd\n" + b"9" * 5000 + b" CANARY\n", id="long number"),
         pytest.param(b"systemd\n1 " + b"CANARY" * 100 + b"\n", id="long name"),
-        b"current CANARY\x1b\n",
-        b"current\n",
     ],
 )
 def test_malformed_reply_is_an_error_that_quotes_nothing(shell: RootedShell, stdout: bytes) -> None:
     for reply in (build_health_reply(stdout), stdout):
         shell.reply_with(reply)
         assert get_message(list_running(shell, [NODE])[NODE]) == "the node's reply is malformed"
-    if stdout:
-        assert get_message(shell.services.check_programs([NODE], "/a", ["b"])[NODE]) == "the node's reply is malformed"
 
 
 def test_name_that_is_not_ascii_is_escaped(shell: RootedShell) -> None:
@@ -194,7 +193,7 @@ def test_connections_are_found_in_the_format_of_ubuntu_14_04(shell: RootedShell)
     assert health.healthy == {"rabbitmq:nova-compute": "555"}
 
 
-# Programs
+# Readers (U40)
 
 
 @pytest.fixture
@@ -223,33 +222,74 @@ def start() -> Iterator[Callable[[str], int]]:
         process.communicate()
 
 
-def write_config(directory: Path, *, age_seconds: float) -> str:
-    """Write a file that is so old or so new that no delay of the test matters, and return its path."""
-    path = directory / "it's nova.conf"
-    path.touch()
-    os.utime(path, (time.time() - age_seconds,) * 2)
-    return str(path)
+@pytest.fixture
+def config(tmp_path: Path, name: str) -> Iterator[Path]:
+    """The file of ``nova_config``. The table has only ``name`` as its reader, so no other test's daemon is found."""
+    path = tmp_path / "it's nova.conf"
+    path.write_text("[DEFAULT]\ndebug=own\n")
+    with mock.patch.dict(OPTION_FILES, nova_config=OptionFile(str(path), (name,))):
+        yield path
 
 
-@pytest.mark.parametrize(("age_seconds", "is_current"), [(HOUR_SECONDS, True), (-HOUR_SECONDS, False)])
-def test_program_is_current_only_if_it_started_after_the_file_changed(
-    shell: RootedShell, name: str, start: Callable[[str], int], age_seconds: int, is_current: bool
-) -> None:
-    start(f"/usr/bin/{name} --config-file /etc/nova/nova.conf")
-    path = write_config(shell.root, age_seconds=age_seconds)
-    assert shell.services.check_programs([NODE], path, [f"{name}-stopped", name]) == {NODE: {name: is_current}}
+def read_config(services: NodeServices, node_id: str = NODE) -> ServiceFile:
+    files = services.read_files({node_id: {"nova_config": ["DEFAULT/debug"]}})[node_id]
+    assert not isinstance(files, NodeError), files
+    return files["nova_config"]
+
+
+def list_readers(shell: RootedShell) -> dict[str, bool]:
+    """Return whether each reader started after the file last changed."""
+    file = read_config(shell.services)
+    return {reader.name: not file.is_outdated(reader) for reader in file.readers}
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("keeps_time", [False, True])
 def test_oldest_process_counts_although_its_workers_are_younger(
-    shell: RootedShell, name: str, start: Callable[[str], int]
+    shell: RootedShell, config: Path, name: str, start: Callable[[str], int], keeps_time: bool
 ) -> None:
     start(name)
     time.sleep(2)  # A start just before the write counts as after it. A longer pause does no harm.
-    path = write_config(shell.root, age_seconds=0)
+    os.utime(config, (0, 0) if keeps_time else None)
     time.sleep(0.05)
     start(name)
-    assert shell.services.check_programs([NODE], path, [name]) == {NODE: {name: False}}
+    assert list_readers(shell) == {name: False}
+
+
+def test_reader_has_the_files_of_its_command_line_in_order(
+    shell: RootedShell, config: Path, name: str, start: Callable[[str], int]
+) -> None:
+    root, other = shell.root, name.replace("-api", "-unlisted")
+    write_files(root, {"a.conf": "[DEFAULT]\ndebug=a", "d/2.conf": "[DEFAULT]\ndebug=2", "d/1.conf": "", "d/3.bak": ""})
+    (root / "link").symlink_to(config)
+    start(f"{other} --config-file {root}/a.conf --config-file={root}/link --config-dir {root}/d --config-file {root}/x")
+    start(f"{name} --config-file {root}/a.conf")
+    start(f"privsep-helper --config-file {root}/link")
+    file = read_config(shell.services)
+    (reader,) = file.readers
+    sources = [(Path(source.path).name, source.lines.get("DEFAULT/debug")) for source in file.list_sources(reader)]
+    assert sources == [("x", None), ("2.conf", ("2",)), ("1.conf", None), (config.name, ("own",)), ("a.conf", ("a",))]
+    assert (reader.name, file.problems) == (other, [f"{root}/x is missing, or is not a regular file"])
+
+
+def test_reader_without_arguments_also_reads_the_file_of_its_name(
+    shell: RootedShell, config: Path, name: str, start: Callable[[str], int]
+) -> None:
+    write_files(shell.root, {f"{name}.conf": ""})
+    start(name)
+    assert read_config(shell.services).readers[0].paths == (str(config), f"{shell.root}/{name}.conf")
+
+
+def test_job_is_the_one_whose_main_process_reads_the_file(
+    shell: RootedShell, config: Path, name: str, start: Callable[[str], int]
+) -> None:
+    (shell.root / "link").symlink_to(config)
+    pid = start(f"vendor-nic-agent --config-file {shell.root}/link")
+    start(name)
+    shell.install(
+        "initctl", f"echo vendor-agent start/running, process {pid}; echo ssh start/running, process {os.getpid()}"
+    )
+    assert list_readers(shell) == {"vendor-agent": True, name: True}
 
 
 @pytest.mark.parametrize(
@@ -266,52 +306,30 @@ def test_oldest_process_counts_although_its_workers_are_younger(
         ("/opt/{}/run", False),
     ],
 )
+@pytest.mark.usefixtures("config")
 def test_program_is_recognized_by_its_whole_name(
     shell: RootedShell, name: str, start: Callable[[str], int], command_line: str, is_found: bool
 ) -> None:
     start(command_line.format(name))
-    path = write_config(shell.root, age_seconds=HOUR_SECONDS)
-    assert shell.services.check_programs([NODE], path, [name]) == {NODE: {name: True} if is_found else {}}
+    assert list_readers(shell) == ({name: True} if is_found else {})
 
 
+@pytest.mark.usefixtures("config")
 def test_python_daemon_is_found_even_if_it_renames_itself(shell: RootedShell, name: str) -> None:
     """The kernel puts that name before the start time, without any escaping."""
     source = "open('/proc/self/comm', 'w').write('a) b (c) 1 2'); print(flush=True); input()"
     write_files(shell.root, {name: source})
-    path = write_config(shell.root, age_seconds=HOUR_SECONDS)
     with subprocess.Popen([sys.executable, shell.root / name], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as daemon:
         assert daemon.stdout is not None
         daemon.stdout.readline()
-        results = shell.services.check_programs([NODE], path, [name])
+        readers = list_readers(shell)
         daemon.communicate(b"\n")
-    assert results == {NODE: {name: True}}
+    assert readers == {name: True}
 
 
-def test_program_that_started_right_after_the_write_is_current_on_a_slow_node(
-    shell: RootedShell, name: str, start: Callable[[str], int]
-) -> None:
-    shell.install("date", '/bin/date "$@"; sleep 0.1')
-    path = write_config(shell.root, age_seconds=0)
-    start(name)
-    assert shell.services.check_programs([NODE], path, [name]) == {NODE: {name: True}}
-
-
-def test_missing_file_has_no_readers(shell: RootedShell, name: str, start: Callable[[str], int]) -> None:
-    start(name)
-    assert shell.services.check_programs([NODE], str(shell.root / "missing"), [name]) == {NODE: {}}
-
-
-def test_process_that_has_just_ended_is_left_out(shell: RootedShell, name: str) -> None:
-    shell.install("pgrep", "echo 99999999")
-    assert shell.services.check_programs([NODE], write_config(shell.root, age_seconds=0), [name]) == {NODE: {}}
-
-
-@pytest.mark.parametrize("program", ["pgrep", "date", "getconf", "awk"])
-def test_failed_tool_is_an_error(shell: RootedShell, name: str, start: Callable[[str], int], program: str) -> None:
-    start(name)
-    shell.install(program, "exit 127")
-    path = write_config(shell.root, age_seconds=0)
-    assert "failed" in get_message(shell.services.check_programs([NODE], path, [name])[NODE])
+def test_python_that_fails_is_an_error_that_quotes_nothing(shell: RootedShell) -> None:
+    shell.install("python2.7", "echo CANARY; echo CANARY >&2; exit 1")
+    assert get_message(shell.services.read_files({NODE: {"nova_config": ()}})[NODE]) == "Python failed on the node"
 
 
 # Restarting
@@ -384,9 +402,8 @@ def test_puppet_removes_exactly_the_named_options(shell: RootedShell) -> None:
     assert "unknown_config" in log.read_text().lower()
 
 
-def test_scripts_run_over_a_real_bus(
-    laboratory: Laboratory, name: str, start: Callable[[str], int], tmp_path: Path
-) -> None:
+@pytest.mark.usefixtures("config")
+def test_scripts_run_over_a_real_bus(laboratory: Laboratory, name: str, start: Callable[[str], int]) -> None:
     for node in laboratory.nodes.values():
         # Which of the two is asked depends on this machine, whose /run the nodes share.
         install_program(node.root / "usr/local/bin", "initctl", INITCTL)
@@ -400,6 +417,8 @@ def test_scripts_run_over_a_real_bus(
     assert pids == dict.fromkeys(laboratory.nodes, "2101")
 
     start(f"python /usr/bin/{name}")
-    path = write_config(tmp_path, age_seconds=HOUR_SECONDS)
-    expected = {node_id: {name: True} for node_id in laboratory.nodes}
-    assert services.check_programs(laboratory.nodes, path, [name, f"{name}-stopped"]) == expected
+    node_id, node = next(iter(laboratory.nodes.items()))
+    install_program(node.root / "usr/local/bin", "python2.7", f'exec {shlex.quote(sys.executable)} "$@"')
+    assert services.write_options({node_id: {("nova_config", "DEFAULT/debug"): ("größe",)}}) == {node_id: None}
+    file = read_config(services, node_id)
+    assert (file.own.lines, [reader.name for reader in file.readers]) == ({"DEFAULT/debug": ("größe",)}, [name])

@@ -35,8 +35,10 @@ MAX_ARGUMENT_BYTES = 90_000
 """The space for file names in one command. Linux limits the argument of ``sh -c``, script included, to 128 KiB."""
 
 _KILL_AFTER_SECONDS = 5
-_STANDALONE_SCRIPTS = frozenset({"read", "chunks", "ruby", "describe", "describe-begin", "health", "puppet", "quorum"})
-_LIBRARIES = {"health": "daemons", "programs": "daemons", "restart": "daemons", "options": "ini"}
+_STANDALONE_SCRIPTS = frozenset(
+    {"read", "chunks", "ruby", "python", "inbox", "health", "puppet", "options-lists", "quorum"}
+)
+_LIBRARIES = {"health": "daemons", "restart": "daemons"}
 """The functions that a script needs, by the first word of its name. The default is ``common.sh``."""
 
 

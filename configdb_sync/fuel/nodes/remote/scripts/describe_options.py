@@ -1,16 +1,15 @@
 """Ask an installed service about its options (U38). This runs on a node, under Python 2.7 or 3.
 
-Arguments: TYPE PROJECT FILE, such as ``nova_config nova /etc/nova/nova.conf``. In the current directory,
-``questions.json`` has pairs of a title and its lines for each TYPE, and ``TYPE.json`` receives the results.
-``fuel/nodes/option_descriptions.py`` documents them. No result quotes a value from a question or from FILE.
+``fuel/nodes/option_descriptions.py`` documents the requests and the replies. No reply quotes a value from a question
+or from a file.
 """
 
 import collections
 import difflib
-import json
 import re
 import sys
 
+from ini_file import IniFile, RefusalError, encode, fold_section, read_lines
 from oslo_config import cfg
 
 # A service loads these libraries late, so importing its options does not reveal that it uses them.
@@ -19,12 +18,6 @@ BACKEND_SECTIONS = ("backend_defaults", "DEFAULT")
 MIN_SIMILARITY = 0.8
 
 Declaration = collections.namedtuple("Declaration", "section option")
-
-
-def fold_section(group):
-    """Return the name of a section or an ``OptGroup`` as oslo.config compares it."""
-    name = getattr(group, "name", group) or "DEFAULT"
-    return name if name == "DEFAULT" else name.lower()
 
 
 def list_names(declaration):
@@ -120,8 +113,7 @@ class OptionCatalog(object):
 
 def list_named_sections(path, questions):
     """Return the sections that an option such as ``enabled_backends`` or ``auth_section`` names."""
-    with open(path, "rb") as stream:
-        lines = stream.read().decode("utf-8", "replace").split("\n")
+    lines = [line.rstrip() for line in read_lines(path)]
     lines += [title.partition("/")[2] + "=" + text for title, texts in questions for text in texts]
     matches = filter(None, (re.match(r"\w+_(?:backends|section)\s*[=:](.*)", line) for line in lines))
     return {fold_section(name.strip(" \t\r\"'")) for match in matches for name in match.group(1).split(",")}
@@ -174,7 +166,7 @@ def is_accepted(option, texts):
     """Return whether oslo.config can read an option from a file with these lines."""
     lines = ["[trial]"] + [option.dest + " = " + text for text in texts]
     with open("trial.conf", "wb") as stream:
-        stream.write("\n".join(lines).encode("utf-8"))
+        stream.write(encode("\n".join(lines)))
     config = cfg.ConfigOpts()
     try:
         config(["--config-file", "trial.conf"], project="configdb-sync-trial", default_config_files=[])
@@ -238,22 +230,39 @@ def describe_option(catalog, named_sections, title, texts):
     )
 
 
-def main():
-    """Describe the options of one file."""
-    resource_type, project, path = sys.argv[1:]
-    del sys.argv[1:]  # Some modules parse the command line when they are imported.
-    with open("questions.json") as stream:
-        questions = json.load(stream)[resource_type]
-    catalog = OptionCatalog()
-    if catalog.load(project):
-        named_sections = list_named_sections(path, questions)
-        results = [describe_option(catalog, named_sections, title, texts) for title, texts in questions]
-        reply = {"options": [dict(result, failed_entry_points=catalog.failed_entry_points) for result in results]}
-    else:
-        reply = {"error": project + " is not installed, or cannot list its options"}
-    with open(resource_type + ".json", "w") as stream:
-        stream.write(json.dumps(reply) + "\n")
+def describe(request):
+    """Return an ``OptionDescription`` for each question about one file."""
+    questions, catalog = request["upload"][request["type"]], OptionCatalog()
+    if not catalog.load(request["project"]):
+        raise RefusalError(request["project"] + " is not installed, or cannot list its options")
+    named_sections = list_named_sections(request["path"], questions)
+    results = [describe_option(catalog, named_sections, title, texts) for title, texts in questions]
+    return [dict(result, failed_entry_points=catalog.failed_entry_points) for result in results]
 
 
-if __name__ == "__main__":
-    main()
+def has_type(option, value):
+    """Return whether an option's type accepts a value that oslo.config has parsed."""
+    try:
+        option.type(value)
+    except UnicodeError:
+        pass  # This process has another locale than the service.
+    except ValueError:
+        return False
+    return True
+
+
+def lint(request):
+    """Return a ``RejectedLine`` for each value in a daemon's files that its option's type rejects (U40)."""
+    catalog, rejected = OptionCatalog(), []
+    catalog.load(request["project"])
+    for paths in request["readers"]:
+        # Only the last line of an option counts.
+        last_lines = {line.name: (path, line) for path in paths for line in IniFile(path).assignments}
+        for path, line in sorted(last_lines.values()):
+            options = [declaration.option for declaration in find_declarations(catalog, *line.name)]
+            if options and not list_references([line.value]) and not any(has_type(o, line.value) for o in options):
+                title = "/".join(line.name)
+                rejected.append(
+                    {"path": path, "number": line.start + 1, "title": title, "type": describe_type(options[0])}
+                )
+    return rejected

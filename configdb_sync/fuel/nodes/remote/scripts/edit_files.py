@@ -1,0 +1,192 @@
+"""Change options in the services' files, and take that back (U40). This runs on a node.
+
+A file is only ever replaced as a whole, and only after oslo.config has read the new content and found nothing else
+changed. ``fuel/nodes/service_files.py`` documents the requests.
+"""
+
+import glob
+import os
+import re
+import subprocess
+import tempfile
+
+from ini_file import IniFile, RefusalError, encode, fold_section, parse_title, read_lines
+from read_files import locate_original
+
+
+def end_line(line, ending):
+    """Return a line with an end. The last one of a file may lack it."""
+    return line if line.endswith("\n") else line + ending
+
+
+def place_lines(content, title, new_lines):
+    """Return a file in which ``new_lines`` are all of an option's lines. They go where its last one was."""
+    lines, old = list(content.lines), content.find(title)
+    ending = "\r\n" if lines and lines[0].endswith("\r\n") else "\n"
+    new_lines = [end_line(line, ending) for line in new_lines]
+    section = title.partition("/")[0]
+    blocks = [block for block in content.blocks if fold_section(block.section) == fold_section(section)]
+    if old:
+        for assignment in reversed(old):
+            lines[assignment.start : assignment.end] = new_lines if assignment is old[-1] else []
+    elif new_lines and blocks:
+        index = blocks[-1].assignments[-1].end if blocks[-1].assignments else blocks[-1].start + 1
+        lines[index - 1 : index] = [end_line(lines[index - 1], ending)] + new_lines
+    elif new_lines:
+        lines = [end_line(line, ending) for line in lines] + [ending, "[%s]%s" % (section, ending)] + new_lines
+    # A name or a value might have a line break of its own.
+    return IniFile(content.path, re.findall(r"[^\n]*\n|[^\n]+", "".join(lines)))
+
+
+def set_option(content, title, texts):
+    """Return a file in which an option has these values, as Puppet would write them."""
+    if content.list_texts(title) == texts:
+        return content
+    old = content.find(title)
+    match = old and re.match(r"[^=:]*=[ \t]*", content.lines[old[-1].start])
+    prefix = match.group() if match else title.partition("/")[2] + "="
+    return place_lines(content, title, [prefix + text for text in texts])
+
+
+def list_other_lines(content, titles):
+    """Return the lines that do not come and go with these options, as blank lines and an empty section may."""
+    names = set(map(parse_title, titles))
+    own_indexes = {index for old in content.assignments if old.name in names for index in range(old.start, old.end)}
+    lines = [line.rstrip() for index, line in enumerate(content.lines) if line.strip() and index not in own_indexes]
+    next_lines = lines[1:] + ["["]
+    pairs = zip(lines, next_lines)
+    return [line for line, next_line in pairs if not (line.startswith("[") and next_line.startswith("["))]
+
+
+def revert_options(content, copy, titles):
+    """Return a file in which options have the lines of an older copy. Whatever else has changed since is kept."""
+    if list_other_lines(content, titles) == list_other_lines(copy, titles):
+        return IniFile(content.path, copy.lines)
+    for title in titles:
+        if content.list_texts(title) != copy.list_texts(title):
+            lines = [line for old in copy.find(title) for line in copy.lines[old.start : old.end]]
+            content = place_lines(content, title, lines)
+    return content
+
+
+def verify(old, new, wanted):
+    """Raise ``RefusalError`` unless two files differ only in the ``wanted`` options, which have those texts."""
+    names = set(map(parse_title, wanted))
+    old_rest, new_rest = (
+        [(assignment.name, assignment.value) for assignment in content.assignments if assignment.name not in names]
+        for content in (old, new)
+    )
+    if old_rest != new_rest or any(new.list_texts(title) != texts for title, texts in wanted.items()):
+        raise RefusalError("oslo.config would not read %s from %s as intended" % (", ".join(sorted(wanted)), old.path))
+
+
+def store(path, lines, model=None):
+    """Replace a file atomically. It gets the owner and mode of ``model``, or is private."""
+    directory, name = os.path.split(path)
+    prefix = ".%s.configdb-sync." % name
+    for leftover in glob.glob(os.path.join(directory, prefix + "*")):
+        os.remove(leftover)
+    descriptor, new_path = tempfile.mkstemp(prefix=prefix, dir=directory)
+    try:
+        with os.fdopen(descriptor, "wb") as stream:
+            stream.write(encode("".join(lines)))
+            stream.flush()
+            if model is not None:
+                copy_attributes(path, descriptor)
+            os.fsync(descriptor)
+        if model is not None and read_lines(path) != model.lines:
+            raise RefusalError("someone else is changing %s" % path)
+        os.rename(new_path, path)
+    finally:
+        if os.path.lexists(new_path):
+            os.remove(new_path)
+    descriptor = os.open(directory, os.O_RDONLY)
+    os.fsync(descriptor)
+    os.close(descriptor)
+
+
+def copy_attributes(path, descriptor):
+    """Give an open file the owner, the mode and the access control list of another. Python 2 cannot read the last."""
+    # The service's user may own the directory, and so could put a link in place of the new file's name.
+    target = "/proc/%d/fd/%d" % (os.getpid(), descriptor)
+    command = ["cp", "--attributes-only", "--preserve=all", "--no-preserve=timestamps", "--", path, target]
+    if subprocess.call(command):  # noqa: S603
+        raise RefusalError("cannot copy the owner and mode of %s" % path)
+
+
+def replace_file(old, new, wanted):
+    """Put a new content in place, if it has passed. A file that is left alone keeps its time, so nothing restarts."""
+    verify(old, new, wanted)
+    if new.lines != old.lines:
+        try:
+            store(os.path.realpath(old.path), new.lines, model=old)
+        except EnvironmentError as error:
+            raise RefusalError("cannot replace %s: %s" % (old.path, error.strerror))
+
+
+def locate_copy(directory, path):
+    """Return where a file is kept for a rollback. Up to 0.1.1, that had only some lines, which ``restore`` accepts."""
+    return os.path.join(directory, path.replace("/", "_"))
+
+
+def read_copy(path, description):
+    """Return a kept file."""
+    if not os.path.exists(path):
+        raise RefusalError("the %s were not kept" % description)
+    return IniFile(path)
+
+
+def list_files(request):
+    """Return the request's files that exist. The service of any other is not installed."""
+    return [file for _, file in sorted(request["files"].items()) if os.path.exists(file["path"])]
+
+
+def keep(request):
+    """Copy files for ``restore``, and for the way back of their ``titles``. Delete the copies that are not wanted."""
+    directory = request["copies"]
+    originals = {locate_original(directory, path, title) for path, title in request["originals"]}
+    for copy in glob.glob(os.path.join(directory, "_*")) + glob.glob(os.path.join(directory, "originals", "*")):
+        if copy not in originals:
+            os.remove(copy)
+    for file in list_files(request):
+        path = file["path"]
+        lines = IniFile(path).lines
+        try:
+            for copy in [locate_copy(directory, path)] + [locate_original(directory, path, t) for t in file["titles"]]:
+                if not os.path.isdir(os.path.dirname(copy)):
+                    os.mkdir(os.path.dirname(copy), 0o700)
+                store(copy, lines)
+        except EnvironmentError as error:
+            raise RefusalError("cannot copy %s to %s: %s" % (path, directory, error.strerror))
+
+
+def write(request):
+    """Give options the texts in the upload. One that has None gets its original lines."""
+    for file in list_files(request):
+        path, wanted = file["path"], request["upload"][file["type"]]
+        old = new = IniFile(path)
+        copies = {
+            title: read_copy(locate_original(request["copies"], path, title), "original lines of " + title)
+            for title, texts in wanted.items()
+            if texts is None
+        }
+        # Once all of these options are back, the second round finds any copy that the file then matches as a whole.
+        for title in sorted(copies) * 2:
+            new, wanted[title] = revert_options(new, copies[title], [title]), copies[title].list_texts(title)
+        for title in sorted(wanted):
+            new = set_option(new, title, wanted[title])
+        replace_file(old, new, wanted)
+
+
+def restore(request):
+    """Put the files of ``keep`` back. If something else has changed meanwhile, only the ``titles`` go back."""
+    errors = []
+    for file in list_files(request):
+        path, titles = file["path"], file["titles"]
+        try:
+            old, copy = IniFile(path), read_copy(locate_copy(request["copies"], path), "old lines of " + path)
+            replace_file(old, revert_options(old, copy, titles), {title: copy.list_texts(title) for title in titles})
+        except RefusalError as error:
+            errors.append(str(error))  # The other files must still go back.
+    if errors:
+        raise RefusalError("; ".join(errors))
