@@ -19,6 +19,9 @@ OptionWrites: TypeAlias = Mapping[Any, tuple[str, ...] | None]
 COPIES_DIRECTORY = "/var/lib/configdb-sync-rollback"
 """Where a node keeps old files. They hold secrets, and must outlast a reboot, after which a rollout may resume."""
 
+_SYSTEMD_DIRECTORY = "/run/systemd/system"
+"""It exists on a node that was booted with systemd."""
+
 _Name = Annotated[str, msgspec.Meta(pattern=r"\A\w[\w.@:-]{0,127}\Z")]
 
 
@@ -107,7 +110,7 @@ def build_request(titles: Mapping[str, Collection[str]]) -> dict[str, Any]:
         file = OPTION_FILES[resource_type]
         facts = {"project": file.project, "is_paste": file.is_paste, **file._asdict()}
         files[resource_type] = {"type": resource_type, "titles": sorted(names), **facts}
-    return {"files": files, "copies": COPIES_DIRECTORY}
+    return {"files": files, "copies": COPIES_DIRECTORY, "systemd": _SYSTEMD_DIRECTORY}
 
 
 def build_upload(writes: OptionWrites) -> dict[str, dict[str, tuple[str, ...] | None]]:

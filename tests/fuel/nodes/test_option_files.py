@@ -14,8 +14,9 @@ from hypothesis import strategies as st
 from oslo_config import cfg
 
 from configdb_sync.errors import NodeError
-from configdb_sync.fuel.nodes.service_files import ServiceFile
+from configdb_sync.fuel.nodes.service_files import Daemon, OptionSource, ServiceFile
 from tests.fuel.nodes.rooted_shell import NODE, NODE_PYTHON, RootedShell, create_shell, get_message, set_up_puppet
+from tests.support.installed_services import InstalledServices
 from tests.support.manifests import write_files
 
 TEXT = """\
@@ -270,3 +271,25 @@ def test_puppet_tells_which_types_write_every_item_of_a_list(tmp_path: Path) -> 
     write_files(shell.root / "etc/puppet/modules/example/lib/puppet/type", type_files)
     assert [shell.services.check_list_support([NODE], name)[NODE] for name in types] == [False, True]
     assert isinstance(shell.services.check_list_support([NODE], "heat_config")[NODE], NodeError)
+
+
+def test_installed_service_names_the_changed_lines_that_it_cannot_read(tmp_path: Path) -> None:
+    nodes = InstalledServices(tmp_path)
+    lines = [
+        "[DEFAULT]",
+        "quota_instances=replaced",
+        "cpu_allocation_ratio=hidden",
+        "ram_allocation_ratio=1.5 # CANARY",
+    ]
+    nodes.write(1, "\n".join([*lines, "quota_instances=$metadata_port", "unknown=x", "[Libvirt]", "cpu_mode=CANARY"]))
+    nodes.write(1, "[DEFAULT]\ncpu_allocation_ratio=4\nmetadata_port=old", "nova/nova-compute.conf")
+    paths = ("/etc/nova/nova.conf", "/etc/nova/nova-compute.conf")
+    reader = Daemon("nova-compute", "nova-compute", paths, changed_paths=paths[:1])
+    file = ServiceFile(OptionSource(paths[0]), (OptionSource(paths[1]),), (reader,))
+    rejected = nodes.services.find_rejected_lines({"1": {"nova_config": file}})["1"]
+    assert isinstance(rejected, list)
+    assert [(line.number, line.title) for line in rejected] == [
+        (4, "DEFAULT/ram_allocation_ratio"),
+        (8, "libvirt/cpu_mode"),
+    ]
+    assert "CANARY" not in repr(rejected)

@@ -292,6 +292,22 @@ def test_job_is_the_one_whose_main_process_reads_the_file(
     assert list_readers(shell) == {"vendor-agent": True, name: True}
 
 
+@pytest.mark.usefixtures("config")
+@pytest.mark.parametrize(("unit", "is_main"), [("vendor-agent", True), ("ssh", False)])
+def test_systemds_unit_is_the_job_only_of_its_main_process(
+    shell: RootedShell, name: str, start: Callable[[str], int], unit: str, is_main: bool
+) -> None:
+    pid = start(name)
+    (shell.root / "run/systemd/system").mkdir(parents=True)
+    properties = f"MainPID=0\nId=ntp.service\n\nMainPID={pid if is_main else os.getpid()}\nId={unit}.service"
+    script = f"""case $* in
+    list-units*) echo 'ntp.service loaded'; echo '  {unit}.service loaded' ;;
+    'show --property=Id,MainPID -- ntp.service {unit}.service') echo '{properties}' ;;
+    esac"""
+    shell.install("systemctl", script)
+    assert list_readers(shell) == {unit if is_main else name: True}
+
+
 @pytest.mark.parametrize(
     ("command_line", "is_found"),
     [

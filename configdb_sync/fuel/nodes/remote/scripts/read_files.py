@@ -73,22 +73,19 @@ def run(*command):
         return ""
 
 
-def find_job(pids):
-    """Return the job of Upstart or systemd whose main process is one of these, or None.
+def list_jobs(systemd_directory):
+    """Return the jobs of Upstart or systemd, by the ID of their main process.
 
-    A job that merely contains one would not do. It might be ``ssh`` or ``pacemaker``.
+    A job that merely contains a daemon is not its own. It might be ``ssh`` or ``pacemaker``.
     """
-    if not os.path.isdir("/run/systemd/system"):
+    if not os.path.isdir(systemd_directory):
         jobs = re.findall(r"(?m)^(%s) start/\S+, process (\d+)$" % NAME, run("initctl", "list"))
-        return next((job for job, pid in jobs if pid in pids), None)
-    try:
-        groups = read_text("/proc/%s/cgroup" % pids[0])
-    except EnvironmentError:
-        return None
-    for job in set(re.findall(r"(?m)/(%s)\.service$" % NAME, groups)):
-        if run("systemctl", "show", "--property=MainPID", "--", job + ".service").strip().partition("=")[2] in pids:
-            return job
-    return None
+        return {pid: job for job, pid in jobs}
+    listing = run("systemctl", "list-units", "--type=service", "--full", "--plain", "--no-legend", "--no-pager")
+    units = re.findall(r"(?m)^ *(%s\.service) " % NAME, listing)
+    blocks = run("systemctl", "show", "--property=Id,MainPID", "--", *units).split("\n\n")
+    properties = [dict(re.findall(r"(?m)^(\w+)=(\S+?)(?:\.service)?$", block)) for block in blocks]
+    return {unit.get("MainPID"): unit.get("Id") for unit in properties}
 
 
 def list_read_paths(process, file):
@@ -121,7 +118,7 @@ def has_changed_since(path, moment):
     return not os.path.exists(path) or moment < max(os.path.getmtime(path), os.path.getctime(path))
 
 
-def describe_readers(file, processes):
+def describe_readers(file, processes, jobs):
     """Yield a ``Daemon`` for each daemon of a file."""
     groups = collections.OrderedDict()
     for process in processes:
@@ -130,7 +127,7 @@ def describe_readers(file, processes):
             groups.setdefault((process.program, tuple(paths)), []).append(process)
     real_path = os.path.realpath(file["path"])
     for (program, paths), group in groups.items():
-        job = find_job([process.pid for process in group])
+        job = next((jobs[process.pid] for process in group if process.pid in jobs), None)
         # Helpers such as privsep-helper get their daemon's arguments, and go when it does.
         if job or program in file["programs"] or program.startswith(file["project"] + "-"):
             names = [file["path"] if path == real_path else path for path in paths]
@@ -142,11 +139,11 @@ def describe_readers(file, processes):
 def read(request):
     """Return a ``ServiceFile`` for each file that exists, by resource type."""
     files = {name: file for name, file in request["files"].items() if os.path.exists(file["path"])}
-    processes = list_processes() if files else []
+    processes, jobs = (list_processes(), list_jobs(request["systemd"])) if files else ([], {})
     reply = {}
     for resource_type, file in files.items():
         path, titles = file["path"], file["titles"]
-        readers = list(describe_readers(file, processes))
+        readers = list(describe_readers(file, processes, jobs))
         other_paths = {other for reader in readers for other in reader["paths"]} - {path}
         copies = {title: locate_original(request["copies"], path, title) for title in titles}
         reply[resource_type] = {
