@@ -13,7 +13,7 @@ from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import Note, format_names, sanitize_line
 from configdb_sync.basics.common.value_format import format_distinct_values, format_value
 from configdb_sync.basics.common.wording import format_count, format_node_ids, format_problems
-from configdb_sync.basics.hiera.keys import format_key, format_option_key
+from configdb_sync.basics.hiera.keys import format_key, format_option_key, get_option_title
 from configdb_sync.cli.help import replace_parameter_names
 from configdb_sync.cli.output import show_error, show_escaped_lines, show_message, show_notes
 from configdb_sync.core.overrides.expiry import format_time
@@ -303,4 +303,6 @@ def _format_value_change(change: ValueChange) -> str:
         before += " (default)"
     elif change.before_origin == "unknown":
         before = "(unknown)"
+    if change.after is ABSENT and get_option_title(change.key):
+        after = "(not overridden)"  # Only `deploy` finds out which line comes back.
     return f"{sign} {format_key(change.key)}: {before} -> {after}"

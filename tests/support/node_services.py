@@ -199,7 +199,7 @@ class ServiceNode:
     def list_rejected_lines(self, files: Collection[ServiceFile]) -> list[RejectedLine]:
         """Like the action ``lint``."""
         return [
-            RejectedLine(file.own.path, number, title, "Float")
+            RejectedLine(file.own.path, number, title, "is not a valid Float")
             for file in files
             for number, (title, value) in enumerate(self.options.items(), start=2)
             if str(value) in self.rejected_values and any(map(file.is_outdated, file.readers))
@@ -286,7 +286,15 @@ class _SimulatedServices(NodeServices):
     ) -> dict[str, OptionDescriptions | NodeError]:
         if self.bus.installed is not None:
             return self.bus.installed.describe_options(questions)
-        return {node_id: dict.fromkeys(group, OptionDescription()) for node_id, group in questions.items()}
+        return {
+            node_id: {
+                question: OptionDescription(
+                    is_rejected=not self.bus.nodes[node_id].rejected_values.isdisjoint(question.texts)
+                )
+                for question in group
+            }
+            for node_id, group in questions.items()
+        }
 
     def read_files(self, titles: Mapping[str, Mapping[str, Collection[str]]]) -> dict[str, Any]:
         def read(node_id: str) -> dict[str, ServiceFile]:

@@ -74,6 +74,10 @@ def finish_direct(rollout: Rollout, request: OpenBatch) -> None:
     close_batch(rollout, batch, verdict.down, rollback)
     if rollback:
         _roll_back(rollout, rollback)
+    for node_id in verdict.failed.keys() & batch.keys.keys():
+        if any(key.released_options for key in batch.keys[node_id]):
+            advice = "if an option's earlier line is at fault, `configdb-sync deploy --redeploy` leaves it to Fuel"
+            rollout.services.notes.append((node_id, advice))
     report_outcome(rollout, batch.select(passed_ids), passed_ids, verdict.unread)
     rollout.discard_copies(passed_ids)
 

@@ -56,7 +56,7 @@ def find_file_errors(services: NodeServices, nodes: Mapping[str, NodeFacts]) -> 
         for line in () if isinstance(lines, NodeError) else lines:
             if (line.path, line.title.lower()) not in own_lines:
                 message = (
-                    f"line {line.number} of {line.path} ({line.title}) is not a valid {line.type}, and the file has"
+                    f"line {line.number} of {line.path} ({line.title}) {line.fault}, and the file has"
                     " changed since the service started; correct the line or, if it does no harm, restart the service"
                     " by hand"
                 )

@@ -222,6 +222,11 @@ class HealthMonitor:
         remark = "even after the rollback" if is_rollback else "but healthy before the deployment"
         for items, node_ids in node_ids_by_items.items():
             advice = "If the stop is intended, name it in `allow_stop`, and add `retry`"
+            if is_rollback:
+                advice = (
+                    "The cause is probably another change to its files since it last started, and not the override."
+                    " Correct that and start the service, then give `retry`"
+                )
             if self._timed_out_ids.intersection(node_ids):
                 advice += f". If it needs more than {self.timeout:.0f} seconds, give `health_timeout` and `retry`"
             yield ServiceStoppedError(

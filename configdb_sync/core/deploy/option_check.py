@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
@@ -10,6 +11,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from configdb_sync.basics.common.masking import Masker
+from configdb_sync.basics.common.names import sanitize_line
 from configdb_sync.basics.common.wording import group_by_line
 from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.basics.hiera.option_files import OPTION_FILES
@@ -97,13 +99,24 @@ class PlanOptionCheck:
         questions = {node_id: group for node_id, changes in nodes.items() if (group := _list_questions(changes))}
         # A rollout plans again after its first sync, usually with the same options.
         if questions != self._replies.questions:
-            replies = _Replies(questions, self.survey(questions))
+            replies = _Replies(questions, self._judge_originals(self.survey(questions), nodes))
             with suppress(BusError):
                 facts = {node_id: replies.get_facts(node_id) for node_id in replies.survey}
                 errors = list(find_file_errors(self.services, facts)) if self.services else []
                 replies = replies._replace(file_errors=errors)
             self._replies = replies
         return self._replies
+
+    def _judge_originals(self, survey: Survey, nodes: Mapping[str, NodeChanges]) -> Survey:
+        """Return a survey in which the services have also judged the original lines that would come back."""
+        trials: dict[str, list[OptionQuestion]] = defaultdict(list)
+        for node_id, node_facts in survey.items():
+            for question, facts in node_facts.items():
+                if question.name in nodes[node_id].kept_options and facts.original:
+                    trials[node_id].append(question._replace(texts=facts.original))
+        for node_id, node_facts in self.survey(trials).items():
+            survey[node_id] |= {question._replace(texts=()): facts for question, facts in node_facts.items()}
+        return survey
 
     def _add_objections(self, plan: RolloutPlan, nodes: Mapping[str, NodeChanges], masker: Masker) -> RolloutPlan:
         """Return a plan with what the services and their files have against its options."""
@@ -134,6 +147,11 @@ class PlanOptionCheck:
                     warnings.append((node_id, objection))
                 elif objection:
                     errors.append((node_id, f"{objection}; {_REJECTION_HINT}"))
+        for node_id in plan.restarts:
+            warnings += (
+                (node_id, text)
+                for text in _describe_foreign_changes(self._replies.get_facts(node_id), plan.restarts[node_id])
+            )
         return _add_messages(plan, warnings, errors)
 
     def _add_endangered_files(self, plan: RolloutPlan, nodes: Mapping[str, NodeChanges]) -> RolloutPlan:
@@ -193,7 +211,10 @@ def _find_new_texts(changes: NodeChanges, facts: NodeFacts) -> dict[ServiceOptio
     """Return the lines that a direct batch would leave, for the options of which they are known."""
     texts = {option: wanted.texts for option, wanted in changes.wanted_options.items()}
     texts |= {option: facts[option].texts for option in changes.untouched_options}
-    texts |= {option: original for option in changes.kept_options if (original := facts[option].original) is not None}
+    for option in changes.kept_options:
+        # The override may have been the repair of a bad line, which the tasks then remove.
+        if (original := facts[option].original) is not None and not facts[option].description.is_rejected:
+            texts[option] = original
     return {option: lines for option, lines in texts.items() if option in facts}
 
 
@@ -267,7 +288,7 @@ def _judge_keys_again(changes: NodeChanges) -> NodeChanges:
 
 
 def _add_facts(changes: NodeChanges, facts: NodeFacts) -> NodeChanges:
-    """Return a node's changes with the daemons that restart, and without a way back for which it has no copy."""
+    """Return a node's changes with the daemons that restart, and without a way back that lacks a usable copy."""
     facts = {option: facts[option] for key in changes.keys for option in key.known_options}
     if any(not (entry.file or entry.lacks_file) for entry in facts.values()):
         return changes
@@ -288,6 +309,15 @@ def _add_facts(changes: NodeChanges, facts: NodeFacts) -> NodeChanges:
         ),
     )
     return _judge_keys_again(changes)
+
+
+def _describe_foreign_changes(facts: NodeFacts, restarts: Collection[str]) -> list[str]:
+    """Return a note for each file that is newer than a daemon that restarts. What has changed in it is unknown."""
+    readers = (reader for entry in facts.values() for reader in entry.readers if reader.name in restarts)
+    return [
+        sanitize_line(f"{path} has changed since its service started, so the restart activates that change too")
+        for path in sorted({path for reader in readers for path in reader.changed_paths})
+    ]
 
 
 def _describe_bad_value(

@@ -90,7 +90,7 @@ def _describe_changes(plan: RolloutPlan) -> Iterator[str]:
             yield from _describe_leaf(variants, node_count)
         if (count := len(variants_by_leaf) - _MAX_LISTED_LEAVES) > 0:
             yield f"... and {count} more in {format_key(cause)}; --format json lists all"
-        yield from (f"    {line}" for line in _explain_key(keys[cause], task_ids))
+        yield from (f"    {line}" for line in _explain_key(keys[cause], task_ids, plan.failures))
     if (count := len(leaves) - _MAX_LISTED_KEYS) > 0:
         yield f"... and {format_count(count, 'more key')}; --format json lists all"
     if idle_ids := [node_id for node_id, node_keys in plan.keys.items() if not node_keys]:
@@ -140,11 +140,15 @@ def _format_side(leaf: PlannedValue, shown: ShownValue, text: str) -> str:
     }[shown.kind]
 
 
-def _explain_key(keys: Mapping[str, ChangedKey], task_ids: Collection[str]) -> Iterator[str]:
+def _explain_key(
+    keys: Mapping[str, ChangedKey], task_ids: Collection[str], failures: Collection[Failure]
+) -> Iterator[str]:
     """Yield why a key changes back, and who reads it. ``keys`` is by node ID, and ``task_ids`` will run tasks."""
     node_ids_by_line = defaultdict(list)
     for node_id, key in keys.items():
-        if key.is_removed:
+        if key.is_removed and any(failure.key == key.path for failure in failures):
+            node_ids_by_line["its override is blocked"].append(node_id)
+        elif key.is_removed:
             node_ids_by_line["its override was removed or has expired"].append(node_id)
         # All options have the same readers, which are those of `configuration`.
         if key.readers is not None and node_id in task_ids and not format_option_key(key.key):

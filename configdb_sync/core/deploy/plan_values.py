@@ -210,6 +210,8 @@ def _show_way_back(
     texts = entry.original if leaf.option in changes.kept_options else entry.texts
     if texts is None:
         return leaf
+    if entry.readers and all(map(entry.find_winner, entry.readers)):
+        return replace(leaf, after=ShownValue.build(entry.value))
     return replace(leaf, after=ShownValue("value", parse_texts(texts)) if texts else ShownValue("absent"))
 
 

@@ -56,12 +56,12 @@ OptionDescriptions: TypeAlias = Mapping[OptionQuestion, OptionDescription | Node
 
 
 class RejectedLine(msgspec.Struct, frozen=True):
-    """A line whose value its option's ``type`` does not accept (U40). ``number`` counts from 1."""
+    """A line that its service cannot read (U40). ``number`` counts from 1, and ``fault`` is a predicate."""
 
     path: str
     number: int
     title: str
-    type: str
+    fault: str
 
 
 def _group_by_type(questions: Sequence[OptionQuestion]) -> dict[str, list[OptionQuestion]]:

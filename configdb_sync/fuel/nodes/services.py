@@ -10,7 +10,6 @@ from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from typing import Any, TypeVar
 
-from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.basics.hiera.option_files import OPTION_FILES
 from configdb_sync.errors import NodeError
 from configdb_sync.fuel.mcollective.outcomes import Rpc
@@ -207,16 +206,16 @@ class NodeServices:
         timeout: float,
     ) -> dict[str, T | NodeError]:
         """Call a program with values, which are uploaded because a command is visible in the process list."""
-        inboxes = self._run("inbox", dict.fromkeys(requests, (generate_run_id(),)), _parse_directory, self.timeout)
-        errors = {node_id: inbox for node_id, inbox in inboxes.items() if isinstance(inbox, NodeError)}
-        arguments, node_ids_by_upload = {}, defaultdict(list)
-        for node_id, inbox in inboxes.items():
-            if not isinstance(inbox, NodeError):
+        errors, arguments, uploads = {}, {}, {}
+        for node_id, inbox in self._run("inbox", dict.fromkeys(requests, ()), _parse_directory, self.timeout).items():
+            if isinstance(inbox, NodeError):
+                errors[node_id] = inbox
+            else:
                 arguments[node_id] = build_call_arguments(action, requests[node_id], inbox)
-                node_ids_by_upload[f"{inbox}/{UPLOAD_FILE}", json.dumps(values[node_id]).encode()].append(node_id)
-        for (path, content), node_ids in node_ids_by_upload.items():
+                uploads[node_id] = f"{inbox}/{UPLOAD_FILE}", json.dumps(values[node_id]).encode()
+        if uploads:
             with self.connect() as rpc:
-                for outcome in Agents(rpc, self.timeout).upload(path, content, node_ids, overwrite=True):
+                for outcome in Agents(rpc, self.timeout).upload_each(uploads):
                     if error := get_agent_error(outcome):
                         errors[outcome.identity] = error
                         del arguments[outcome.identity]

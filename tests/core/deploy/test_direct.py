@@ -231,6 +231,7 @@ def test_set_and_lookup_name_the_file_that_wins(fuel: FuelCloud) -> None:
     result = fuel.cloud.cli("override", "set", f"{MANAGED_KEY}=9", "--node", 4)
     assert f"does not reach {NOVA}, because {MANAGED_OPTION} in /etc/nova/nova-compute.conf" in result.out + result.err
     result = fuel.cloud.cli("lookup", MANAGED_KEY, "--node", 4)
+    assert f"{MANAGED_KEY}: 9 -> (not overridden)" in fuel.cloud.cli("override", "unset", MANAGED_KEY, "--node", 4).out
     assert (result.out, f"5 from /etc/nova/nova-compute.conf is what counts for {NOVA}" in result.err) == ("5\n", True)
 
 

@@ -69,6 +69,12 @@ class TestLaterFile:
         assert (computes.list_values(), computes.list_values("a/b")) == ([1, 9, 9], [2, 2, 2])
         assert (list(computes.plan().left_out), computes.plan().batches) == (["1"], ())
 
+    def test_way_back_of_a_hidden_line_shows_that_the_daemon_keeps_its_value(self, computes: MemoryCloud) -> None:
+        deploy(computes, 9)
+        computes.nodes["1"].own_options[SERVICE] = {TITLE: 1}
+        computes.override(OPTION, None, "1")
+        assert f"{OPTION}: stays 1" in read_plan(computes)
+
     def test_line_that_comes_to_win_during_the_rollout_stops_it(self, computes: MemoryCloud) -> None:
         computes.override(OPTION, 9, "12")
         listener = BeforeBatch(2, lambda: computes.nodes["2"].own_options.update({SERVICE: {TITLE: 1}}))
@@ -98,9 +104,18 @@ class TestOtherLines:
         assert ("line 3" in report.errors[0].message, report.failures) == (True, ())
         assert (computes.list_values(), computes.journal.open_batch) == ([9, None, None], None)
 
-    def test_rule_may_correct_such_a_line(self, computes: MemoryCloud) -> None:
+    def test_rule_may_correct_such_a_line_and_its_removal_does_not_bring_it_back(self, computes: MemoryCloud) -> None:
         self.add_bad_line(computes, "1")
-        deploy(computes, 2, key="nova.conf:DEFAULT/ram_allocation_ratio")
+        for value in (2, None):
+            deploy(computes, value, key="nova.conf:DEFAULT/ram_allocation_ratio")
+        assert (computes.list_values("DEFAULT/ram_allocation_ratio")[0], len(computes.engine.starts)) == (None, 1)
+
+    def test_fatal_line_of_the_right_type_is_announced_and_suspected(self, computes: MemoryCloud) -> None:
+        computes.nodes["1"].write_options({"a/b": BAD})
+        computes.override(OPTION, 9, "1")
+        assert "nova.conf has changed since its service started" in read_plan(computes)
+        assert "another change to its files" in str(computes.deploy().errors[0])
+        assert "its override is blocked" in read_plan(computes)
 
     def test_repeated_section_is_a_warning_unless_fuels_tasks_would_write_the_file(self, computes: MemoryCloud) -> None:
         computes.nodes["1"].repeated_sections = ("libvirt",)
@@ -215,7 +230,12 @@ class TestWayBack:
         deploy(computes, 9)
         node.bad_values["old"] = SERVICE
         computes.override(OPTION, None, "1")
-        assert (computes.deploy().rolled_back_ids, computes.list_values()[0]) == (("1",), 9)
+        report = computes.deploy()
+        assert (report.rolled_back_ids, computes.list_values()[0], "--redeploy" in str(report.notes)) == (
+            ("1",),
+            9,
+            True,
+        )
         node.bad_values.clear()
         deploy(computes, None)
         assert (computes.list_values()[0], computes.engine.starts) == ("old", [])

@@ -112,12 +112,16 @@ def test_request_at_any_call_to_a_node_leaves_no_batch_open(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, key: str, value: object, roll_back: bool
 ) -> None:
     monkeypatch.setattr("configdb_sync.core.deploy.health.PAUSE_SECONDS", SETTLE_SECONDS)  # Samples are all alike.
-    for count in itertools.count(2):  # The first call precedes the question.
+    for count in itertools.count(1):
         (tmp_path / str(count)).mkdir()
         with open_memory_cloud(tmp_path / str(count), "compute") as cloud:
             cloud.override(key, value, "1")
             interruption = cloud.interrupt_at_call(count, roll_back=roll_back)
-            report = cloud.deploy(interruption=interruption)
+            try:
+                report = cloud.deploy(interruption=interruption)
+            except RolloutInterruptedError:  # The call preceded the question.
+                assert (cloud.journal.open_batch, cloud.tracker.list_keys()) == (None, {})
+                continue
             assert cloud.journal.open_batch is None
             is_down = SERVICE not in cloud.nodes["1"].processes
             assert is_down == bool(report.still_open)

@@ -202,6 +202,19 @@ def test_original_lines_outlast_later_batches(node: Node) -> None:
     assert node.path.read_text() == TEXT
 
 
+def test_section_goes_with_its_last_option_although_the_file_has_changed_since(node: Node) -> None:
+    first, second = "new/first", "DEFAULT/debug"
+    batches: list[tuple[list[str], list[str], Writes]] = [
+        ([first], [], {first: ("1",)}),
+        ([second], [first], {second: ("2",)}),
+        ([], [first, second], {first: None}),
+        ([], [second], {second: None}),
+    ]
+    for titles, kept, writes in batches:
+        assert (node.keep(titles, kept), node.write(writes)) == (None, None)
+    assert node.path.read_text() == TEXT
+
+
 SECTIONS, NAMES = ["DEFAULT", "libvirt", "new"], ["debug", "debug_x", "a.b", "größe"]
 ALL_TITLES = [f"{section}/{name}" for section in SECTIONS for name in NAMES]
 VALUES = st.sampled_from(["", "1", "a=b:c", "x # y", "[a]", "größe", "%s \\1 &"])
@@ -281,7 +294,12 @@ def test_installed_service_names_the_changed_lines_that_it_cannot_read(tmp_path:
         "cpu_allocation_ratio=hidden",
         "ram_allocation_ratio=1.5 # CANARY",
     ]
-    nodes.write(1, "\n".join([*lines, "quota_instances=$metadata_port", "unknown=x", "[Libvirt]", "cpu_mode=CANARY"]))
+    nodes.write(
+        1,
+        "\n".join(
+            [*lines, "quota_instances=$metadata_port", "my_ip=$CANARY", "[Libvirt]", "cpu_mode=CANARY", "unknown=$x"]
+        ),
+    )
     nodes.write(1, "[DEFAULT]\ncpu_allocation_ratio=4\nmetadata_port=old", "nova/nova-compute.conf")
     paths = ("/etc/nova/nova.conf", "/etc/nova/nova-compute.conf")
     reader = Daemon("nova-compute", "nova-compute", paths, changed_paths=paths[:1])
@@ -290,6 +308,7 @@ def test_installed_service_names_the_changed_lines_that_it_cannot_read(tmp_path:
     assert isinstance(rejected, list)
     assert [(line.number, line.title) for line in rejected] == [
         (4, "DEFAULT/ram_allocation_ratio"),
+        (6, "DEFAULT/my_ip"),
         (8, "libvirt/cpu_mode"),
     ]
     assert "CANARY" not in repr(rejected)

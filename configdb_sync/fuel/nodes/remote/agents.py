@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from configdb_sync.basics.common.redaction import redact_ruby_strings
@@ -55,16 +55,25 @@ class Agents:
 
     def upload(self, path: str, content: bytes, node_ids: Sequence[str], *, overwrite: bool) -> Iterator[Outcome]:
         """Upload ``content`` to ``path`` on the nodes, owned by root with mode 0600. Raises ``BusError``."""
-        inputs = {
-            "path": path,
-            "content": content,
-            "overwrite": overwrite,
-            "parents": False,
-            "user_owner": "root",
-            "group_owner": "root",
-            "permissions": "0600",
-        }
+        inputs = _build_upload_inputs(path, content, overwrite=overwrite)
         yield from self.rpc.call(UPLOAD_AGENT, UPLOAD_ACTION, inputs, node_ids, timeout=self.timeout)
+
+    def upload_each(self, files_by_node: Mapping[str, tuple[str, bytes]]) -> Iterator[Outcome]:
+        """Like ``upload``, with another path and content for each node."""
+        requests = {node_id: _build_upload_inputs(*file, overwrite=True) for node_id, file in files_by_node.items()}
+        yield from self.rpc.call_each(UPLOAD_AGENT, UPLOAD_ACTION, requests, timeout=self.timeout)
+
+
+def _build_upload_inputs(path: str, content: bytes, *, overwrite: bool) -> dict[str, object]:
+    return {
+        "path": path,
+        "content": content,
+        "overwrite": overwrite,
+        "parents": False,
+        "user_owner": "root",
+        "group_owner": "root",
+        "permissions": "0600",
+    }
 
 
 def get_agent_error(outcome: Outcome) -> NodeError | None:

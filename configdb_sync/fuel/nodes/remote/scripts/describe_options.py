@@ -251,18 +251,28 @@ def has_type(option, value):
     return True
 
 
+def find_fault(catalog, line):
+    """Return why a service cannot read an assignment, or None. It reads only the options that it declares."""
+    declarations = find_declarations(catalog, *line.name)
+    references = list_references([line.value])
+    if not declarations:
+        return None
+    if not all(is_resolvable(catalog, declarations[0].section, reference) for reference in references):
+        return "has a $ that names no option"
+    if not references and not any(has_type(option, line.value) for _, option in declarations):
+        return "is not a valid " + describe_type(declarations[0].option)
+    return None
+
+
 def lint(request):
-    """Return a ``RejectedLine`` for each value in a daemon's files that its option's type rejects (U40)."""
+    """Return a ``RejectedLine`` for each value in a daemon's files that it cannot read (U40)."""
     catalog, rejected = OptionCatalog(), []
     catalog.load(request["project"])
     for paths in request["readers"]:
         # Only the last line of an option counts.
         last_lines = {line.name: (path, line) for path in paths for line in IniFile(path).assignments}
-        for path, line in sorted(last_lines.values()):
-            options = [declaration.option for declaration in find_declarations(catalog, *line.name)]
-            if options and not list_references([line.value]) and not any(has_type(o, line.value) for o in options):
-                title = "/".join(line.name)
-                rejected.append(
-                    {"path": path, "number": line.start + 1, "title": title, "type": describe_type(options[0])}
-                )
+        for path, line in sorted(last_lines.values(), key=lambda pair: (pair[0], pair[1].start)):
+            fault = find_fault(catalog, line)
+            if fault:
+                rejected.append({"path": path, "number": line.start + 1, "title": "/".join(line.name), "fault": fault})
     return rejected

@@ -65,7 +65,18 @@ def revert_options(content, copy, titles):
     for title in titles:
         if content.list_texts(title) != copy.list_texts(title):
             lines = [line for old in copy.find(title) for line in copy.lines[old.start : old.end]]
-            content = place_lines(content, title, lines)
+            content = drop_new_section(place_lines(content, title, lines), copy)
+    return content
+
+
+def drop_new_section(content, copy):
+    """Return a file without a section that ``place_lines`` has added since a copy was made, if it is empty again."""
+    old_sections = {block.section for block in copy.blocks}
+    for block in content.blocks:
+        before, after = content.lines[: block.start], content.lines[block.start + 1 :]
+        is_empty = "".join(after + ["["]).lstrip().startswith("[")
+        if block.section not in old_sections and is_empty and before and not before[-1].strip():
+            return IniFile(content.path, before[:-1] + after)
     return content
 
 
