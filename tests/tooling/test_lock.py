@@ -50,7 +50,9 @@ def test_every_requirement_is_locked(name: str, extras: tuple[str, ...]) -> None
 
 def test_every_imported_library_is_required() -> None:
     """Another library may stop depending on it, and sets no bound that suits our use."""
-    sources = "".join(path.read_text(encoding="utf-8") for path in (ROOT / "configdb_sync").rglob("*.py"))
+    # The programs in `scripts` run on the nodes, with the libraries that are installed there.
+    paths = (path for path in (ROOT / "configdb_sync").rglob("*.py") if path.parent.name != "scripts")
+    sources = "".join(path.read_text(encoding="utf-8") for path in paths)
     modules = set(re.findall(r"^ *(?:from|import) (\w+)[\w.]*(?: import | as |$)", sources, flags=re.MULTILINE))
     modules -= {*sys.stdlib_module_names, "_typeshed", "configdb_sync"}
     distributions = packages_distributions()

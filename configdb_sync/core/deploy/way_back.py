@@ -55,8 +55,9 @@ def describe_way_back(
     settings = [change for change in causes if change.added or change.blocks]
     removals = [change for change in causes if change not in settings]
     if settings and is_rolled_back:
+        advice = "Correct it" if is_stopped else "It has failed no check. If it is wrong all the same, correct it"
         sentences = [
-            f"The override is still set. Correct it, or remove it now with {_format_undos(settings)}.",
+            f"The override is still set. {advice}, or remove it now with {_format_undos(settings)}.",
             f"Then run {deploy}.",
         ]
     elif settings:
