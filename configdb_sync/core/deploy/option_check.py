@@ -159,7 +159,7 @@ class PlanOptionCheck:
         task_ids = [node_id for batch in plan.batches if not batch.is_direct for node_id in batch.node_ids]
         if self.services is None or plan.is_noop:
             return plan
-        warnings: list[tuple[str, str]] = []
+        dangers: list[tuple[str, str]] = []
         errors: list[tuple[str, str]] = []
         with suppress(BusError):
             replies = self.services.read_files(dict.fromkeys(task_ids, dict.fromkeys(OPTION_FILES, ())))
@@ -167,8 +167,8 @@ class PlanOptionCheck:
                 changed_types = {name for key in nodes[node_id].keys for name in key.option_types}
                 for resource_type, file in () if isinstance(files, NodeError) else files.items():
                     if message := describe_repeated_sections(file.own):
-                        (errors if resource_type in changed_types else warnings).append((node_id, message))
-        return _add_messages(plan, warnings, errors)
+                        (errors if resource_type in changed_types else dangers).append((node_id, message))
+        return replace(_add_messages(plan, (), errors), interruptions=(*plan.interruptions, *group_by_line(dangers)))
 
 
 def _add_messages(

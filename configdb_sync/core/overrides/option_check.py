@@ -184,7 +184,7 @@ def describe_repeated_sections(source: OptionSource) -> str | None:
         return None
     return sanitize_line(
         f"{source.path} has {format_names(f'[{name}]' for name in source.repeated_sections)} more than once, so Fuel's"
-        " tasks will delete options there when they next write to the file; merge the sections by hand"
+        " tasks may delete options there when they next write to the file; merge the sections by hand"
     )
 
 

@@ -120,13 +120,13 @@ class TestOtherLines:
     def test_repeated_section_is_a_warning_unless_fuels_tasks_would_write_the_file(self, computes: MemoryCloud) -> None:
         computes.nodes["1"].repeated_sections = ("libvirt",)
         computes.override(OPTION, 9, "1")
-        warning = "/etc/nova/nova.conf has [libvirt] more than once, so Fuel's tasks will delete options"
+        warning = "/etc/nova/nova.conf has [libvirt] more than once, so Fuel's tasks may delete options"
         assert warning in read_plan(computes)
         with pytest.raises(UnsafeError, match="more than once"):
             computes.deploy(redeploy=True)
         deploy(computes, 9)
         computes.override("workers", 3, "1")
-        assert (warning in read_plan(computes), computes.plan().errors) == (True, ())
+        assert (warning in str(computes.plan().interruptions), computes.plan().errors) == (True, ())
 
     def test_value_that_puppet_cannot_write_is_refused(self, computes: MemoryCloud) -> None:
         computes.override(OPTION, "a\tb", "1")
