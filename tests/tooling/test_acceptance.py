@@ -64,7 +64,7 @@ class FakeNova:
         return self.root / "etc/init/nova-compute.override"
 
     def install(self) -> None:
-        pid_file = self.config.with_name("pid")
+        pid_file, program = self.config.with_name("pid"), self.config.with_name("nova-compute")
         job = '[ "$pid" ] && echo "nova-compute start/running, process $pid" || echo nova-compute stop/waiting'
         restart = f'[ $1 = restart ] && exec {self.bin}/service "$2" restart'
         scripts = {
@@ -79,20 +79,17 @@ class FakeNova:
                 : >{pid_file}
                 [ $2 = stop ] && exit
                 touch -d '1 hour ago' {self.config}
-                setsid sleep 3600 </dev/null >/dev/null 2>&1 &
+                setsid {sys.executable} {program} --config-file {self.config} </dev/null >/dev/null 2>&1 &
                 echo $! >{pid_file}""",
             # Nodes share the processes of this machine, where another Nova may run.
             "pgrep": 'case $pid:$* in [0-9]*nova-compute*) echo "$pid" ;; *) exit 1 ;; esac',
-            "puppet": f"""if [ -n "$FACTER_configdb_titles" ]; then
-                    value=$(grep -rh -A2 "$FACTER_configdb_titles" /etc/hiera/override | grep value | tr -dc 0-9)
-                    echo "${{FACTER_configdb_titles#DEFAULT/}} = $value" >>{self.config}
-                    exec touch -d '1 hour' {self.config}
-                fi
-                for manifest do :; done
-                option=$(echo "$manifest" | sed -n "s|^nova_config {{ 'DEFAULT/\\(.*\\)': ensure => absent }}$|\\1|p")
-                sed -i "/^$option = /d" {self.config}""",
+            # For the same reason, only a process that names this node's file may count as its reader.
+            "python2.7": f"""edit='s|"/etc/nova/nova.conf"|"{self.config}"|g; s|"nova-|"no-|g'
+                exec {sys.executable} "$1" "$2" "$3" "$(printf %s "$4" | sed "$edit")" """,
         }
-        write_files(self.config.parent, {"nova.conf": "[DEFAULT]\n", "pid": ""})
+        write_files(
+            self.config.parent, {"nova.conf": "[DEFAULT]\n", "pid": "", program.name: "import time; time.sleep(3600)"}
+        )
         write_files(self.disabling_file.parent, {"nova-compute.conf": "start on runlevel [2345]\n"})
         for name, script in scripts.items():
             write_files(self.bin, {name: f"#!/bin/sh\npid=$(cat {pid_file})\n{script}\n"})
@@ -109,7 +106,7 @@ class FakeNova:
 
     def write_options(self, options: dict[str, Any]) -> None:
         """Set options in the section ``DEFAULT``. Like Puppet, leave other lines and an unchanged file alone."""
-        old_options = dict(line.split(" = ") for line in self.config.read_text().splitlines()[1:])
+        old_options = dict(re.split(" *= *", line, maxsplit=1) for line in self.config.read_text().splitlines()[1:])
         new_options = old_options | {name: str(value) for name, value in options.items()}
         if new_options != old_options:
             lines = [f"{name} = {value}\n" for name, value in new_options.items()]
@@ -246,10 +243,10 @@ def test_acceptance_passes_with_a_working_plugin_and_keeps_existing_rules(
     assert result.exit_code == 0, result.output
     assert list_overrides(cli) == [rule]
     assert master.changes == ["PATCH attributes"]
-    assert len(master.nailgun.engine.starts) == 3
+    assert len(master.nailgun.engine.starts) == 2
     settings = ["debug = true", "debug = false", "instance_build_timeout = 86400", "no instance_build_timeout"]
     assert re.findall("Nova runs with (.*) after", result.output) == settings
-    assert "instance_build_timeout = 86400 after 0 tasks" in result.output
+    assert result.output.count("after 0 tasks") == 2
     metadata = master.nailgun.attributes["editable"]["configdb-sync"]["metadata"]
     assert (metadata["enabled"], metadata["versions"][0]["configdb"]["value"]) == (True, "embedded")
 

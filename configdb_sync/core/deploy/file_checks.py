@@ -49,7 +49,7 @@ def find_file_errors(services: NodeServices, nodes: Mapping[str, NodeFacts]) -> 
     }
     for node_id, node_files in files.items():
         for problem in dict.fromkeys(problem for file in node_files.values() for problem in file.problems):
-            yield node_id, sanitize_line(f"{problem}, so the service could not start again; correct that")
+            yield node_id, sanitize_line(f"{problem}; correct that before the service is restarted")
     for node_id, lines in services.find_rejected_lines(files).items():
         own_lines = {(facts.file.own.path, facts.title.lower()) for facts in nodes[node_id].values() if facts.file}
         # A service that cannot be asked is no reason to refuse. The plan has a note about that.
