@@ -26,6 +26,7 @@ from configdb_sync.core.deploy.tracker import DeploymentTracker
 from configdb_sync.fuel.mcollective.outcomes import Outcome, Reply, Rpc
 from configdb_sync.fuel.nodes.service_files import Daemon, OptionSource, ServiceFile
 from configdb_sync.fuel.nodes.services import NodeServices
+from tests.support.manifests import write_files
 from tests.support.nailgun import create_nailgun, serve_with_login
 
 OPTION_NAMES = [f"option_{number}" for number in range(20)]
@@ -70,6 +71,8 @@ def measure(full: bool) -> Iterator[Measurement]:
     ):
         trees = Path(directory, "trees")
         write_environment(trees, node_count, ENVIRONMENT_ID, listed_nodes=LISTED_NODES_400_KB)
+        for tree in trees.iterdir():  # An option goes only to the nodes that have its file.
+            write_files(tree, {PATHS[0].lstrip("/"): ""})
         env = workspace.environment(ENVIRONMENT_ID, trees)
         _deploy_options(env)
         services = NodeServices(lambda: nullcontext(bus), 60)
