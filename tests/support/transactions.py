@@ -11,6 +11,7 @@ import contextlib
 import re
 import threading
 import uuid
+from collections import Counter
 from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
@@ -432,8 +433,9 @@ class TransactionEngine:
                 # Few roles tolerate a failed node, so Astute finishes only what has started.
                 failed_tasks = set() if transaction.is_noop else {task_id for _, task_id in _list_failed(transaction)}
                 if row["status"] in {"pending", "running"} and failed_tasks <= {row["task_name"]}:
+                    progress = self._average_progress(transaction)
                     for owner in filter(None, (transaction, transaction.parent)):
-                        owner.fields["progress"] = self._average_progress(transaction)
+                        owner.fields["progress"] = progress
                     self._run_task(transaction, row)
                     if row["status"] == "running" or not transaction.is_running:
                         return
@@ -441,11 +443,10 @@ class TransactionEngine:
 
     def _average_progress(self, transaction: StoredTransaction) -> int:
         """Like Nailgun, average over the environment's nodes, and leave out those that are at 0."""
-        percentages = []
-        for node in self.get_nodes():
-            statuses = [row["status"] for row in transaction.rows if row["node_id"] == str(node["id"])]
-            ended_count = sum(status not in {"pending", "running"} for status in statuses)
-            percentages.append(100 * ended_count // len(statuses) if statuses else 100)
+        totals = Counter(row["node_id"] for row in transaction.rows)
+        ended = Counter(row["node_id"] for row in transaction.rows if row["status"] not in {"pending", "running"})
+        node_ids = (str(node["id"]) for node in self.get_nodes())
+        percentages = [100 * ended[node_id] // totals[node_id] if node_id in totals else 100 for node_id in node_ids]
         counted = list(filter(None, percentages))
         return sum(counted) // len(counted) if counted else 0
 
