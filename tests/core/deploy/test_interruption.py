@@ -41,7 +41,8 @@ def test_running_transaction_is_followed_and_finished_without_asking_again(fuel:
     fuel.env.overrides.set(format_option_key(NEW_OPTION), 600, node=2)
     interrupt(fuel, redeploy=True)
     plan = fuel.env.plan_rollout()
-    assert ("interrupted" in plan.warnings[0], plan.left_out) == (True, {})
+    interrupted, changed = plan.warnings
+    assert ("interrupted" in interrupted, "has changed since its service" in changed, plan.left_out) == (True, True, {})
     with pytest.raises(SettingsError, match="without `noop`"):
         fuel.env.deploy(noop=True)
     report = fuel.deploy(confirm=lambda _: False)
