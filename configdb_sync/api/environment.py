@@ -35,13 +35,13 @@ if TYPE_CHECKING:
     from configdb_sync.api.nodes import EnvironmentNodes
     from configdb_sync.api.overrides import Overrides
     from configdb_sync.api.runs import SyncJob
+    from configdb_sync.core.deploy.execute.rollout import RolloutListener
     from configdb_sync.core.deploy.interruption import Interruption
-    from configdb_sync.core.deploy.plan import RolloutPlan
+    from configdb_sync.core.deploy.prepare.plan import RolloutPlan
     from configdb_sync.core.deploy.report import RolloutReport
-    from configdb_sync.core.deploy.rollout import RolloutListener
     from configdb_sync.core.sync.plan import Plan
     from configdb_sync.core.sync.report import ProgressListener, Report
-    from configdb_sync.core.sync.run_options import Stage
+    from configdb_sync.fuel.plugin.stages import Stage
 
 Side = Literal["node", "configdb"]
 """The side that wins when a change is ambiguous."""
@@ -269,8 +269,8 @@ class Environment:
         instead: check ``RolloutReport.exit_code``. An exception has a note for each thing that is still open.
         """
         from configdb_sync.api import rollout
+        from configdb_sync.core.deploy.execute.rollout import RolloutListener
         from configdb_sync.core.deploy.interruption import Interruption
-        from configdb_sync.core.deploy.rollout import RolloutListener
 
         reject_removed_arguments(removed)
         options = rollout.parse_options(batch=batch, noop=noop, together=together, redeploy=redeploy, retry=retry)

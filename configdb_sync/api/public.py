@@ -9,10 +9,11 @@ from configdb_sync.api.workspace import Workspace
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.jsonvalues import ABSENT
 from configdb_sync.configdb.client.edits import NoSuchKeyError, NotOverriddenError
-from configdb_sync.core.deploy.health import HealthWait
+from configdb_sync.core.deploy.execute.rollout import RolloutListener
+from configdb_sync.core.deploy.execute.saved_changes import UndeployedChangesError
 from configdb_sync.core.deploy.interruption import Interruption, RolloutInterruptedError
-from configdb_sync.core.deploy.noop import PropertyChange
-from configdb_sync.core.deploy.plan import Batch, ChangedKey, RolloutPlan
+from configdb_sync.core.deploy.noop_changes import PropertyChange
+from configdb_sync.core.deploy.prepare.plan import Batch, ChangedKey, RolloutPlan
 from configdb_sync.core.deploy.report import (
     DegradedClusterError,
     RolloutFailedError,
@@ -21,8 +22,7 @@ from configdb_sync.core.deploy.report import (
     TaskResult,
     TransactionResult,
 )
-from configdb_sync.core.deploy.rollout import RolloutListener
-from configdb_sync.core.deploy.saved_changes import UndeployedChangesError
+from configdb_sync.core.deploy.verify.health import HealthWait
 from configdb_sync.core.history.entries import ChangeDetails, ChangeEntry, Log, RunDetails
 from configdb_sync.core.history.undo import NoSuchEntryError, UndoConflictError
 from configdb_sync.core.inventory.nodes import AmbiguousNodeError, Node, UnknownNodeError
@@ -40,7 +40,7 @@ from configdb_sync.core.overrides.results import (
     ValueChange,
 )
 from configdb_sync.core.overrides.rules import Change, DamagedRulesError, Rule, Scope
-from configdb_sync.core.overrides.states import DeploymentState, NodeState, State
+from configdb_sync.core.overrides.tracking.states import DeploymentState, NodeState, State
 from configdb_sync.core.overrides.validation import (
     InvalidRuleError,
     RuleConflictError,

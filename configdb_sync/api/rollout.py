@@ -22,24 +22,24 @@ from configdb_sync.api.tracking import check_interrupted_batch, check_stages, no
 from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.hiera.keys import KeyPath
-from configdb_sync.core.deploy.changes import ChangeFinder
 from configdb_sync.core.deploy.clusters import parse_clusters
-from configdb_sync.core.deploy.health import MAX_WAIT_SECONDS, HealthMonitor
+from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
+from configdb_sync.core.deploy.execute.new_nodes import NewNodeFinisher
+from configdb_sync.core.deploy.execute.rollout import Rollout, RolloutListener
+from configdb_sync.core.deploy.execute.service_restarts import ServiceSupervisor
 from configdb_sync.core.deploy.interruption import Interruption
 from configdb_sync.core.deploy.journal import RolloutJournal
-from configdb_sync.core.deploy.new_nodes import NewNodeFinisher
-from configdb_sync.core.deploy.option_check import PlanOptionCheck
-from configdb_sync.core.deploy.plan import BatchSize, NodeChanges, NodeCondition, PlanOptions, RolloutPlan
-from configdb_sync.core.deploy.planning import build_plan
-from configdb_sync.core.deploy.probe import CommandProbe
+from configdb_sync.core.deploy.prepare.batching import build_plan
+from configdb_sync.core.deploy.prepare.changed_keys import ChangeFinder
+from configdb_sync.core.deploy.prepare.option_check import PlanOptionCheck
+from configdb_sync.core.deploy.prepare.plan import BatchSize, NodeChanges, NodeCondition, PlanOptions, RolloutPlan
+from configdb_sync.core.deploy.prepare.service_starts import announce_starts
 from configdb_sync.core.deploy.report import RolloutReport
-from configdb_sync.core.deploy.rollout import Rollout, RolloutListener
 from configdb_sync.core.deploy.runner import run_rollout
-from configdb_sync.core.deploy.service_starts import announce_starts
-from configdb_sync.core.deploy.services import ServiceSupervisor
+from configdb_sync.core.deploy.show.way_back import find_causes
 from configdb_sync.core.deploy.tracker import DeploymentTracker
-from configdb_sync.core.deploy.transactions import FuelTransactions
-from configdb_sync.core.deploy.way_back import find_causes
+from configdb_sync.core.deploy.verify.health import MAX_WAIT_SECONDS, HealthMonitor
+from configdb_sync.core.deploy.verify.probe import CommandProbe
 from configdb_sync.core.inventory.nodes import select_nodes
 from configdb_sync.core.overrides.editor import ChangeRequest
 from configdb_sync.core.overrides.expiry import parse_duration

@@ -28,18 +28,19 @@ from configdb_sync.basics.common.masking import is_secret_path
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.settings.loader import Settings
 from configdb_sync.core.deploy.tracker import DeploymentTracker
-from configdb_sync.core.overrides.progress import DeploymentSummary
+from configdb_sync.core.overrides.tracking.progress import DeploymentSummary
 from configdb_sync.core.sync.decision import Accept
 from configdb_sync.core.sync.limits import Deadline, get_stage_limit
 from configdb_sync.core.sync.plan import Plan
 from configdb_sync.core.sync.render.text import render_plan_text, render_report_text
 from configdb_sync.core.sync.report import NullListener, ProgressListener, Report, RunProgress
 from configdb_sync.core.sync.run import Run, RunSession
-from configdb_sync.core.sync.run_options import ChangeHandling, RunOptions, Stage
+from configdb_sync.core.sync.run_options import ChangeHandling, RunOptions
 from configdb_sync.core.sync.stages import FailureKind
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.fuel.nailgun.roster import Roster
 from configdb_sync.fuel.plugin.dashboard_link import get_page_url, update_link
+from configdb_sync.fuel.plugin.stages import Stage
 from configdb_sync.infrastructure.store.runs import RunInfo
 from configdb_sync.operations.findings.lifecycle import record_sync
 from configdb_sync.tenants.task import TaskOwners

@@ -19,10 +19,10 @@ from configdb_sync.configdb.client import changes
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.model import OVERRIDES, DocumentAddress
 from configdb_sync.core.inventory.nodes import Inventory
-from configdb_sync.core.overrides.progress import KeyState
 from configdb_sync.core.overrides.raw_documents import RawDocuments, RawEdit, RawEditor, build_history_only_request
 from configdb_sync.core.overrides.results import OverrideStatus
 from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.overrides.tracking.states import KeyState
 from configdb_sync.core.queries.explanation import Explanation
 from configdb_sync.core.queries.results import SearchResult
 from configdb_sync.core.queries.search import KeyMatch, Pattern

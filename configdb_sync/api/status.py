@@ -16,10 +16,10 @@ from configdb_sync.api.tracking import (
     log_tracking_errors,
     refresh_deployments,
 )
-from configdb_sync.core.deploy.count_stamp import CountStamp
 from configdb_sync.core.deploy.tracker import DeploymentTracker
-from configdb_sync.core.overrides.progress import DeploymentSummary, KeyProgress
-from configdb_sync.core.overrides.states import DeploymentState, State
+from configdb_sync.core.overrides.tracking.count_stamp import CountStamp
+from configdb_sync.core.overrides.tracking.progress import DeploymentSummary, KeyProgress
+from configdb_sync.core.overrides.tracking.states import DeploymentState, State
 from configdb_sync.errors import ConfigDBError, ConfigDBSyncError
 from configdb_sync.infrastructure.http.session import NO_RETRIES
 from configdb_sync.infrastructure.store.runs import RunStore

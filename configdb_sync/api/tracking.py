@@ -11,19 +11,20 @@ from dataclasses import dataclass
 from configdb_sync.api.session import Session
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client.client import ConfigDBClient
-from configdb_sync.core.deploy.count_stamp import CountStamp
 from configdb_sync.core.deploy.journal import OpenBatch, RolloutJournal
-from configdb_sync.core.deploy.stage_runs import StageRuns, describe_missed_stages
 from configdb_sync.core.deploy.tracker import Deployments, DeploymentTracker, find_first_usable_id, find_running_id
 from configdb_sync.core.deploy.tracking import add_sync
 from configdb_sync.core.overrides.editor import WriteAccess
-from configdb_sync.core.overrides.progress import DeploymentSummary, KeyCheck
 from configdb_sync.core.overrides.rules import Failure
 from configdb_sync.core.overrides.storage import OverrideStorage
-from configdb_sync.core.sync.observations import NodeObservation
-from configdb_sync.core.sync.run_options import Stage
+from configdb_sync.core.overrides.tracking.count_stamp import CountStamp
+from configdb_sync.core.overrides.tracking.observations import NodeObservation
+from configdb_sync.core.overrides.tracking.progress import DeploymentSummary
+from configdb_sync.core.overrides.tracking.stage_runs import StageRuns, describe_missed_stages
+from configdb_sync.core.overrides.tracking.states import KeyCheck
 from configdb_sync.errors import AccessError, ConfigDBSyncError, NailgunError
 from configdb_sync.fuel.plugin.fuel_settings import build_no_nailgun_error
+from configdb_sync.fuel.plugin.stages import Stage
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.lease import is_rollout_locked
 from configdb_sync.operations.findings.lifecycle import (

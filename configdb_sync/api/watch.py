@@ -26,9 +26,9 @@ from configdb_sync.api.tracking import (
 )
 from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
-from configdb_sync.core.deploy.health import HealthMonitor
 from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.deploy.tracker import DeploymentTracker
+from configdb_sync.core.deploy.verify.health import HealthMonitor
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.core.overrides.warnings import WarningKind
 from configdb_sync.core.sync.report import ProgressListener, Report

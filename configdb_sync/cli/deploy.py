@@ -38,18 +38,18 @@ from configdb_sync.cli.output import (
     show_json_with_hints,
     show_notes,
 )
-from configdb_sync.core.deploy.health import HealthWait
+from configdb_sync.core.deploy.execute.rollout import RolloutListener
 from configdb_sync.core.deploy.interruption import Interruption
-from configdb_sync.core.deploy.plan import Batch, PlannedValue, RolloutPlan, ValueKind
-from configdb_sync.core.deploy.plan_text import format_batch, render_rollout_plan
-from configdb_sync.core.deploy.plan_values import group_values
+from configdb_sync.core.deploy.prepare.old_and_new_values import group_values
+from configdb_sync.core.deploy.prepare.plan import Batch, PlannedValue, RolloutPlan, ValueKind
 from configdb_sync.core.deploy.report import RolloutReport, TransactionResult
-from configdb_sync.core.deploy.rollout import RolloutListener
-from configdb_sync.core.deploy.stability import SETTLE_SECONDS
-from configdb_sync.core.deploy.text import (
+from configdb_sync.core.deploy.show.plan_text import format_batch, render_rollout_plan
+from configdb_sync.core.deploy.show.report_text import (
     format_progress,
     render_rollout_report,
 )
+from configdb_sync.core.deploy.verify.health import HealthWait
+from configdb_sync.core.deploy.verify.stability import SETTLE_SECONDS
 from configdb_sync.core.overrides.rules import Failure
 from configdb_sync.core.sync.render.outputs import ProblemOutput
 from configdb_sync.core.sync.report import Report

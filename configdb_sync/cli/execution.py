@@ -23,7 +23,6 @@ from configdb_sync.cli.output import create_progress, format_json, show_escaped_
 from configdb_sync.core.sync.plan import Plan
 from configdb_sync.core.sync.render.formats import build_output, detect_format, render_result
 from configdb_sync.core.sync.report import Report
-from configdb_sync.core.sync.run_options import Stage
 from configdb_sync.core.sync.stages import (
     DEFAULT_POLICY,
     FailureKind,
@@ -34,6 +33,7 @@ from configdb_sync.core.sync.stages import (
     format_stage_log,
 )
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
+from configdb_sync.fuel.plugin.stages import Stage
 
 CLEANUP_TIMEOUT_SECONDS = 1.0
 

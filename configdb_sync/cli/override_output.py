@@ -22,7 +22,7 @@ from configdb_sync.core.overrides.raw_documents import RawResult
 from configdb_sync.core.overrides.results import ChangeResult, OverrideStatus, RemovedOverride, ValueChange
 from configdb_sync.core.overrides.rules import Rule, Scope
 from configdb_sync.core.overrides.service_options import describe_ensure_change
-from configdb_sync.core.overrides.states import NodeState, State
+from configdb_sync.core.overrides.tracking.states import NodeState, State
 from configdb_sync.core.overrides.warnings import WarningKind
 
 _MAX_VALUE_CHANGES = 20

@@ -28,8 +28,8 @@ from configdb_sync.cli.options import (
 from configdb_sync.cli.output import create_progress, output_option, show_message, show_note
 from configdb_sync.core.sync.render.outputs import PlanOutput, ReportOutput
 from configdb_sync.core.sync.report import get_plan_exit_code
-from configdb_sync.core.sync.run_options import Stage
 from configdb_sync.errors import SettingsError
+from configdb_sync.fuel.plugin.stages import Stage
 
 _FORMATS = ("text", "json", "markdown")
 _report_option = file_option("--report", text="Also write the result to FILE, which must end in .json, .md or .txt.")

@@ -128,7 +128,7 @@ def test_example_keys_in_docs_and_help_are_real_keys_that_puppet_reads() -> None
     compute_keys = load_keys_read_on_compute_node()
     used_keys, problems = set(), []
     for location, line in read_lines(*USER_TEXTS):
-        if location.startswith("configdb_sync/core/deploy/hazards.py"):
+        if location.startswith("configdb_sync/core/deploy/prepare/traffic_hazards.py"):
             continue  # Its keys are no examples, and include some that only a manifest's default defines.
         for key in (key for pattern in KEY_PATTERNS for key in re.findall(pattern, line)):
             used_keys.add(key)

@@ -9,7 +9,7 @@ from typing import Any
 import msgspec
 import sqlalchemy as sa
 
-from configdb_sync.core.deploy.plan import Batch
+from configdb_sync.core.deploy.prepare.plan import Batch
 from configdb_sync.core.overrides.service_options import ServiceOption
 from configdb_sync.errors import DamagedStateError
 from configdb_sync.infrastructure.store.database import Database

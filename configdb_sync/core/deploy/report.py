@@ -12,15 +12,15 @@ from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.basics.common.wording import format_count, format_node_ids
 from configdb_sync.basics.hiera.keys import KeyPath
-from configdb_sync.core.deploy.noop import PropertyChange, extract_changes
-from configdb_sync.core.deploy.plan import Batch, RolloutPlan
+from configdb_sync.core.deploy.noop_changes import PropertyChange, extract_changes
+from configdb_sync.core.deploy.prepare.plan import Batch, RolloutPlan
 from configdb_sync.core.overrides.derived_values import GLOBALS_TASK
 from configdb_sync.core.overrides.rules import Failure
 from configdb_sync.core.sync.report import Report
-from configdb_sync.core.sync.run_options import STAGE_TASKS, Stage
 from configdb_sync.errors import ConfigDBSyncError, NodeError, UnsafeError
 from configdb_sync.fuel.nailgun.model import MASTER_UID
 from configdb_sync.fuel.nailgun.transactions import FINAL_STATUSES, TaskRun, TaskStatus
+from configdb_sync.fuel.plugin.stages import STAGE_TASKS, Stage
 
 T = TypeVar("T")
 

@@ -17,28 +17,28 @@ from configdb_sync.basics.common.wording import describe_outage, format_node_ids
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.option_files import OPTION_FILES
 from configdb_sync.core.deploy.clusters import CLUSTERS, CONTROL_PLANE, list_peers
-from configdb_sync.core.deploy.direct_batches import finish_direct, restore_leftovers, resume_direct
-from configdb_sync.core.deploy.failed_values import begin_retry, check_retry, ending_retry, remove_from_files
-from configdb_sync.core.deploy.health import MAX_WAIT_SECONDS
-from configdb_sync.core.deploy.inspection import (
+from configdb_sync.core.deploy.execute.direct_batches import finish_direct, restore_leftovers, resume_direct
+from configdb_sync.core.deploy.execute.failed_values import begin_retry, check_retry, ending_retry, remove_from_files
+from configdb_sync.core.deploy.execute.rollout import Rollout
+from configdb_sync.core.deploy.execute.saved_changes import SavedChanges
+from configdb_sync.core.deploy.execute.shared_steps import (
     take_baseline,
 )
+from configdb_sync.core.deploy.execute.task_batches import finish_transaction
 from configdb_sync.core.deploy.journal import JournalEntry, OpenBatch
-from configdb_sync.core.deploy.plan import Batch, ChangedKey, RolloutPlan
-from configdb_sync.core.deploy.probe import MISSING_PROBE_HINT, PROBE_ITEM, describe_missing_probe
+from configdb_sync.core.deploy.prepare.plan import Batch, ChangedKey, RolloutPlan
 from configdb_sync.core.deploy.report import (
     RETRY_HINT,
     DegradedClusterError,
     RolloutFailedError,
     RolloutReport,
 )
-from configdb_sync.core.deploy.rollout import Rollout
-from configdb_sync.core.deploy.saved_changes import SavedChanges
-from configdb_sync.core.deploy.task_batches import finish_transaction
-from configdb_sync.core.deploy.text import format_still_open
-from configdb_sync.core.deploy.way_back import describe_way_back
+from configdb_sync.core.deploy.show.report_text import format_still_open
+from configdb_sync.core.deploy.show.way_back import describe_way_back
+from configdb_sync.core.deploy.verify.health import MAX_WAIT_SECONDS
+from configdb_sync.core.deploy.verify.probe import MISSING_PROBE_HINT, PROBE_ITEM, describe_missing_probe
 from configdb_sync.core.overrides.rules import Change
-from configdb_sync.core.overrides.states import OriginalLines
+from configdb_sync.core.overrides.tracking.states import OriginalLines
 from configdb_sync.errors import ConfigDBSyncError, PlanChangedError, RunOutcomeUnknownError, UnsafeError
 
 

@@ -16,17 +16,24 @@ from configdb_sync.basics.common.interning import intern_value
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.deploy import tracking
 from configdb_sync.core.deploy.journal import RolloutJournal
-from configdb_sync.core.deploy.plan import Batch
-from configdb_sync.core.deploy.stage_runs import StageRuns
+from configdb_sync.core.deploy.prepare.plan import Batch
 from configdb_sync.core.deploy.tracking import NodeHistory, NodeKeys
 from configdb_sync.core.overrides.ledger import KeyDigest
-from configdb_sync.core.overrides.progress import DeploymentSummary, KeyCheck, KeyProgress, KeyState
-from configdb_sync.core.overrides.states import DeploymentState, KeyDeployment, OriginalLines, State
-from configdb_sync.core.sync.observations import NodeObservation
-from configdb_sync.core.sync.run_options import STAGE_TASKS, Stage
+from configdb_sync.core.overrides.tracking.observations import NodeObservation
+from configdb_sync.core.overrides.tracking.progress import DeploymentSummary, KeyProgress
+from configdb_sync.core.overrides.tracking.stage_runs import StageRuns
+from configdb_sync.core.overrides.tracking.states import (
+    DeploymentState,
+    KeyCheck,
+    KeyDeployment,
+    KeyState,
+    OriginalLines,
+    State,
+)
 from configdb_sync.fuel.nailgun.model import MASTER_UID
 from configdb_sync.fuel.nailgun.roster import UNDEPLOYED_STATUSES
 from configdb_sync.fuel.nailgun.transactions import TaskStatus, Transaction
+from configdb_sync.fuel.plugin.stages import STAGE_TASKS, Stage
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.tracked_nodes import DeploymentCounts, TrackedNodeStore, TrackedRow
 

@@ -16,19 +16,19 @@ from msgspec.structs import replace
 
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.layers import BASE_SOURCES
-from configdb_sync.core.deploy.direct import OPTIONS_TASK
-from configdb_sync.core.deploy.plan import ChangedKey
-from configdb_sync.core.deploy.task_effects import (
+from configdb_sync.core.deploy.prepare.direct_or_tasks import OPTIONS_TASK
+from configdb_sync.core.deploy.prepare.plan import ChangedKey
+from configdb_sync.core.inventory.keys import is_overlapping
+from configdb_sync.core.overrides.service_options import ServiceOption, is_known_option
+from configdb_sync.core.overrides.tracking.observations import KeyObservation, NodeObservation
+from configdb_sync.core.overrides.tracking.states import NOT_WRITTEN, DeploymentState, KeyDeployment, OriginalLines
+from configdb_sync.core.overrides.tracking.task_effects import (
     AGENT_TASKS,
     RESETTING_TASKS,
     find_resetting_tasks,
     is_watched_by_agent_tasks,
 )
-from configdb_sync.core.inventory.keys import is_overlapping
-from configdb_sync.core.overrides.service_options import ServiceOption, is_known_option
-from configdb_sync.core.overrides.states import NOT_WRITTEN, DeploymentState, KeyDeployment, OriginalLines
-from configdb_sync.core.sync.observations import KeyObservation, NodeObservation
-from configdb_sync.core.sync.run_options import Stage
+from configdb_sync.fuel.plugin.stages import Stage
 
 NodeKeys = tuple[KeyDeployment, ...]
 """The tracked keys of one node."""

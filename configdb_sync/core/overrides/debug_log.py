@@ -9,9 +9,10 @@ from __future__ import annotations
 import logging
 from collections.abc import Mapping
 
+from configdb_sync.core.overrides.effects import compute_state
 from configdb_sync.core.overrides.rendering import Rendering, find_conflicts, find_target_sources
 from configdb_sync.core.overrides.rules import Rule, RuleSet
-from configdb_sync.core.overrides.states import State, compute_state
+from configdb_sync.core.overrides.tracking.states import State
 
 _LOG = logging.getLogger(__name__)
 

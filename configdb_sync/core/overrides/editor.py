@@ -19,7 +19,6 @@ from configdb_sync.core.overrides.debug_log import log_rule_outcomes
 from configdb_sync.core.overrides.failures import FailureEditor, Failures
 from configdb_sync.core.overrides.node_data import NodeData, RawAddress, RawOverride
 from configdb_sync.core.overrides.preview import ValueChanges, find_covered_rules, iter_node_warnings
-from configdb_sync.core.overrides.progress import is_tracked
 from configdb_sync.core.overrides.rendering import Rendering, render
 from configdb_sync.core.overrides.results import ChangeResult, OverrideStatus
 from configdb_sync.core.overrides.rule_readers import find_fragment_warnings, find_reader_warnings, list_reading_tasks
@@ -34,11 +33,9 @@ from configdb_sync.core.overrides.rules import (
     Scope,
 )
 from configdb_sync.core.overrides.secrets import is_secret_key
-from configdb_sync.core.overrides.states import (
-    NodeState,
-    list_pending_keys,
-)
 from configdb_sync.core.overrides.storage import check_rules_exist
+from configdb_sync.core.overrides.tracking.pending import is_tracked, list_pending_keys
+from configdb_sync.core.overrides.tracking.states import NodeState
 from configdb_sync.core.overrides.validation import InvalidRuleError, Proposal
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.core.overrides.warnings import (

@@ -34,8 +34,8 @@ from configdb_sync.core.overrides.rules import (
     select_active_rules,
 )
 from configdb_sync.core.overrides.service_options import strip_ensure_present
-from configdb_sync.core.overrides.states import NO_OVERRIDE, KeyDeployment
 from configdb_sync.core.overrides.stopping import digest_leaf, find_overrides_with_value
+from configdb_sync.core.overrides.tracking.states import NO_OVERRIDE, KeyDeployment
 
 Failures: TypeAlias = tuple[Failure, ...]
 

@@ -86,7 +86,7 @@ class Ledger:
         revision: The revision of the rules that was last rendered.
         rendered: The blocks that were rendered from rules or inherited overrides. Every other block is a raw override.
         pending: Blocks that are about to be written, so that they are recognized after a crash.
-        synced: What the last sync left in the node's files; see ``states.digest_files``.
+        synced: What the last sync left in the node's files; see ``tracking.pending.digest_files``.
     """
 
     revision: int = 0

@@ -26,7 +26,7 @@ from configdb_sync.core.overrides.ledger import Ledger, compute_digest
 from configdb_sync.core.overrides.node_data import RawAddress, RawOverride
 from configdb_sync.core.overrides.results import ChangeResult, OverrideStatus
 from configdb_sync.core.overrides.rules import BlockChange, Rule
-from configdb_sync.core.overrides.states import State
+from configdb_sync.core.overrides.tracking.states import State
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 

@@ -17,9 +17,9 @@ from configdb_sync.basics.hiera.keys import KeyedOutput, KeyPath
 from configdb_sync.basics.hiera.option_files import OptionOrigin
 from configdb_sync.configdb.client.model import DocumentVersion
 from configdb_sync.core.overrides.node_data import RawAddress, RawOverride
-from configdb_sync.core.overrides.progress import format_progress
 from configdb_sync.core.overrides.rules import Change, Failure, Rule, Scope
-from configdb_sync.core.overrides.states import DeploymentState, NodeState, State
+from configdb_sync.core.overrides.tracking.progress import format_progress
+from configdb_sync.core.overrides.tracking.states import DeploymentState, NodeState, State
 from configdb_sync.core.overrides.warnings import OverrideWarning
 from configdb_sync.errors import ConfigDBSyncError
 

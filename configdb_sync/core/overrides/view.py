@@ -15,8 +15,8 @@ from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.layers import LayerBuilder
 from configdb_sync.core.inventory.keys import is_overlapping
 from configdb_sync.core.inventory.nodes import Inventory, Node
+from configdb_sync.core.overrides.effects import compute_state
 from configdb_sync.core.overrides.node_data import NodeData, RawAddress, RawOverride
-from configdb_sync.core.overrides.progress import KeyCheck, KeyState, iter_key_states
 from configdb_sync.core.overrides.rendering import Rendering, is_left_out, render
 from configdb_sync.core.overrides.results import OverrideStatus, RemovedOverride
 from configdb_sync.core.overrides.rules import (
@@ -24,14 +24,9 @@ from configdb_sync.core.overrides.rules import (
     RuleSet,
     select_active_rules,
 )
-from configdb_sync.core.overrides.states import (
-    KeyDeployment,
-    NodeState,
-    State,
-    compute_key_states,
-    compute_state,
-)
 from configdb_sync.core.overrides.storage import OverrideStorage, check_rules_exist
+from configdb_sync.core.overrides.tracking.pending import compute_key_states, iter_key_states
+from configdb_sync.core.overrides.tracking.states import KeyCheck, KeyDeployment, KeyState, NodeState, State
 
 
 @dataclass(frozen=True)

@@ -20,6 +20,7 @@ from configdb_sync.core.overrides.derived_values import (
     find_stale_copies,
     is_read_by_globals_task,
 )
+from configdb_sync.core.overrides.effects import compute_state, find_hidden_list_sources
 from configdb_sync.core.overrides.expiry import format_time
 from configdb_sync.core.overrides.ledger import ChangedList, CopiedValue, HeldBackValue, compute_digest
 from configdb_sync.core.overrides.node_data import Documents, NodeData, RawOverride
@@ -27,8 +28,8 @@ from configdb_sync.core.overrides.option_values import find_blocking_entries, li
 from configdb_sync.core.overrides.rendering import Rendering, get_block_value, is_left_out
 from configdb_sync.core.overrides.rules import Failure, Rule, RuleSet, Scope
 from configdb_sync.core.overrides.service_options import iter_option_parameters
-from configdb_sync.core.overrides.states import State, compute_state, find_hidden_list_sources
 from configdb_sync.core.overrides.stopping import FAILURE_HINT
+from configdb_sync.core.overrides.tracking.states import State
 
 CHANGED_LIST_HINT = (
     "compare them with `configdb-sync lookup KEY --node NODE --explain`, then give the rule a new value or reason"

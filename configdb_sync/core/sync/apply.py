@@ -20,7 +20,8 @@ from configdb_sync.core.overrides.derived_values import GLOBALS
 from configdb_sync.core.overrides.ledger import Ledger
 from configdb_sync.core.overrides.node_data import Documents
 from configdb_sync.core.overrides.rendering import Rendering
-from configdb_sync.core.overrides.states import digest_files, list_pending_keys
+from configdb_sync.core.overrides.tracking.observations import NodeObservation, hash_key_digests, observe_keys
+from configdb_sync.core.overrides.tracking.pending import digest_files, list_pending_keys
 from configdb_sync.core.sync.debug_log import log_failure, log_step
 from configdb_sync.core.sync.decision import Decision, FileAction
 from configdb_sync.core.sync.digest_records import RecordWriter
@@ -33,10 +34,9 @@ from configdb_sync.core.sync.node_work import (
     encode_upload,
     prepare_write,
 )
-from configdb_sync.core.sync.observations import NodeObservation, hash_key_digests, observe_keys
 from configdb_sync.core.sync.report import NodeReport
-from configdb_sync.core.sync.run_options import Stage
 from configdb_sync.errors import ConfigDBSyncError, NodeFileError, UnexpectedResponseError
+from configdb_sync.fuel.plugin.stages import Stage
 from configdb_sync.infrastructure.store.records import Record
 
 _MAX_LISTED_KEYS = 3

@@ -1,6 +1,6 @@
 """Compare a data source's values, overrides and effective data leaf by leaf (U10, U16).
 
-This only compares documents. Whether an override has an effect is decided in ``core.overrides.states``.
+This only compares documents. Whether an override has an effect is decided in ``core.overrides.effects``.
 """
 
 from __future__ import annotations

@@ -18,8 +18,8 @@ from configdb_sync.core.sync.node_changes import (
 from configdb_sync.core.sync.node_work import NodeWork, RunContext, SourceDocument
 from configdb_sync.core.sync.record_recovery import can_precede_upload
 from configdb_sync.core.sync.remote_node import RemoteNode
-from configdb_sync.core.sync.run_options import Stage
 from configdb_sync.fuel.nodes.node_files import NodeFile, NodeSnapshot
+from configdb_sync.fuel.plugin.stages import Stage
 from configdb_sync.infrastructure.store.records import Record
 
 

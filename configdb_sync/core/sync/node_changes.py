@@ -37,9 +37,10 @@ from configdb_sync.core.sync.origin import Evidence, Origin, find_origin
 from configdb_sync.core.sync.plugin_copies import is_operator_file, may_have_copies
 from configdb_sync.core.sync.record_recovery import is_changed_externally
 from configdb_sync.core.sync.remote_node import RemoteNode
-from configdb_sync.core.sync.run_options import ChangeHandling, RunOptions, Stage
+from configdb_sync.core.sync.run_options import ChangeHandling, RunOptions
 from configdb_sync.core.sync.three_way_merge import OverriddenLeaf, iter_written_changes, replace_leaves
 from configdb_sync.errors import AmbiguousError
+from configdb_sync.fuel.plugin.stages import Stage
 
 _MAX_KEYS_LENGTH = 1000
 

@@ -27,7 +27,8 @@ from configdb_sync.core.overrides.node_data import NodeData
 from configdb_sync.core.overrides.node_services import find_missing_types
 from configdb_sync.core.overrides.rendering import Rendering, find_base_source, get_blocks, render
 from configdb_sync.core.overrides.rules import RuleSet, select_active_rules
-from configdb_sync.core.overrides.states import find_pending_sources
+from configdb_sync.core.overrides.tracking.observations import hash_key_digests
+from configdb_sync.core.overrides.tracking.pending import find_pending_sources
 from configdb_sync.core.overrides.warnings import (
     OverrideWarning,
     WarningKind,
@@ -54,7 +55,6 @@ from configdb_sync.core.sync.node_hierarchy import read_hierarchy, record_hierar
 from configdb_sync.core.sync.node_identity import IdentityGuard, NodeIdentifier
 from configdb_sync.core.sync.node_overrides import add_stale_values_to_ledger
 from configdb_sync.core.sync.node_work import DocumentWork, LoadedDocument, NodeWork, RunContext, SourceDocument
-from configdb_sync.core.sync.observations import hash_key_digests
 from configdb_sync.core.sync.origin import Evidence
 from configdb_sync.core.sync.plan import DocumentChange, NodePlan
 from configdb_sync.core.sync.plan_builder import PlanBuilder, build_document_change
@@ -66,7 +66,7 @@ from configdb_sync.core.sync.record_recovery import (
     is_changed_externally,
 )
 from configdb_sync.core.sync.remote_node import RemoteNode
-from configdb_sync.core.sync.run_options import ChangeHandling, Stage
+from configdb_sync.core.sync.run_options import ChangeHandling
 from configdb_sync.core.sync.safety_checks import (
     build_ambiguous_errors,
     build_unknown_origin_error,
@@ -76,6 +76,7 @@ from configdb_sync.core.sync.safety_checks import (
 )
 from configdb_sync.errors import ConfigDBError, ConfigDBSyncError, DocumentError, NodeError
 from configdb_sync.fuel.nodes.node_files import NodeSnapshot, SkippedNode
+from configdb_sync.fuel.plugin.stages import Stage
 
 T = TypeVar("T")
 

@@ -12,10 +12,10 @@ from configdb_sync.basics.common.clock import Clock
 from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.basics.hiera.keys import KeyPath
-from configdb_sync.core.overrides.progress import DeploymentSummary
+from configdb_sync.core.overrides.tracking.observations import NodeObservation
+from configdb_sync.core.overrides.tracking.progress import DeploymentSummary
 from configdb_sync.core.sync.decision import FileAction
 from configdb_sync.core.sync.fingerprint import NodeFingerprint
-from configdb_sync.core.sync.observations import NodeObservation
 from configdb_sync.core.sync.plan import DocumentChange, EnvironmentChange, NodePlan, Plan
 from configdb_sync.errors import (
     AccessError,

@@ -22,8 +22,9 @@ from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.core.inventory.nodes import Inventory, Node, get_innermost_value, select_nodes
 from configdb_sync.core.inventory.storage import find_missing_ids, load_inventory
 from configdb_sync.core.overrides.ledger import KeyDigest
-from configdb_sync.core.overrides.progress import KeyCheck
-from configdb_sync.core.overrides.states import digest_files
+from configdb_sync.core.overrides.tracking.observations import KeyTracker
+from configdb_sync.core.overrides.tracking.pending import digest_files
+from configdb_sync.core.overrides.tracking.states import KeyCheck
 from configdb_sync.core.overrides.warnings import OverrideWarning
 from configdb_sync.core.sync.apply import apply_node
 from configdb_sync.core.sync.file_source import FileSource
@@ -31,7 +32,6 @@ from configdb_sync.core.sync.fingerprint import encode_fingerprint
 from configdb_sync.core.sync.limits import Deadline
 from configdb_sync.core.sync.node_overrides import RunRules, find_orphan_warnings
 from configdb_sync.core.sync.node_work import DocumentSource, RunContext
-from configdb_sync.core.sync.observations import KeyTracker
 from configdb_sync.core.sync.owners import NoOwners, Owners
 from configdb_sync.core.sync.plan import NodePlan, Plan, pin_plan, sort_node_plans
 from configdb_sync.core.sync.planner import NodePlanner

@@ -12,14 +12,7 @@ from configdb_sync.basics.hiera.data_source_config import check_entries
 from configdb_sync.basics.settings.parsers import DEFAULT_LEVELS, Levels
 from configdb_sync.configdb.client.addresses import Addresses
 from configdb_sync.core.sync.decision import Accept
-
-
-class Stage(Enum):
-    """The plugin's three tasks, which run before, during and after a deployment."""
-
-    PRE = "pre"
-    MAIN = "main"
-    POST = "post"
+from configdb_sync.fuel.plugin.stages import Stage
 
 
 class ChangeHandling(Enum):
@@ -28,14 +21,6 @@ class ChangeHandling(Enum):
     UPLOAD = "upload"
     KEEP = "keep"
     UNDO = "undo"
-
-
-STAGE_TASKS = {
-    Stage.PRE: "upload_data_to_configdb_pre",
-    Stage.MAIN: "upload_data_to_configdb",
-    Stage.POST: "upload_data_to_configdb_post",
-}
-"""The ID of each stage's task in Fuel."""
 
 
 @dataclass(frozen=True)

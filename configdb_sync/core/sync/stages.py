@@ -21,7 +21,6 @@ from configdb_sync.core.sync.decision import FileAction
 from configdb_sync.core.sync.render.plan_lines import find_shared_notes, format_warnings
 from configdb_sync.core.sync.render.text import summarize_outcome
 from configdb_sync.core.sync.report import NodeReport, Report
-from configdb_sync.core.sync.run_options import Stage
 from configdb_sync.errors import (
     AccessError,
     AmbiguousError,
@@ -33,6 +32,7 @@ from configdb_sync.errors import (
     UnsafeError,
 )
 from configdb_sync.fuel.nailgun.roster import DEPLOYING, READY
+from configdb_sync.fuel.plugin.stages import Stage
 
 
 class FailureKind(Enum):

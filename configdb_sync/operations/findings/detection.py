@@ -12,9 +12,9 @@ from configdb_sync.basics.common.names import natural_sort_key, sanitize_line
 from configdb_sync.basics.common.wording import describe_outage, format_node_ids
 from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.core.overrides.expiry import format_time
-from configdb_sync.core.overrides.progress import DeploymentSummary, KeyState
 from configdb_sync.core.overrides.rules import DamagedRulesError
-from configdb_sync.core.overrides.states import State
+from configdb_sync.core.overrides.tracking.progress import DeploymentSummary
+from configdb_sync.core.overrides.tracking.states import KeyState, State
 from configdb_sync.core.sync.diff import LeafChange
 from configdb_sync.core.sync.plan import NodePlan, Plan
 from configdb_sync.core.sync.render.plan_lines import format_leaf_change

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from msgspec.structs import asdict
 
 from configdb_sync.basics.common.exit_codes import ExitCode
-from configdb_sync.core.overrides.progress import DeploymentSummary, KeyProgress
+from configdb_sync.core.overrides.tracking.progress import DeploymentSummary, KeyProgress
 from configdb_sync.errors import SettingsError
 from configdb_sync.operations.findings.model import Finding
 from configdb_sync.operations.status.documents import DocumentReader

@@ -11,9 +11,8 @@ from dataclasses import dataclass
 
 from configdb_sync.basics.common.clock import Clock
 from configdb_sync.configdb.client.model import OverrideSummary
-from configdb_sync.core.overrides.progress import KeyState
-from configdb_sync.core.overrides.states import State
 from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.overrides.tracking.states import KeyState, State
 from configdb_sync.errors import ConfigDBSyncError, NotFoundError, UnsupportedError
 from configdb_sync.infrastructure.store.runs import RUNNING
 from configdb_sync.infrastructure.store.sync_states import SyncMatrix, SyncState

@@ -12,7 +12,7 @@ from datetime import timedelta
 
 from configdb_sync.basics.common.hints import shorten_message
 from configdb_sync.basics.common.wording import format_count
-from configdb_sync.core.overrides.states import State
+from configdb_sync.core.overrides.tracking.states import State
 from configdb_sync.infrastructure.store.sync_states import NodeRow, SyncMatrix
 from configdb_sync.operations.findings.model import JOURNAL_KINDS, Finding, FindingKind, StoredFinding
 from configdb_sync.operations.findings.store import FindingStore

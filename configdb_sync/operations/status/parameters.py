@@ -7,7 +7,7 @@ from typing import Annotated, Literal
 from msgspec import Meta
 
 from configdb_sync.basics.hiera.lookup import MergeStrategy
-from configdb_sync.core.overrides.states import State
+from configdb_sync.core.overrides.tracking.states import State
 from configdb_sync.tenants.parameters import Level, Limit, PageQuery, Query, RequiredText, Text
 
 

@@ -21,10 +21,9 @@ from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.configdb.client.addresses import Addresses
 from configdb_sync.configdb.client.model import DocumentAddress
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.progress import KeyState
 from configdb_sync.core.overrides.results import OverrideStatus
-from configdb_sync.core.overrides.states import State
 from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.overrides.tracking.states import KeyState, State
 from configdb_sync.core.queries.results import SearchResult
 from configdb_sync.core.queries.search import KeyMatch, parse_pattern
 from configdb_sync.core.sync.effective_leaves import list_leaves, read_levels, restrict_overrides

@@ -15,9 +15,9 @@ from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.configdb.client.addresses import Addresses
-from configdb_sync.core.overrides.progress import KeyProgress
 from configdb_sync.core.overrides.results import OverrideOutput
-from configdb_sync.core.overrides.states import State
+from configdb_sync.core.overrides.tracking.progress import KeyProgress
+from configdb_sync.core.overrides.tracking.states import State
 from configdb_sync.core.queries.explanation import Explanation
 from configdb_sync.core.sync.effective_leaves import Leaf
 from configdb_sync.core.sync.render.outputs import ProblemOutput, ReportOutput, UnsafeChangeOutput

@@ -16,8 +16,8 @@ from werkzeug.wrappers import Request
 from configdb_sync.api import Environment, Report, RolloutListener, RolloutReport, TransactionResult, sources
 from configdb_sync.basics.hiera.keys import OPTION_PARAMETERS
 from configdb_sync.basics.hiera.option_files import OPTION_PATHS
-from configdb_sync.core.sync.run_options import Stage
 from configdb_sync.errors import ConfigDBSyncError
+from configdb_sync.fuel.plugin.stages import Stage
 from tests.core.deploy.memory_cloud import MemoryCloud, open_memory_cloud
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
 from tests.support.command_line import CommandLine
@@ -231,7 +231,9 @@ def open_fuel_cloud(directory: Path, cli: CommandLine, release: str, node_roles:
         # Health checks advance the test's clock, while the lock is renewed in real time.
         patch.setattr("configdb_sync.infrastructure.store.lease.LEASE_SECONDS", 3600)
         # Nova is the only daemon that these nodes' tasks start.
-        patch.setattr("configdb_sync.core.deploy.service_starts.STARTED_DAEMONS", {"compute": {"nova_config": (NOVA,)}})
+        patch.setattr(
+            "configdb_sync.core.deploy.prepare.service_starts.STARTED_DAEMONS", {"compute": {"nova_config": (NOVA,)}}
+        )
         patch.setattr(type(sources.get_provider(cloud.root)), "get_services", lambda *_: fuel.bus.services)
         cloud.settings["nailgun"] = url
         cloud.sync()

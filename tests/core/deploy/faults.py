@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from configdb_sync.core.deploy.services import ServiceSupervisor
+from configdb_sync.core.deploy.execute.service_restarts import ServiceSupervisor
 from tests.core.deploy.conftest import FuelCloud, Interrupter
 from tests.support.node_services import ScriptError
 

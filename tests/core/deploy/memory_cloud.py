@@ -20,22 +20,22 @@ import pytest
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import KeyPath
-from configdb_sync.core.deploy.changes import ChangeFinder
 from configdb_sync.core.deploy.clusters import parse_clusters
-from configdb_sync.core.deploy.health import MAX_WAIT_SECONDS, HealthMonitor
+from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
+from configdb_sync.core.deploy.execute.rollout import Rollout, RolloutListener
+from configdb_sync.core.deploy.execute.service_restarts import ServiceSupervisor
 from configdb_sync.core.deploy.interruption import Interruption
 from configdb_sync.core.deploy.journal import JournalEntry, RolloutJournal
-from configdb_sync.core.deploy.option_check import PlanOptionCheck
-from configdb_sync.core.deploy.plan import Batch, BatchSize, NodeChanges, PlanOptions, RolloutPlan
-from configdb_sync.core.deploy.planning import build_plan
-from configdb_sync.core.deploy.probe import CommandProbe
+from configdb_sync.core.deploy.prepare.batching import build_plan
+from configdb_sync.core.deploy.prepare.changed_keys import ChangeFinder
+from configdb_sync.core.deploy.prepare.option_check import PlanOptionCheck
+from configdb_sync.core.deploy.prepare.plan import Batch, BatchSize, NodeChanges, PlanOptions, RolloutPlan
 from configdb_sync.core.deploy.report import RolloutReport
-from configdb_sync.core.deploy.rollout import Rollout, RolloutListener
 from configdb_sync.core.deploy.runner import run_rollout
-from configdb_sync.core.deploy.services import ServiceSupervisor
+from configdb_sync.core.deploy.show.way_back import find_causes
 from configdb_sync.core.deploy.tracker import DeploymentTracker, find_first_usable_id
-from configdb_sync.core.deploy.transactions import FuelTransactions
-from configdb_sync.core.deploy.way_back import find_causes
+from configdb_sync.core.deploy.verify.health import MAX_WAIT_SECONDS, HealthMonitor
+from configdb_sync.core.deploy.verify.probe import CommandProbe
 from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.editor import ChangeRequest
@@ -45,15 +45,15 @@ from configdb_sync.core.overrides.node_data import NodeData
 from configdb_sync.core.overrides.node_services import find_missing_types
 from configdb_sync.core.overrides.rendering import render
 from configdb_sync.core.overrides.rules import NO_RULES, Change, Rule, RuleSet, Scope
-from configdb_sync.core.overrides.states import digest_files
+from configdb_sync.core.overrides.tracking.observations import NodeObservation, observe_keys
+from configdb_sync.core.overrides.tracking.pending import digest_files
 from configdb_sync.core.overrides.view import OverrideView
-from configdb_sync.core.sync.observations import NodeObservation, observe_keys
 from configdb_sync.core.sync.plan import EnvironmentChange, NodePlan
 from configdb_sync.core.sync.report import NodeReport, Report
-from configdb_sync.core.sync.run_options import Stage
 from configdb_sync.errors import NodeError
 from configdb_sync.fuel.nailgun.client import NailgunClient
 from configdb_sync.fuel.nodes.option_survey import OptionSurveyor
+from configdb_sync.fuel.plugin.stages import Stage
 from configdb_sync.infrastructure.http.transport import InProcessTransport
 from configdb_sync.infrastructure.store.bootstrap import open_store
 from configdb_sync.infrastructure.store.database import Database

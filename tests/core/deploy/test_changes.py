@@ -7,12 +7,12 @@ from typing import Any
 
 import pytest
 
-from configdb_sync.core.deploy.direct import find_data_obstacle, find_release_obstacle
-from configdb_sync.core.deploy.option_check import PlanOptionCheck
+from configdb_sync.core.deploy.execute.service_restarts import ServiceSupervisor
 from configdb_sync.core.deploy.option_edits import OptionEditFinder, list_deployed_options
-from configdb_sync.core.deploy.plan import Batch, NodeCondition
-from configdb_sync.core.deploy.planning import build_plan
-from configdb_sync.core.deploy.services import ServiceSupervisor
+from configdb_sync.core.deploy.prepare.batching import build_plan
+from configdb_sync.core.deploy.prepare.direct_or_tasks import find_data_obstacle, find_release_obstacle
+from configdb_sync.core.deploy.prepare.option_check import PlanOptionCheck
+from configdb_sync.core.deploy.prepare.plan import Batch, NodeCondition
 from configdb_sync.fuel.nodes.option_descriptions import OptionDescription
 from configdb_sync.fuel.nodes.option_survey import OptionFacts, OptionQuestions, Survey
 from configdb_sync.fuel.nodes.service_files import Daemon, OptionSource, ServiceFile

@@ -7,7 +7,8 @@ from dataclasses import replace
 import pytest
 
 from configdb_sync.core.deploy.clusters import find_weak_items, list_peers, parse_clusters
-from configdb_sync.core.deploy.plan import (
+from configdb_sync.core.deploy.prepare.batching import build_plan
+from configdb_sync.core.deploy.prepare.plan import (
     BatchSize,
     ChangedKey,
     NodeChanges,
@@ -16,7 +17,6 @@ from configdb_sync.core.deploy.plan import (
     RolloutPlan,
     SecretDigests,
 )
-from configdb_sync.core.deploy.planning import build_plan
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.errors import SettingsError
 from configdb_sync.fuel.nodes.health import HealthSample

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.core.deploy.count_stamp import CountStamp
+from configdb_sync.core.overrides.tracking.count_stamp import CountStamp
 from configdb_sync.infrastructure.store.tracked_nodes import TrackedNodeStore
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
 from tests.support.command_line import CommandLine

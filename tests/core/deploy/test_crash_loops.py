@@ -8,7 +8,7 @@ import pytest
 
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.core.deploy.report import DegradedClusterError, ServiceStoppedError
-from configdb_sync.core.deploy.stability import SETTLE_SECONDS
+from configdb_sync.core.deploy.verify.stability import SETTLE_SECONDS
 from tests.core.deploy.memory_cloud import BAD, OPTION, SERVICE, MemoryCloud
 
 SCHEDULER, FATAL = "nova-scheduler", "fatal"

@@ -23,7 +23,7 @@ from configdb_sync.api import (
     TransactionResult,
     UndeployedChangesError,
 )
-from configdb_sync.core.deploy.transactions import PENDING_SECONDS
+from configdb_sync.core.deploy.execute.fuel_transactions import PENDING_SECONDS
 from configdb_sync.errors import DamagedStateError
 from configdb_sync.infrastructure.http.transport import TransferLimits
 from configdb_sync.infrastructure.store.schema import ROLLOUTS, TRACKED_NODES

@@ -9,8 +9,8 @@ from unittest import mock
 import pytest
 
 from configdb_sync.api import BusyError, DegradedClusterError, ExitCode, SettingsError
-from configdb_sync.core.deploy.health import HealthMonitor
-from configdb_sync.core.deploy.text import render_rollout_report
+from configdb_sync.core.deploy.show.report_text import render_rollout_report
+from configdb_sync.core.deploy.verify.health import HealthMonitor
 from configdb_sync.errors import NodeError, UnsafeError
 from tests.core.deploy.conftest import MANAGED_OPTION, NEW_OPTION, NOVA, FuelCloud, format_option_key
 from tests.core.deploy.controllers import (
@@ -351,7 +351,9 @@ class TestInterruption:
 
     def test_recorded_success_does_not_outlast_a_rollback(self, fuel: FuelCloud) -> None:
         fuel.env.overrides.set(NEW_KEY, 600, node=4)
-        interrupt = mock.patch("configdb_sync.core.deploy.direct_batches.close_batch", side_effect=KeyboardInterrupt)
+        interrupt = mock.patch(
+            "configdb_sync.core.deploy.execute.direct_batches.close_batch", side_effect=KeyboardInterrupt
+        )
         with interrupt, pytest.raises(KeyboardInterrupt):
             fuel.env.deploy()
         fuel.env.deploy(check="false")

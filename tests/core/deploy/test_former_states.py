@@ -7,7 +7,7 @@ import json
 import sqlalchemy as sa
 
 from configdb_sync.basics.common.exit_codes import ExitCode
-from configdb_sync.core.deploy.transactions import FuelTransactions
+from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
 from configdb_sync.infrastructure.store.schema import ROLLOUTS, TRACKED_NODES
 from tests.core.deploy.memory_cloud import MemoryCloud
 

@@ -7,12 +7,12 @@ from dataclasses import dataclass, replace
 
 import pytest
 
-from configdb_sync.core.deploy.health import MAX_WAIT_SECONDS, PAUSE_SECONDS, HealthMonitor
 from configdb_sync.core.deploy.interruption import RolloutInterruptedError
 from configdb_sync.core.deploy.journal import JournalEntry
-from configdb_sync.core.deploy.plan import Batch, ChangedKey, NodeCondition
+from configdb_sync.core.deploy.prepare.plan import Batch, ChangedKey, NodeCondition
 from configdb_sync.core.deploy.report import DegradedClusterError
-from configdb_sync.core.deploy.stability import SETTLE_SECONDS
+from configdb_sync.core.deploy.verify.health import MAX_WAIT_SECONDS, PAUSE_SECONDS, HealthMonitor
+from configdb_sync.core.deploy.verify.stability import SETTLE_SECONDS
 from configdb_sync.errors import NodeError
 from tests.core.deploy.memory_cloud import BAD, OPTION, SERVICE, MemoryCloud
 from tests.support.clocks import ManualClock

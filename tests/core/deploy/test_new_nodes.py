@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from configdb_sync.core.deploy.health import HealthMonitor
-from configdb_sync.core.deploy.new_nodes import NewNodeFinisher
+from configdb_sync.core.deploy.execute.new_nodes import NewNodeFinisher
+from configdb_sync.core.deploy.execute.service_restarts import ServiceSupervisor
 from configdb_sync.core.deploy.report import RolloutFailedError, ServiceStoppedError
-from configdb_sync.core.deploy.services import ServiceSupervisor
+from configdb_sync.core.deploy.verify.health import HealthMonitor
 from tests.core.deploy.memory_cloud import BAD, OPTION, SERVICE, MemoryCloud
 
 

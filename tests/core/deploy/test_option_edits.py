@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from configdb_sync.api import ExitCode
-from configdb_sync.core.deploy.services import ServiceSupervisor
+from configdb_sync.core.deploy.execute.service_restarts import ServiceSupervisor
 from tests.core.deploy.conftest import MANAGED_OPTION, NEW_OPTION, NOVA, FuelCloud, format_option_key
 from tests.core.deploy.controllers import set_online
 

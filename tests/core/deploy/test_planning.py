@@ -13,8 +13,9 @@ from hypothesis import strategies as st
 
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.core.deploy.clusters import CONTROL_PLANE
-from configdb_sync.core.deploy.noop import extract_changes
-from configdb_sync.core.deploy.plan import (
+from configdb_sync.core.deploy.noop_changes import extract_changes
+from configdb_sync.core.deploy.prepare.batching import build_plan
+from configdb_sync.core.deploy.prepare.plan import (
     Batch,
     BatchSize,
     ChangedKey,
@@ -23,8 +24,7 @@ from configdb_sync.core.deploy.plan import (
     PlanOptions,
     RolloutPlan,
 )
-from configdb_sync.core.deploy.plan_text import render_rollout_plan
-from configdb_sync.core.deploy.planning import build_plan
+from configdb_sync.core.deploy.show.plan_text import render_rollout_plan
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.option_values import WantedOption
 from configdb_sync.core.overrides.service_options import ServiceOption

@@ -8,8 +8,8 @@ import pytest
 
 from configdb_sync.api import ExitCode
 from configdb_sync.cli import output
+from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
 from configdb_sync.core.deploy.journal import OpenBatch
-from configdb_sync.core.deploy.transactions import FuelTransactions
 from configdb_sync.errors import NailgunError, StateError
 from tests.core.deploy.conftest import NEW_OPTION, FuelCloud, format_option_key
 from tests.core.deploy.controllers import BAD_VALUES, GOOD_OPTION, list_outages, start_controllers

@@ -146,7 +146,7 @@ class RolloutMachine(RuleBasedStateMachine):
 
         bus.on_call = send_signal
         # With few samples, the calls reach all the steps of a rollout.
-        with suppress(Killed), mock.patch("configdb_sync.core.deploy.health.PAUSE_SECONDS", 22):
+        with suppress(Killed), mock.patch("configdb_sync.core.deploy.verify.health.PAUSE_SECONDS", 22):
             self.roll_out(retry=False, check="true", interruption=interruption)
         bus.on_call = lambda: None
         if signal != "SIGKILL":

@@ -7,9 +7,9 @@ from typing import Any
 import pytest
 
 from configdb_sync.api import ExitCode
-from configdb_sync.core.deploy.health import HealthMonitor
-from configdb_sync.core.deploy.plan_text import render_rollout_plan
+from configdb_sync.core.deploy.show.plan_text import render_rollout_plan
 from configdb_sync.core.deploy.tracker import DeploymentTracker
+from configdb_sync.core.deploy.verify.health import HealthMonitor
 from configdb_sync.errors import UnsafeError
 from tests.core.deploy.memory_cloud import BAD, OPTION, SERVICE, TITLE, BeforeBatch, MemoryCloud
 

@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 import pytest
 
-from configdb_sync.core.deploy.stability import HealthHistory
+from configdb_sync.core.deploy.verify.stability import HealthHistory
 from configdb_sync.errors import NodeError
 from configdb_sync.fuel.nodes.health import HealthSample
 

@@ -12,12 +12,12 @@ from unittest import mock
 import pytest
 
 from configdb_sync.basics.common.exit_codes import ExitCode
-from configdb_sync.core.deploy.health import HealthMonitor
+from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
 from configdb_sync.core.deploy.interruption import Interruption, RolloutInterruptedError
-from configdb_sync.core.deploy.probe import CommandProbe
 from configdb_sync.core.deploy.report import RolloutReport, ServiceStoppedError
-from configdb_sync.core.deploy.stability import SETTLE_SECONDS
-from configdb_sync.core.deploy.transactions import FuelTransactions
+from configdb_sync.core.deploy.verify.health import HealthMonitor
+from configdb_sync.core.deploy.verify.probe import CommandProbe
+from configdb_sync.core.deploy.verify.stability import SETTLE_SECONDS
 from configdb_sync.errors import NailgunError
 from tests.core.deploy.memory_cloud import BAD, OPTION, SERVICE, MemoryCloud, open_memory_cloud
 from tests.support import processes
@@ -60,7 +60,9 @@ class TestDirectBatch:
 
     def test_rollback_is_resumed_after_a_kill(self, computes: MemoryCloud) -> None:
         computes.override(OPTION, 60, "1")
-        killed = mock.patch("configdb_sync.core.deploy.direct_batches._restore_lines", side_effect=KeyboardInterrupt)
+        killed = mock.patch(
+            "configdb_sync.core.deploy.execute.direct_batches._restore_lines", side_effect=KeyboardInterrupt
+        )
         with killed, pytest.raises(KeyboardInterrupt) as raised:
             deploy_and_interrupt(computes, lambda: computes.list_values()[0] == 60)
         assert "the rollback of a batch was not finished" in raised.value.__notes__[0]
@@ -111,7 +113,9 @@ def test_request_while_the_baseline_is_taken_starts_no_task(computes: MemoryClou
 def test_request_at_any_call_to_a_node_leaves_no_batch_open(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, key: str, value: object, roll_back: bool
 ) -> None:
-    monkeypatch.setattr("configdb_sync.core.deploy.health.PAUSE_SECONDS", SETTLE_SECONDS)  # Samples are all alike.
+    monkeypatch.setattr(
+        "configdb_sync.core.deploy.verify.health.PAUSE_SECONDS", SETTLE_SECONDS
+    )  # Samples are all alike.
     for count in itertools.count(1):
         (tmp_path / str(count)).mkdir()
         with open_memory_cloud(tmp_path / str(count), "compute") as cloud:

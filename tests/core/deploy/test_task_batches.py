@@ -9,12 +9,12 @@ from unittest import mock
 import pytest
 
 from configdb_sync.api import ExitCode, RolloutListener, TransactionResult
-from configdb_sync.core.deploy.health import HealthMonitor
+from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
 from configdb_sync.core.deploy.journal import OpenBatch, RolloutJournal
-from configdb_sync.core.deploy.plan import Batch
+from configdb_sync.core.deploy.prepare.plan import Batch
 from configdb_sync.core.deploy.report import RolloutFailedError, ServiceStoppedError
 from configdb_sync.core.deploy.tracker import DeploymentTracker
-from configdb_sync.core.deploy.transactions import FuelTransactions
+from configdb_sync.core.deploy.verify.health import HealthMonitor
 from configdb_sync.errors import RunOutcomeUnknownError, RunRefusedError, StateError
 from configdb_sync.fuel.nailgun.client import NailgunClient
 from tests.core.deploy.memory_cloud import BAD, MASKER, OPTION, SECRET, SERVICE, TITLE, MemoryCloud
@@ -85,7 +85,7 @@ class TestFailure:
         assert ("was deleted" in deletion.message, cloud.list_undeployed()) == (True, "1")
 
     def test_transaction_that_never_starts_ends_the_wait_but_stays_open(self, cloud: MemoryCloud) -> None:
-        with cloud.engine.hold(), mock.patch("configdb_sync.core.deploy.transactions.PENDING_SECONDS", 5):
+        with cloud.engine.hold(), mock.patch("configdb_sync.core.deploy.execute.fuel_transactions.PENDING_SECONDS", 5):
             report = cloud.deploy()
         assert (list(map(type, report.errors)), list(report.undeployed)) == ([RolloutFailedError], ["1"])
         assert cloud.journal.open_batch

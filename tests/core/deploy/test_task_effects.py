@@ -8,10 +8,10 @@ from unittest import mock
 
 import pytest
 
-from configdb_sync.core.deploy.plan import RolloutPlan
-from configdb_sync.core.deploy.plan_warnings import list_interruptions
-from configdb_sync.core.deploy.service_starts import STARTED_DAEMONS, announce_starts
-from configdb_sync.core.deploy.task_effects import AGENT_TASKS
+from configdb_sync.core.deploy.prepare.plan import RolloutPlan
+from configdb_sync.core.deploy.prepare.service_starts import STARTED_DAEMONS, announce_starts
+from configdb_sync.core.deploy.prepare.warnings import list_interruptions
+from configdb_sync.core.overrides.tracking.task_effects import AGENT_TASKS
 from configdb_sync.errors import BusError
 from tests.core.deploy.conftest import NOVA, FuelCloud
 from tests.core.deploy.memory_cloud import OPTION, MemoryCloud

@@ -12,12 +12,18 @@ from hypothesis import strategies as st
 from msgspec.structs import replace
 
 from configdb_sync.core.deploy import tracking
-from configdb_sync.core.deploy.plan import ChangedKey
+from configdb_sync.core.deploy.prepare.plan import ChangedKey
 from configdb_sync.core.deploy.tracking import NodeHistory, NodeKeys
 from configdb_sync.core.overrides.service_options import ServiceOption
-from configdb_sync.core.overrides.states import NO_OVERRIDE, NOT_WRITTEN, DeploymentState, KeyDeployment, OriginalLines
-from configdb_sync.core.sync.observations import KeyObservation, NodeObservation
-from configdb_sync.core.sync.run_options import Stage
+from configdb_sync.core.overrides.tracking.observations import KeyObservation, NodeObservation
+from configdb_sync.core.overrides.tracking.states import (
+    NO_OVERRIDE,
+    NOT_WRITTEN,
+    DeploymentState,
+    KeyDeployment,
+    OriginalLines,
+)
+from configdb_sync.fuel.plugin.stages import Stage
 
 KEY, OWN_VALUE = ("debug",), 0
 GRAPH = ("upload", "pre", "globals", "main", "service", "post")

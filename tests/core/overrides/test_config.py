@@ -11,7 +11,7 @@ from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.edits import NotOverriddenError
 from configdb_sync.core.overrides.rules import DamagedRulesError, Rule
-from configdb_sync.core.overrides.states import State
+from configdb_sync.core.overrides.tracking.states import State
 from configdb_sync.core.overrides.validation import TypeMismatchError
 from configdb_sync.errors import SettingsError, UnavailableError
 from tests.support.cloud import Cloud

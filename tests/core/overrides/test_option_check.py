@@ -14,10 +14,10 @@ import pytest
 from configdb_sync.api import Secret, sources
 from configdb_sync.core.overrides.validation import InvalidRuleError
 from configdb_sync.core.overrides.warnings import WarningKind
-from configdb_sync.core.sync.run_options import Stage
 from configdb_sync.errors import BusError, SettingsError
 from configdb_sync.fuel.mcollective.outcomes import Outcome, Reply
 from configdb_sync.fuel.nodes.services import NodeServices
+from configdb_sync.fuel.plugin.stages import Stage
 from tests.support.cloud import Cloud
 from tests.support.installed_services import InstalledServices
 

@@ -11,13 +11,14 @@ import pytest
 
 from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.core.overrides import rendering as rendering_module
+from configdb_sync.core.overrides.effects import compute_state
 from configdb_sync.core.overrides.node_data import RawAddress, RawOverride
 from configdb_sync.core.overrides.option_values import list_wanted_options
 from configdb_sync.core.overrides.rendering import Rendering
 from configdb_sync.core.overrides.service_options import format_option_texts
-from configdb_sync.core.overrides.states import State, compute_state
+from configdb_sync.core.overrides.tracking.observations import observe_keys
+from configdb_sync.core.overrides.tracking.states import State
 from configdb_sync.core.overrides.validation import Untyped, unwrap_value
-from configdb_sync.core.sync.observations import observe_keys
 from tests.core.overrides.builders import (
     CINDER,
     CONTROLLER,

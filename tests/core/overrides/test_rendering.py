@@ -8,10 +8,12 @@ from typing import Any
 
 import pytest
 
+from configdb_sync.core.overrides.effects import compute_state
 from configdb_sync.core.overrides.ledger import Ledger
 from configdb_sync.core.overrides.node_data import NodeData, RawAddress, RawOverride
 from configdb_sync.core.overrides.rules import Rule
-from configdb_sync.core.overrides.states import State, compute_state, digest_files
+from configdb_sync.core.overrides.tracking.pending import digest_files
+from configdb_sync.core.overrides.tracking.states import State
 from configdb_sync.errors import ConflictError
 from tests.core.overrides.builders import (
     CINDER,

@@ -15,9 +15,10 @@ from configdb_sync.core.sync.decision import Accept, derive_node_values
 from configdb_sync.core.sync.node_changes import is_written_by_deployment
 from configdb_sync.core.sync.node_work import SourceDocument
 from configdb_sync.core.sync.origin import Evidence
-from configdb_sync.core.sync.run_options import ChangeHandling, Stage
+from configdb_sync.core.sync.run_options import ChangeHandling
 from configdb_sync.errors import AmbiguousError, UnknownOriginError
 from configdb_sync.fuel.nodes.node_files import NodeFile
+from configdb_sync.fuel.plugin.stages import Stage
 from configdb_sync.infrastructure.store.records import OverriddenKey, Record
 from tests.core.overrides.builders import build_rule
 from tests.core.sync.master import Master, list_errors

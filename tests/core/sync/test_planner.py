@@ -12,7 +12,7 @@ from configdb_sync.core.sync.decision import Accept
 from configdb_sync.core.sync.fingerprint import compute_files_digest
 from configdb_sync.core.sync.owners import NoOwners
 from configdb_sync.core.sync.report import Report
-from configdb_sync.core.sync.run_options import ChangeHandling, Stage
+from configdb_sync.core.sync.run_options import ChangeHandling
 from configdb_sync.core.sync.safety_checks import find_excessive_loss
 from configdb_sync.core.sync.stages import DEFAULT_POLICY, apply_policy_to_report
 from configdb_sync.errors import (
@@ -26,6 +26,7 @@ from configdb_sync.errors import (
     WithheldUploadError,
 )
 from configdb_sync.fuel.nodes.node_files import NodeSnapshot
+from configdb_sync.fuel.plugin.stages import Stage
 from configdb_sync.infrastructure.http.transport import HttpResponse
 from configdb_sync.infrastructure.store.approvals import Approvals
 from tests.core.overrides.builders import build_rule

@@ -9,13 +9,12 @@ import pytest
 
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.masking import Masker
-from configdb_sync.core.overrides.progress import KeyCheck
 from configdb_sync.core.overrides.secrets import read_secret_fields
-from configdb_sync.core.overrides.states import NO_OVERRIDE, NOT_WRITTEN
+from configdb_sync.core.overrides.tracking.states import NO_OVERRIDE, NOT_WRITTEN, KeyCheck
 from configdb_sync.core.sync.decision import Accept
 from configdb_sync.core.sync.limits import Deadline
 from configdb_sync.core.sync.run import process_nodes
-from configdb_sync.core.sync.run_options import RunOptions, Stage
+from configdb_sync.core.sync.run_options import RunOptions
 from configdb_sync.errors import (
     AccessError,
     BusyError,
@@ -25,6 +24,7 @@ from configdb_sync.errors import (
     RequestRejectedError,
     SettingsError,
 )
+from configdb_sync.fuel.plugin.stages import Stage
 from configdb_sync.infrastructure.store.lease import LEASE_SECONDS, lock_environment
 from configdb_sync.infrastructure.store.runs import DONE, FAILED, INTERRUPTED, RunStore
 from tests.core.overrides.builders import build_rule

@@ -17,7 +17,6 @@ from configdb_sync.core.sync.decision import FileAction
 from configdb_sync.core.sync.plan import Digests, DocumentChange, EnvironmentChange, NodePlan
 from configdb_sync.core.sync.render.markdown import render_report_markdown
 from configdb_sync.core.sync.report import NodeReport, Report
-from configdb_sync.core.sync.run_options import Stage
 from configdb_sync.core.sync.stages import (
     DEFAULT_POLICY,
     FailureKind,
@@ -28,6 +27,7 @@ from configdb_sync.core.sync.stages import (
     format_stage_log,
     may_cause_wrong_values,
 )
+from configdb_sync.fuel.plugin.stages import Stage
 from configdb_sync.infrastructure.store.approvals import UnsafeChange
 from configdb_sync.operations.findings.detection import build_error_finding, find_failed
 

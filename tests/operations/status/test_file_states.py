@@ -18,8 +18,7 @@ from configdb_sync.api.service import ServiceApi
 from configdb_sync.api.session import Session
 from configdb_sync.basics.settings.loader import read_settings
 from configdb_sync.core.deploy.tracker import DeploymentTracker, _decode_nodes, _encode_node
-from configdb_sync.core.overrides.progress import KeyState
-from configdb_sync.core.overrides.states import DeploymentState, State
+from configdb_sync.core.overrides.tracking.states import DeploymentState, KeyState, State
 from configdb_sync.errors import ConfigDBError
 from configdb_sync.infrastructure.store.tracked_nodes import TrackedRow
 from configdb_sync.operations.status import file_states

@@ -15,7 +15,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from jinja2 import UndefinedError
 
-from configdb_sync.core.overrides.states import State
+from configdb_sync.core.overrides.tracking.states import State
 from configdb_sync.core.sync.render.outputs import ProblemOutput
 from configdb_sync.operations.status.history import StampedCache
 from configdb_sync.operations.status.render import html

@@ -12,7 +12,7 @@ import pytest
 import sqlalchemy as sa
 
 from configdb_sync.basics.common.clock import SystemClock
-from configdb_sync.core.overrides.states import State
+from configdb_sync.core.overrides.tracking.states import State
 from configdb_sync.infrastructure.store.bootstrap import open_store
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.schema import NODES, OPEN_PROBLEMS, RECORDS, RUNS

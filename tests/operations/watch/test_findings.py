@@ -10,8 +10,7 @@ import pytest
 
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.core.overrides.node_data import RawAddress
-from configdb_sync.core.overrides.progress import KeyState
-from configdb_sync.core.overrides.states import State
+from configdb_sync.core.overrides.tracking.states import KeyState, State
 from configdb_sync.core.overrides.warnings import OverrideWarning, WarningKind
 from configdb_sync.core.sync.decision import FileAction
 from configdb_sync.core.sync.diff import LeafChange

@@ -27,7 +27,7 @@ from configdb_sync.basics.common.names import format_names, parse_level_path, sa
 from configdb_sync.basics.common.package import __version__
 from configdb_sync.basics.common.wording import format_count
 from configdb_sync.basics.hiera.keys import format_printable_key
-from configdb_sync.core.overrides.states import DeploymentState, State
+from configdb_sync.core.overrides.tracking.states import DeploymentState, State
 from configdb_sync.core.sync.render.outputs import ProblemOutput
 from configdb_sync.errors import identify_cause
 from configdb_sync.operations.findings.model import NEXT_COMMANDS

@@ -17,7 +17,7 @@ from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent, find_ch
 from configdb_sync.basics.common.masking import Masker, contains_mask
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import KeyPath
-from configdb_sync.core.deploy.plan import ChangedKey, NodeChanges, PlannedValue, RolloutPlan, ShownValue
+from configdb_sync.core.deploy.prepare.plan import ChangedKey, NodeChanges, PlannedValue, RolloutPlan, ShownValue
 from configdb_sync.core.inventory.keys import get_value, is_overlapping, is_prefix
 from configdb_sync.core.overrides.derived_values import GLOBALS
 from configdb_sync.core.overrides.ledger import compute_digest
@@ -31,7 +31,7 @@ from configdb_sync.core.overrides.service_options import (
     iter_option_leaves,
     parse_option,
 )
-from configdb_sync.core.overrides.states import NO_OVERRIDE, KeyDeployment
+from configdb_sync.core.overrides.tracking.states import NO_OVERRIDE, KeyDeployment
 from configdb_sync.fuel.nodes.option_survey import OptionFacts, Survey, parse_texts
 
 _UNKNOWN, _FUELS_VALUE = ShownValue("unknown"), ShownValue("fuel")

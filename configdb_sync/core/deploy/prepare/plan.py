@@ -1,4 +1,4 @@
-"""The plan of a rollout, and what it is made from (U34, U37). ``planning`` builds it."""
+"""The plan of a rollout, and what it is made from (U34, U37). ``batching`` builds it."""
 
 from __future__ import annotations
 
@@ -182,7 +182,7 @@ class NodeChanges:
         kept_options, untouched_options: The released options that can go back without Fuel's tasks (U40). The node has
             a copy of the former's original lines. The latter still have theirs.
         restarts: The daemons that will restart to read the options, or None if that is unknown.
-        direct_obstacle: Why writing those options would not replace Fuel's tasks. See ``direct``.
+        direct_obstacle: Why writing those options would not replace Fuel's tasks. See ``direct_or_tasks``.
         data_obstacle: Why those tasks may not write them either.
         unread_types: The resource types of those options whose file the node has, but of whose readers none runs.
         failures: The failed values that its overrides have, unless it runs them. Only a retry has them in ``keys``.

@@ -19,8 +19,9 @@ from dataclasses import replace
 
 from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.basics.hiera.keys import KeyPath
-from configdb_sync.core.deploy.failed_values import stop_values
-from configdb_sync.core.deploy.inspection import (
+from configdb_sync.core.deploy.execute.failed_values import stop_values
+from configdb_sync.core.deploy.execute.rollout import Rollout
+from configdb_sync.core.deploy.execute.shared_steps import (
     activate_options,
     check_health,
     close_batch,
@@ -31,14 +32,13 @@ from configdb_sync.core.deploy.inspection import (
 )
 from configdb_sync.core.deploy.interruption import RolloutInterruptedError
 from configdb_sync.core.deploy.journal import OpenBatch
-from configdb_sync.core.deploy.plan import Batch
-from configdb_sync.core.deploy.probe import MISSING_PROBE_HINT, PROBE_ITEM, describe_missing_probe
+from configdb_sync.core.deploy.prepare.plan import Batch
 from configdb_sync.core.deploy.report import (
     RolloutFailedError,
     build_node_error,
 )
-from configdb_sync.core.deploy.rollout import Rollout
-from configdb_sync.core.overrides.states import OriginalLines
+from configdb_sync.core.deploy.verify.probe import MISSING_PROBE_HINT, PROBE_ITEM, describe_missing_probe
+from configdb_sync.core.overrides.tracking.states import OriginalLines
 from configdb_sync.errors import NodeError, UnsafeError
 
 

@@ -5,22 +5,15 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from typing import NamedTuple
 
 import msgspec
 
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
-from configdb_sync.core.overrides.ledger import KeyDigest
-from configdb_sync.core.overrides.node_data import NodeData
-from configdb_sync.core.overrides.rendering import NEW_KEY_SOURCE, Rendering, find_target_sources, get_blocks
-from configdb_sync.core.overrides.rules import RuleSet
-from configdb_sync.core.overrides.states import (
+from configdb_sync.core.overrides.tracking.states import (
     DeploymentState,
     KeyDeployment,
     NodeState,
     State,
-    compute_key_states,
-    find_pending_sources,
 )
 
 _STATE_ORDER = (State.DEPLOYED, State.SYNCED, State.PENDING, State.SHADOWED, State.BLOCKED, State.MISSING)
@@ -43,73 +36,6 @@ def format_progress(states: Collection[NodeState]) -> str:
     if doubtful_count := sum(node_state.may_be_shadowed for node_state in states):
         parts.append(f"may be shadowed on {doubtful_count}")
     return ", ".join(parts)
-
-
-class KeyState(NamedTuple):
-    """The state of a key on a node.
-
-    Attributes:
-        data_sources: The files that hold its override or, if it is pending, those that wait for a sync.
-        deployment: As in ``NodeState``.
-        is_removed: The key's override was removed or has expired.
-    """
-
-    node: str
-    key: KeyPath
-    data_sources: Sequence[str]
-    state: State
-    deployment: DeploymentState | None = None
-    is_removed: bool = False
-
-
-def iter_key_states(
-    rendering: Rendering, rule_set: RuleSet, deployments: Sequence[KeyDeployment]
-) -> Iterator[KeyState]:
-    """Yield the result of ``compute_key_states`` with the files that it concerns."""
-    data = rendering.data
-    for key, state in compute_key_states(rendering, deployments).items():
-        if state.state is State.PENDING:
-            sources: Sequence[str] = find_pending_sources(rendering, key)
-        else:
-            sources = rendering.targets.get(key) or _find_former_sources(data, rule_set, key)
-        yield KeyState(data.node.id, key, sources, state.state, state.deployment, key not in rendering.targets)
-
-
-def is_tracked(rendering: Rendering, deployments: Sequence[KeyDeployment], pending: Collection[KeyPath]) -> bool:
-    """Return whether the tracked keys are exactly the rendered ones, apart from those that are ``pending``."""
-    top_level_keys = rendering.data.keys
-    tracked = {
-        (entry.key, entry.digest)
-        for entry in deployments
-        if not entry.is_removed and (top_level_keys is None or entry.key[0] in top_level_keys)
-    }
-    return all(key in pending for key, _ in tracked ^ rendering.digests.items())
-
-
-def _find_former_sources(data: NodeData, rule_set: RuleSet, key: KeyPath) -> list[str]:
-    """Return the data sources that a key's last rule changed or, for a raw override, all that may have had it."""
-    for rule in (*rule_set.rules, *rule_set.former_rules):
-        if rule.key == key and rule.scope.matches(data.node):
-            return find_target_sources(data, rule)
-    return list(get_blocks(data.values, key[0])) or [NEW_KEY_SOURCE]
-
-
-class KeyCheck(msgspec.Struct, frozen=True, omit_defaults=True):
-    """What the last sync, watch or change found on a node. The metrics and the ``post`` stage count from this.
-
-    Attributes:
-        pending: The keys that were pending.
-        untracked: The synced keys whose sync this master has not recorded.
-        seen: Replaces ``Ledger.synced`` if the watch, which does not write to ConfigDB, saw something else.
-        is_missing: The last full sync did not find the node, so none of its keys count.
-        is_removed: Nailgun no longer lists the node, so only overrides that name it are still listed for it.
-    """
-
-    pending: frozenset[KeyPath] = frozenset()
-    untracked: frozenset[KeyPath] = frozenset()
-    seen: frozenset[KeyDigest] | None = None
-    is_missing: bool = False
-    is_removed: bool = False
 
 
 class KeyProgress(msgspec.Struct, frozen=True):

@@ -13,14 +13,14 @@ from dataclasses import dataclass
 
 from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.core.deploy.clusters import CONTROL_PLANE
-from configdb_sync.core.deploy.direct import find_key_obstacle
-from configdb_sync.core.deploy.failed_values import build_failure_request
-from configdb_sync.core.deploy.health import HealthMonitor
+from configdb_sync.core.deploy.execute.failed_values import build_failure_request
+from configdb_sync.core.deploy.execute.service_restarts import ServiceSupervisor
 from configdb_sync.core.deploy.journal import RolloutJournal
-from configdb_sync.core.deploy.plan import Batch, NodeChanges
+from configdb_sync.core.deploy.prepare.direct_or_tasks import find_key_obstacle
+from configdb_sync.core.deploy.prepare.plan import Batch, NodeChanges
 from configdb_sync.core.deploy.report import RolloutFailedError
-from configdb_sync.core.deploy.services import ServiceSupervisor
 from configdb_sync.core.deploy.tracker import DeploymentTracker
+from configdb_sync.core.deploy.verify.health import HealthMonitor
 from configdb_sync.core.overrides.editor import ChangeRequest
 
 _LOG = logging.getLogger(__name__)

@@ -10,9 +10,9 @@ from configdb_sync.basics.common.jsonvalues import ABSENT, Json, find_changed_pa
 from configdb_sync.basics.common.masking import Masker, contains_mask
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
-from configdb_sync.core.deploy import direct
-from configdb_sync.core.deploy.plan import ChangedKey, NodeChanges, NodeCondition, SecretDigests
-from configdb_sync.core.deploy.plan_values import ValueFinder
+from configdb_sync.core.deploy.prepare import direct_or_tasks
+from configdb_sync.core.deploy.prepare.old_and_new_values import ValueFinder
+from configdb_sync.core.deploy.prepare.plan import ChangedKey, NodeChanges, NodeCondition, SecretDigests
 from configdb_sync.core.deploy.tracker import DeploymentTracker
 from configdb_sync.core.deploy.tracking import (
     NodeKeys,
@@ -37,11 +37,12 @@ from configdb_sync.core.overrides.service_options import (
     is_known_option,
     list_options,
 )
-from configdb_sync.core.overrides.states import KeyDeployment, list_pending_keys
+from configdb_sync.core.overrides.tracking.observations import NodeObservation, observe_keys
+from configdb_sync.core.overrides.tracking.pending import list_pending_keys
+from configdb_sync.core.overrides.tracking.states import KeyDeployment
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.core.overrides.warnings import find_state_warnings
 from configdb_sync.core.readers.model import ReaderMap
-from configdb_sync.core.sync.observations import NodeObservation, observe_keys
 from configdb_sync.fuel.nailgun.client import NailgunClient
 
 
@@ -159,7 +160,7 @@ class ChangeFinder:
         released = {option for key in changes.keys for option in key.released_options} - wanted.keys()
         kept, untouched = list_kept_options(entries) & released, list_untouched_options(entries) & released
         data_obstacle = self.find_data_obstacle(rendering, masker)
-        direct_obstacle = data_obstacle or direct.find_key_obstacle(changes.keys, wanted, kept | untouched)
+        direct_obstacle = data_obstacle or direct_or_tasks.find_key_obstacle(changes.keys, wanted, kept | untouched)
         reverted = dict(_iter_own_texts(rendering, options - wanted.keys()))
         return replace(
             changes,
@@ -173,14 +174,14 @@ class ChangeFinder:
 
     def find_data_obstacle(self, rendering: Rendering, masker: Masker) -> str | None:
         """Return why only Fuel's tasks may write a node's options, whichever they are, or None."""
-        return self._release_obstacle or direct.find_data_obstacle(rendering.effective, masker)
+        return self._release_obstacle or direct_or_tasks.find_data_obstacle(rendering.effective, masker)
 
     @cached_property
     def _release_obstacle(self) -> str | None:
         if self.nailgun is None:
             return None
         tasks = self.nailgun.get_deployment_tasks(self.tracker.environment_id)
-        return direct.find_release_obstacle([task.id for task in tasks])
+        return direct_or_tasks.find_release_obstacle([task.id for task in tasks])
 
     def _describe_keys(
         self,

@@ -21,7 +21,7 @@ from configdb_sync.basics.common.wording import format_node_ids, group_by_line
 from configdb_sync.core.deploy.clusters import CONTROL_PLANE, find_weak_items, list_peers
 from configdb_sync.core.deploy.interruption import POLL_SECONDS, RolloutInterruptedError
 from configdb_sync.core.deploy.journal import RolloutJournal
-from configdb_sync.core.deploy.plan import Batch, NodeCondition
+from configdb_sync.core.deploy.prepare.plan import Batch, NodeCondition
 from configdb_sync.core.deploy.report import (
     DegradedClusterError,
     RolloutFailedError,
@@ -29,7 +29,7 @@ from configdb_sync.core.deploy.report import (
     build_node_error,
     unwrap_results,
 )
-from configdb_sync.core.deploy.stability import SETTLE_SECONDS, HealthHistory
+from configdb_sync.core.deploy.verify.stability import SETTLE_SECONDS, HealthHistory
 from configdb_sync.errors import NodeError
 from configdb_sync.fuel.nodes.health import HealthSample, get_program
 from configdb_sync.fuel.nodes.services import NodeServices

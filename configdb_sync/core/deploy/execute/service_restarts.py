@@ -13,14 +13,14 @@ from itertools import chain
 
 from configdb_sync.basics.common.names import format_names
 from configdb_sync.basics.hiera.option_files import KNOWN_PROGRAMS, OPTION_FILES
-from configdb_sync.core.deploy.file_checks import (
+from configdb_sync.core.deploy.prepare.file_checks import (
     NodeFacts,
     find_file_errors,
     list_deciding_readers,
     list_outdated_readers,
 )
-from configdb_sync.core.deploy.hazards import ROUTING_AGENTS
-from configdb_sync.core.deploy.plan import Batch, NodeChanges
+from configdb_sync.core.deploy.prepare.plan import Batch, NodeChanges
+from configdb_sync.core.deploy.prepare.traffic_hazards import ROUTING_AGENTS
 from configdb_sync.core.deploy.report import RETRY_HINT, RolloutFailedError, build_node_error, unwrap_results
 from configdb_sync.core.deploy.tracker import Deployments
 from configdb_sync.core.deploy.tracking import list_kept_options, list_untouched_options

@@ -14,10 +14,9 @@ from configdb_sync.core.overrides.derived_values import is_still_in_globals
 from configdb_sync.core.overrides.ledger import compute_digest
 from configdb_sync.core.overrides.node_data import Documents, NodeData
 from configdb_sync.core.overrides.node_services import is_service_missing
-from configdb_sync.core.overrides.progress import KeyCheck
 from configdb_sync.core.overrides.rendering import Rendering
 from configdb_sync.core.overrides.service_options import ServiceOption, list_options, strip_ensure_present
-from configdb_sync.core.overrides.states import NO_OVERRIDE, NOT_WRITTEN
+from configdb_sync.core.overrides.tracking.states import NO_OVERRIDE, NOT_WRITTEN, KeyCheck
 
 
 class KeyObservation(NamedTuple):

@@ -1,0 +1,207 @@
+"""Whether an override has an effect on a node, or is shadowed or blocked there (U25, U32). No I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+from dataclasses import replace
+from functools import reduce
+
+from configdb_sync.basics.common.jsonvalues import ABSENT, Json, JsonOrAbsent, find_changed_paths, is_json_equal
+from configdb_sync.basics.common.names import CONFIGURATION_KEY
+from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.basics.hiera.lookup import deep_merge
+from configdb_sync.core.inventory.keys import get_value, is_overlapping, is_prefix
+from configdb_sync.core.overrides.node_data import NodeData, RawAddress, RawOverride
+from configdb_sync.core.overrides.rendering import (
+    Blocks,
+    Rendering,
+    apply_rules,
+    describe_stop,
+    get_block_value,
+    get_blocks,
+)
+from configdb_sync.core.overrides.rules import Rule
+from configdb_sync.core.overrides.tracking.pending import compute_key_state
+from configdb_sync.core.overrides.tracking.states import KeyDeployment, NodeState, State
+
+
+def compute_state(
+    rendering: Rendering,
+    override: Rule | RawOverride,
+    missing_ids: Collection[str] = (),
+    deployments: Iterable[KeyDeployment] = (),
+) -> NodeState:
+    """Return the state of one of a node's rules or raw overrides.
+
+    ``missing_ids`` are the nodes that the last full sync did not find, and ``deployments`` this node's tracked keys.
+    """
+    if rendering.data.node.id in missing_ids:
+        return NodeState(State.MISSING)
+    if failure := rendering.stopped.get(override if isinstance(override, Rule) else override.address):
+        return NodeState(State.BLOCKED, describe_stop(failure), has_failed=True)
+    if isinstance(override, Rule):
+        blocked_or_shadowed = _get_blocked_or_shadowed_state(rendering, override)
+        blocked_or_shadowed = blocked_or_shadowed or _get_overruled_option_state(rendering, override)
+    else:
+        blocked_or_shadowed = _get_raw_shadowed_state(rendering, override)
+    if blocked_or_shadowed:
+        return blocked_or_shadowed
+    state = compute_key_state(rendering, override.key, deployments)
+    documents = rendering.data.values, rendering.effective
+    if is_json_equal(*(_get_values_by_source(get_blocks(files, override.key[0]), override.key) for files in documents)):
+        state = replace(state, equals_fuel=True)
+    if isinstance(override, Rule) and find_hidden_list_sources(rendering, override):
+        state = replace(state, hides_list_change=True)
+    gaps = rendering.data.find_unread_gaps(rendering.effective, override.key[0])
+    return replace(state, may_be_shadowed=True) if gaps else state
+
+
+def find_hidden_list_sources(rendering: Rendering, rule: Rule) -> set[str]:
+    """Return the data sources in which a rule keeps Fuel's change of a list from the node (U32)."""
+    return {
+        source
+        for source, key, rule_digest, _ in rendering.data.ledger.changed_lists
+        if key in rule.lists
+        and rule_digest == rule.review_digest
+        and is_json_equal(get_value(rendering.effective, (source, *key)), rule.lists[key])
+        and not is_json_equal(get_value(rendering.data.values, (source, *key)), rule.lists[key])
+    }
+
+
+def _get_values_by_source(blocks: Blocks, key: KeyPath) -> dict[str, Json]:
+    return {source: value for source, block in blocks.items() if (value := get_block_value(block, key)) is not ABSENT}
+
+
+def _get_blocked_or_shadowed_state(rendering: Rendering, rule: Rule) -> NodeState | None:
+    """Return the blocked or shadowed state of a rule, or None if the rule takes effect."""
+    if rule in rendering.blocked:
+        return NodeState(State.BLOCKED, rendering.blocked[rule])
+    return (
+        _find_shadow_of_later_rule(rendering, rule)
+        or _find_shadow_of_unread_file(rendering, rule)
+        or _find_shadow_of_other_source(rendering, rule)
+    )
+
+
+def _find_shadow_of_later_rule(rendering: Rendering, rule: Rule) -> NodeState | None:
+    """Return the shadowed state of a rule if later rules leave nothing of its effect.
+
+    A node's rule ``a.x = 3`` shadows ``a.x = 1`` for all nodes. It does not shadow ``a = {x: 1, y: 2}``, as long as
+    that rule still changes ``y``.
+    """
+    data, top_key = rendering.data, rule.key[0]
+    rules = rendering.applied[top_key]
+    later_rules = [other for other in rules[rules.index(rule) + 1 :] if is_overlapping(other.key, rule.key)]
+    if not later_rules:
+        return None
+    if top_key == CONFIGURATION_KEY:
+        # The effective data has the implied `ensure: present`, which would count as a difference below.
+        blocks, _ = apply_rules(data, top_key, rules)
+    else:
+        blocks = get_blocks(rendering.effective, top_key)
+    results = _look_up_first_and_merged(data, blocks, rule.key)
+    first_match_value, _ = results
+    covering_rules = [other for other in later_rules if is_prefix(other.key, rule.key)]
+    if not covering_rules and is_json_equal(first_match_value, rule.target):
+        return None  # The later rules only repeat parts of its value.
+    blocks_without_rule, _ = apply_rules(data, top_key, [other for other in rules if other != rule])
+    if not is_json_equal(results, _look_up_first_and_merged(data, blocks_without_rule, rule.key)):
+        return None  # A part of its value still reaches the node.
+    winner = (covering_rules or later_rules)[-1]
+    return NodeState(State.SHADOWED, str(winner), winner)
+
+
+def _find_shadow_of_unread_file(rendering: Rendering, rule: Rule) -> NodeState | None:
+    """Return the shadowed state of a rule whose key Hiera finds first in a file that is not synced."""
+    # Only the top-level keys of an unread file are known, so whether it hides a part of a mapping is not.
+    if len(rule.key) == 1 and not isinstance(rule.target, dict | list):
+        for gap in rendering.data.find_unread_gaps(rendering.effective, rule.key[0]):
+            if gap.unread_file is not None:
+                return NodeState(State.SHADOWED, f"{gap.unread_file}, which is not a data source")
+    return None
+
+
+def _find_shadow_of_other_source(rendering: Rendering, rule: Rule) -> NodeState | None:
+    """Return the shadowed state of a rule that is limited to one data source, if a lookup prefers another."""
+    if rule.data_source is None:
+        return None  # Such a rule is rendered into every data source that could hide it.
+    blocks = get_blocks(rendering.effective, rule.key[0])
+    first_match_winner, merge_winner = _find_hiding_sources(rendering.data, blocks, rule.data_source, rule.key)
+    if first_match_winner and merge_winner:
+        return NodeState(State.SHADOWED, first_match_winner)
+    if merge_winner:
+        return NodeState(State.SHADOWED, f"{merge_winner} in merging lookups")
+    # No task reads the options of services by first match.
+    if first_match_winner and rule.key[0] != CONFIGURATION_KEY:
+        return NodeState(State.SHADOWED, f"{first_match_winner} in first-match lookups")
+    return None
+
+
+def _get_overruled_option_state(rendering: Rendering, rule: Rule) -> NodeState | None:
+    """Return the shadowed state of a rule whose values all lose to ``ensure: absent``, or the reverse (U38)."""
+    state = None
+    for path, leaf in rule.option_parameters.items():
+        ensure_key = (*path[:-1], "ensure")
+        source = rendering.find_first_source(ensure_key)
+        if source is None:
+            return None
+        if path == ensure_key and leaf == "absent" and (winner := rendering.implied.get((source, path))):
+            state = NodeState(State.SHADOWED, str(winner), winner)
+        elif path[-1] == "value" and get_value(rendering.effective[source], ensure_key) == "absent":
+            rules = reversed(rendering.applied[CONFIGURATION_KEY])
+            winner = next((other for other in rules if other.option_parameters.get(ensure_key) == "absent"), None)
+            # Rules of equal rank contradict each other, which is a problem and not an intended exception.
+            is_intended = winner is not None and winner.outranks(rule)
+            cause = str(winner or f"ensure: absent in {source}")
+            state = NodeState(State.SHADOWED, cause, winner if is_intended else None)
+        else:
+            return None
+    return state
+
+
+def _get_raw_shadowed_state(rendering: Rendering, override: RawOverride) -> NodeState | None:
+    """Return the shadowed state of a raw override, or None if the override takes effect."""
+    data, (source, _, top_key) = rendering.data, override.address
+    if override.hidden_by is not None:
+        deeper_address = RawAddress(source, override.hidden_by, top_key)
+        if any(other.address == deeper_address for other in data.raw):
+            return NodeState(State.SHADOWED, f"the raw override {deeper_address.location}", deeper_address)
+        return NodeState(State.SHADOWED, f"the value {deeper_address.location}")
+    for rule in reversed(rendering.applied.get(top_key, ())):
+        if rule.key == override.key and rule.data_source in {None, source}:
+            return NodeState(State.SHADOWED, str(rule), rule)
+    blocks = get_blocks(rendering.effective, top_key)
+    keys = find_changed_paths(data.values[source].get(top_key, {}), override.value, (top_key,))
+    hiding_sources = [_find_hiding_sources(data, blocks, source, key) for key in keys]
+    # A raw override counts as shadowed only if neither kind of lookup sees any part of it.
+    if hiding_sources and all(
+        first_match_winner and merge_winner for first_match_winner, merge_winner in hiding_sources
+    ):
+        first_match_winner, _ = hiding_sources[0]
+        return NodeState(State.SHADOWED, first_match_winner)
+    return None
+
+
+def _look_up_first_and_merged(data: NodeData, blocks: Blocks, key: KeyPath) -> list[JsonOrAbsent]:
+    """Return the results of a first-match lookup and of a deep merge, without interpolation."""
+    values = [get_block_value(blocks[source], key) for source in data.hierarchy if source in blocks]
+    existing_values = [value for value in values if value is not ABSENT]
+    return [values[0], reduce(deep_merge, existing_values)] if existing_values else [ABSENT, ABSENT]
+
+
+def _find_hiding_sources(data: NodeData, blocks: Blocks, source: str, key: KeyPath) -> tuple[str | None, str | None]:
+    """Return the causes that hide the value in ``source`` from a first-match lookup and from a merging lookup."""
+    if source not in data.hierarchy:
+        cause = None if data.is_read_conditionally(source) else f"hiera.yaml, which does not list {source}"
+        return cause, cause
+    values = _get_values_by_source(blocks, key)
+    expected_value = values.get(source, ABSENT)
+    first_match, merged_value = _look_up_first_and_merged(data, blocks, key)
+    other_sources = [name for name in data.hierarchy if name in blocks and name != source]
+    differing_sources = (
+        name for name in other_sources if name in values and not is_json_equal(values[name], expected_value)
+    )
+    return (
+        None if is_json_equal(first_match, expected_value) else other_sources[0],
+        None if is_json_equal(merged_value, expected_value) else next(differing_sources, None),
+    )

@@ -1,0 +1,135 @@
+"""Decide whether a key is pending (U29, U34). This module does no I/O and reads no clock.
+
+Only ``find_pending_sources`` decides that. It compares what the files should hold with the digests of what was last
+seen in them, which ``digest_files`` computes for a sync or the watch.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Sequence
+
+from configdb_sync.basics.common.jsonvalues import is_json_equal
+from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.core.inventory.keys import get_value, is_prefix
+from configdb_sync.core.overrides.ledger import KeyDigest, compute_digest
+from configdb_sync.core.overrides.node_data import Documents, NodeData
+from configdb_sync.core.overrides.rendering import NEW_KEY_SOURCE, Rendering, find_target_sources, get_blocks
+from configdb_sync.core.overrides.rules import RuleSet
+from configdb_sync.core.overrides.tracking.states import (
+    NOT_WRITTEN,
+    DeploymentState,
+    KeyDeployment,
+    KeyState,
+    NodeState,
+    State,
+)
+
+_PENDING = NodeState(State.PENDING)
+
+
+_SYNCED_STATES = {deployment: NodeState(State.SYNCED, deployment=deployment) for deployment in DeploymentState} | {
+    DeploymentState.DEPLOYED: NodeState(State.DEPLOYED),
+}
+
+
+def find_pending_sources(rendering: Rendering, key: KeyPath) -> list[str]:
+    """Return the data sources in which a key was not seen with its effective value.
+
+    The node's values in ConfigDB prove nothing about its files: they may have come from Nailgun or another tool.
+    """
+    seen = [entry for entry in rendering.data.ledger.synced if is_prefix(entry.key, key)]
+    sources = {*rendering.targets.get(key, ()), *(entry.data_source for entry in seen if entry.key == key)}
+    # The key may have been seen as part of a larger override, such as a raw one that its rule has replaced.
+    confirmed_sources = {
+        entry.data_source for entry in seen if entry == _digest_key(rendering.effective, entry.key, entry.data_source)
+    }
+    return [
+        source
+        for source in sorted(sources)
+        if source not in confirmed_sources
+        # Readers of ConfigDB must get the value too. On tuning-box, another tool's PUT drops the rendered blocks.
+        or not is_json_equal(
+            get_value(rendering.stored, (source, *key)), get_value(rendering.effective, (source, *key))
+        )
+    ]
+
+
+def list_pending_keys(rendering: Rendering) -> frozenset[KeyPath]:
+    """Return the keys for which a sync has yet to write an override to a node's files, or remove one from them."""
+    return frozenset(key for key, state in compute_key_states(rendering).items() if state is _PENDING)
+
+
+def digest_files(rendering: Rendering, files: Documents, unread_sources: Collection[str] = ()) -> frozenset[KeyDigest]:
+    """Return what a node's files hold for the overridden keys, and for removed overrides until they are gone.
+
+    A data source that is neither in ``files`` nor in ``unread_sources`` has no file.
+    """
+    overridden = {(key, source) for key, sources in rendering.targets.items() for source in sources}
+    digests = set()
+    for key, source in overridden.union((entry.key, entry.data_source) for entry in rendering.data.ledger.synced):
+        entry = KeyDigest(key, source, NOT_WRITTEN) if source in unread_sources else _digest_key(files, key, source)
+        if (key, source) in overridden or entry != _digest_key(rendering.effective, key, source):
+            digests.add(entry)
+    return frozenset(digests)
+
+
+def _digest_key(documents: Documents, key: KeyPath, source: str) -> KeyDigest:
+    return KeyDigest(key, source, compute_digest(get_value(documents, (source, *key))))
+
+
+def compute_key_state(rendering: Rendering, key: KeyPath, deployments: Iterable[KeyDeployment]) -> NodeState:
+    """Return whether a key's effective values are pending, synced or deployed, even if something shadows them."""
+    if find_pending_sources(rendering, key):
+        return _PENDING
+    entry = next((entry for entry in deployments if entry.key == key), None)
+    if entry is None or entry.digest != rendering.digests.get(key):
+        return _SYNCED_STATES[DeploymentState.UNKNOWN]
+    return _SYNCED_STATES[entry.state]
+
+
+def compute_key_states(rendering: Rendering, deployments: Collection[KeyDeployment] = ()) -> dict[KeyPath, NodeState]:
+    """Return the state of each overridden key, and of each whose override is gone but may still be in use.
+
+    The latter is pending while the files have its old value, and then synced until the node is deployed.
+    """
+    undeployed = {entry.key: _SYNCED_STATES[entry.state] for entry in deployments if entry.state.is_outstanding}
+    states = {}
+    for key in sorted({*rendering.targets, *undeployed, *(entry.key for entry in rendering.data.ledger.synced)}):
+        state = compute_key_state(rendering, key, deployments)
+        if key in rendering.targets or state is _PENDING:
+            states[key] = state
+        elif key in undeployed:
+            states[key] = undeployed[key]
+    return states
+
+
+def iter_key_states(
+    rendering: Rendering, rule_set: RuleSet, deployments: Sequence[KeyDeployment]
+) -> Iterator[KeyState]:
+    """Yield the result of ``compute_key_states`` with the files that it concerns."""
+    data = rendering.data
+    for key, state in compute_key_states(rendering, deployments).items():
+        if state.state is State.PENDING:
+            sources: Sequence[str] = find_pending_sources(rendering, key)
+        else:
+            sources = rendering.targets.get(key) or _find_former_sources(data, rule_set, key)
+        yield KeyState(data.node.id, key, sources, state.state, state.deployment, key not in rendering.targets)
+
+
+def is_tracked(rendering: Rendering, deployments: Sequence[KeyDeployment], pending: Collection[KeyPath]) -> bool:
+    """Return whether the tracked keys are exactly the rendered ones, apart from those that are ``pending``."""
+    top_level_keys = rendering.data.keys
+    tracked = {
+        (entry.key, entry.digest)
+        for entry in deployments
+        if not entry.is_removed and (top_level_keys is None or entry.key[0] in top_level_keys)
+    }
+    return all(key in pending for key, _ in tracked ^ rendering.digests.items())
+
+
+def _find_former_sources(data: NodeData, rule_set: RuleSet, key: KeyPath) -> list[str]:
+    """Return the data sources that a key's last rule changed or, for a raw override, all that may have had it."""
+    for rule in (*rule_set.rules, *rule_set.former_rules):
+        if rule.key == key and rule.scope.matches(data.node):
+            return find_target_sources(data, rule)
+    return list(get_blocks(data.values, key[0])) or [NEW_KEY_SOURCE]
