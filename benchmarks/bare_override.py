@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import sys
 
-from configdb_sync.api.embedded import connect_embedded
+from configdb_sync.api.wiring.embedded import connect_embedded
 from configdb_sync.configdb.client.changes import require_environment
 
 

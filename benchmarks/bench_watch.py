@@ -20,8 +20,8 @@ import msgspec
 from benchmarks.measurement import Measurement, main
 from benchmarks.trees import ENVIRONMENT_ID, LISTED_NODES_400_KB, choose_roles, format_fqdn, write_environment
 from configdb_sync.api import Environment, Workspace
-from configdb_sync.api.sources import get_provider
 from configdb_sync.api.watch import Watcher
+from configdb_sync.api.wiring.sources import get_provider
 from configdb_sync.core.deploy.tracker import DeploymentTracker
 from configdb_sync.fuel.mcollective.outcomes import Outcome, Reply, Rpc
 from configdb_sync.fuel.nodes.service_files import Daemon, OptionSource, ServiceFile

@@ -6,9 +6,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
 
-from configdb_sync.api.arguments import Key, Level, Names, parse_level, parse_names
-from configdb_sync.api.override_access import open_editor, open_view
-from configdb_sync.api.session import Session
+from configdb_sync.api.arguments import Key, Level, parse_level
+from configdb_sync.api.wiring.override_access import open_editor, open_view
+from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json
 from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, LevelPath
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
@@ -16,6 +16,7 @@ from configdb_sync.configdb.client import changes, edits
 from configdb_sync.configdb.client.model import OVERRIDES, VALUES, DocumentAddress
 from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.core.inventory.nodes import UnknownNodeError
+from configdb_sync.core.inventory.selection import Names, parse_names
 from configdb_sync.core.overrides import raw_edits
 from configdb_sync.core.overrides.raw_documents import RawDocuments, RawEditor, RawResult
 from configdb_sync.core.overrides.rules import NO_RULES, DamagedRulesError

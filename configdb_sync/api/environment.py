@@ -12,19 +12,13 @@ from datetime import timedelta
 from pathlib import Path
 from typing import TYPE_CHECKING, Literal, Never
 
-from configdb_sync.api.arguments import (
-    DEFAULT_BATCH_SIZE,
-    Key,
-    Names,
-    parse_names,
-    parse_selection,
-    reject_removed_arguments,
-)
-from configdb_sync.api.queries import Queries
-from configdb_sync.api.session import Session
+from configdb_sync.api.arguments import DEFAULT_BATCH_SIZE, Key, reject_removed_arguments
+from configdb_sync.api.wiring.queries import Queries
+from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.basics.hiera.layers import PuppetCaller
 from configdb_sync.core.inventory.keys import parse_key
+from configdb_sync.core.inventory.selection import Names, parse_names, parse_selection
 from configdb_sync.core.queries.results import Comparison, LookupResult, SearchResult
 from configdb_sync.core.queries.search import KeyMatch, parse_pattern
 from configdb_sync.core.queries.stored_keys import StoredKey
@@ -34,7 +28,7 @@ if TYPE_CHECKING:
     from configdb_sync.api.history import History
     from configdb_sync.api.nodes import EnvironmentNodes
     from configdb_sync.api.overrides import Overrides
-    from configdb_sync.api.runs import SyncJob
+    from configdb_sync.api.wiring.runs import SyncJob
     from configdb_sync.core.deploy.execute.rollout import RolloutListener
     from configdb_sync.core.deploy.interruption import Interruption
     from configdb_sync.core.deploy.prepare.plan import RolloutPlan
@@ -71,14 +65,14 @@ class Environment:
 
     def check_source(self) -> None:
         """Raise ``ConfigDBSyncError`` unless a sync could reach the nodes' files. Nothing is changed."""
-        from configdb_sync.api import runs
+        from configdb_sync.api.wiring import runs
 
         options = runs.build_run_options(self.session.settings, self.id)
         runs.check_source(self.session, self._get_source_or_last_used(), options)
 
     def _get_source_or_last_used(self) -> str | Path:
         """Return the source that the caller chose, else the source of the last sync."""
-        from configdb_sync.api.sources import find_last_source
+        from configdb_sync.api.wiring.sources import find_last_source
 
         return find_last_source(self.session, self.id) if self.source is None else self.source
 
@@ -120,7 +114,7 @@ class Environment:
         Raises ``SettingsError`` for invalid arguments or a missing source, and another ``ConfigDBSyncError`` if
         ConfigDB, Nailgun or the message bus fails. Problems with single nodes are part of the plan.
         """
-        from configdb_sync.api import runs
+        from configdb_sync.api.wiring import runs
 
         options = runs.build_run_options(self.session.settings, self.id, accept=accept, node_changes=node_changes)
         selection, source = parse_selection(node, role), self._get_source_or_last_used()
@@ -158,8 +152,8 @@ class Environment:
         ``PlanChangedError`` if the digest does not match. Once work on the nodes has begun, failures
         are reported instead of raised: check ``Report.exit_code``.
         """
-        from configdb_sync.api import runs
         from configdb_sync.api.tracking import find_running_batch
+        from configdb_sync.api.wiring import runs
 
         settings = runs.limit_waits(self.session.settings, stage)
         session = replace(self.session, settings=settings, run_id=run_id or generate_run_id())

@@ -9,8 +9,8 @@ from dataclasses import dataclass, field, replace
 from datetime import timedelta
 
 from configdb_sync.api.arguments import Level, parse_level
-from configdb_sync.api.override_access import build_view, open_editor, open_view
-from configdb_sync.api.session import Session
+from configdb_sync.api.wiring.override_access import build_view, open_editor, open_view
+from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.names import MAX_NAME_LENGTH
 from configdb_sync.configdb.client.model import OVERRIDES, VALUES, DocumentAddress, DocumentVersion
 from configdb_sync.core.history.entries import (

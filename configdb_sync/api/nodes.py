@@ -7,14 +7,14 @@ from contextlib import closing, suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from configdb_sync.api.arguments import Names, parse_names, parse_selection
-from configdb_sync.api.override_access import open_editor, open_view
-from configdb_sync.api.session import Session
-from configdb_sync.api.sources import find_last_source, get_provider, list_nailgun_nodes
 from configdb_sync.api.tracking import is_deleted_in_fuel
+from configdb_sync.api.wiring.override_access import open_editor, open_view
+from configdb_sync.api.wiring.session import Session
+from configdb_sync.api.wiring.sources import find_last_source, get_provider, list_nailgun_nodes
 from configdb_sync.basics.common.names import format_names
 from configdb_sync.core.inventory.discovery import iter_environment_ids
 from configdb_sync.core.inventory.nodes import Inventory, Node, UnknownNodeError
+from configdb_sync.core.inventory.selection import Names, parse_names, parse_selection
 from configdb_sync.core.overrides import edits
 from configdb_sync.core.overrides.editor import ChangeRequest
 from configdb_sync.core.overrides.node_data import RawAddress

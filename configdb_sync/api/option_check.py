@@ -10,7 +10,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar
 
-from configdb_sync.api.session import Session
+from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.jsonvalues import is_json_equal
 from configdb_sync.core.overrides import option_check
 from configdb_sync.core.overrides.option_cache import read_name_problems, update_name_problems
@@ -58,7 +58,7 @@ class OptionChecker:
     def services(self) -> NodeServices | None:
         """The client for the nodes, or None if they are not read over MCollective."""
         # Deferred: it loads the clients for all sources of nodes.
-        from configdb_sync.api.sources import find_last_source, get_provider
+        from configdb_sync.api.wiring.sources import find_last_source, get_provider
 
         try:
             source = self.source or find_last_source(self.session, self.environment_id)

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from configdb_sync.api.override_access import open_view
-from configdb_sync.api.session import Session
+from configdb_sync.api.wiring.override_access import open_view
+from configdb_sync.api.wiring.session import Session
 from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
 from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.deploy.option_edits import OptionEditFinder, list_deployed_options

@@ -9,27 +9,29 @@ from functools import cache
 from pathlib import Path
 from typing import TypedDict, Unpack
 
-from configdb_sync.api.arguments import Key, Names, parse_names, resolve_scopes
+from configdb_sync.api.arguments import Key
 from configdb_sync.api.option_check import OptionChecker, ResultT
-from configdb_sync.api.override_access import open_editor, open_view
-from configdb_sync.api.override_file import (
-    ApplyOptions,
-    apply_overrides_file,
-    export_overrides_file,
-    read_overrides_file,
-)
-from configdb_sync.api.session import Session
 from configdb_sync.api.tracking import refresh_deployments
+from configdb_sync.api.wiring.override_access import open_editor, open_view
+from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json
 from configdb_sync.basics.common.names import CONFIGURATION_KEY, LevelPath
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client.changes import list_versions
 from configdb_sync.configdb.client.model import OVERRIDES, DocumentVersion
 from configdb_sync.core.inventory.keys import parse_key
+from configdb_sync.core.inventory.selection import Names, parse_names
 from configdb_sync.core.overrides import edits
 from configdb_sync.core.overrides.editor import ChangeRequest, OverrideEditor
+from configdb_sync.core.overrides.edits import resolve_scopes
 from configdb_sync.core.overrides.expiry import format_time, parse_duration, parse_expiry
 from configdb_sync.core.overrides.file import OverridesFile
+from configdb_sync.core.overrides.file_apply import (
+    ApplyOptions,
+    apply_overrides_file,
+    export_overrides_file,
+    read_overrides_file,
+)
 from configdb_sync.core.overrides.node_data import RawOverride
 from configdb_sync.core.overrides.raw_documents import RawDocuments
 from configdb_sync.core.overrides.results import ApplyResult, ChangeResult, ExportResult, OverrideStatus

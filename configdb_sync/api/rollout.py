@@ -11,14 +11,13 @@ from datetime import timedelta
 from functools import partial
 from pathlib import Path
 
-from configdb_sync.api.arguments import Names, Selection, parse_names
 from configdb_sync.api.option_check import OptionChecker
 from configdb_sync.api.option_edits import check_option_edits
-from configdb_sync.api.override_access import open_editor, open_view
-from configdb_sync.api.readers import load_reader_map
-from configdb_sync.api.session import Session
-from configdb_sync.api.sources import get_provider
 from configdb_sync.api.tracking import check_interrupted_batch, check_stages, notify_fuel
+from configdb_sync.api.wiring.override_access import open_editor, open_view
+from configdb_sync.api.wiring.readers import load_reader_map
+from configdb_sync.api.wiring.session import Session
+from configdb_sync.api.wiring.sources import get_provider
 from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.hiera.keys import KeyPath
@@ -41,6 +40,7 @@ from configdb_sync.core.deploy.tracker import DeploymentTracker
 from configdb_sync.core.deploy.verify.health import MAX_WAIT_SECONDS, HealthMonitor
 from configdb_sync.core.deploy.verify.probe import CommandProbe
 from configdb_sync.core.inventory.nodes import select_nodes
+from configdb_sync.core.inventory.selection import Names, Selection, parse_names
 from configdb_sync.core.overrides.editor import ChangeRequest
 from configdb_sync.core.overrides.expiry import parse_duration
 from configdb_sync.core.overrides.rules import Change, Failure

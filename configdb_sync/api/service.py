@@ -6,11 +6,10 @@ import logging
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 
-from configdb_sync.api.arguments import Selection
 from configdb_sync.api.environment import Environment
-from configdb_sync.api.override_access import open_editor, open_view
-from configdb_sync.api.queries import Queries
-from configdb_sync.api.session import Session
+from configdb_sync.api.wiring.override_access import open_editor, open_view
+from configdb_sync.api.wiring.queries import Queries
+from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, is_json_equal
 from configdb_sync.basics.common.masking import Masker, contains_mask
 from configdb_sync.basics.common.names import LevelPath
@@ -19,6 +18,7 @@ from configdb_sync.configdb.client import changes
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.model import OVERRIDES, DocumentAddress
 from configdb_sync.core.inventory.nodes import Inventory
+from configdb_sync.core.inventory.selection import Selection
 from configdb_sync.core.overrides.raw_documents import RawDocuments, RawEdit, RawEditor, build_history_only_request
 from configdb_sync.core.overrides.results import OverrideStatus
 from configdb_sync.core.overrides.storage import OverrideStorage

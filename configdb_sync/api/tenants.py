@@ -10,7 +10,7 @@ from typing import Any
 
 import msgspec
 
-from configdb_sync.api.session import Session
+from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.clock import from_microseconds
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.errors import BusyError, SettingsError

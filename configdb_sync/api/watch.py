@@ -13,10 +13,6 @@ from pathlib import Path
 
 from configdb_sync.api.environment import Environment
 from configdb_sync.api.option_edits import check_option_edits
-from configdb_sync.api.override_access import open_view
-from configdb_sync.api.runs import build_run_options, open_run
-from configdb_sync.api.session import Session
-from configdb_sync.api.sources import MCOLLECTIVE, find_last_source, get_provider, read_environment_ids
 from configdb_sync.api.tracking import (
     check_interrupted_batch,
     check_stages,
@@ -24,6 +20,10 @@ from configdb_sync.api.tracking import (
     log_tracking_errors,
     refresh_deployments,
 )
+from configdb_sync.api.wiring.override_access import open_view
+from configdb_sync.api.wiring.runs import build_run_options, open_run
+from configdb_sync.api.wiring.session import Session
+from configdb_sync.api.wiring.sources import MCOLLECTIVE, find_last_source, get_provider, read_environment_ids
 from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.core.deploy.journal import RolloutJournal

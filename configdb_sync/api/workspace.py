@@ -7,13 +7,13 @@ from contextlib import closing
 from pathlib import Path
 from typing import TYPE_CHECKING, Self
 
-from configdb_sync.api.arguments import Names, Selection, parse_selection
 from configdb_sync.api.environment import Environment
-from configdb_sync.api.session import Session, open_session
+from configdb_sync.api.wiring.session import Session, open_session
 from configdb_sync.basics.common.clock import Clock
 from configdb_sync.basics.settings import parsers
 from configdb_sync.basics.settings.loader import MAX_ENVIRONMENT_ID, check_setting_names
 from configdb_sync.core.inventory.nodes import is_node_id
+from configdb_sync.core.inventory.selection import Names, Selection, parse_selection
 from configdb_sync.errors import SettingsError
 from configdb_sync.infrastructure.store.approvals import APPROVAL_LIFETIME_RUNS, Approvals
 from configdb_sync.infrastructure.store.runs import RunStore
@@ -114,7 +114,7 @@ class Workspace:
 
     def status(self, environment_id: int | None = None) -> list[EnvironmentSummary]:
         """Return the status of all synced environments, or of one (U35). Raises ``SettingsError`` if that has none."""
-        from configdb_sync.api.status import export_status
+        from configdb_sync.api.wiring.status import export_status
 
         session = self.session if environment_id is None else self.environment(environment_id).session
         return export_status(session, environment_id).summaries
@@ -142,8 +142,8 @@ class Workspace:
         self, environment_id: int | None, *, node: Names | None, role: Names | None
     ) -> tuple[str, ...]:
         """Return the MCollective identities of the selected nodes. Node IDs and ``master`` need no environment."""
-        from configdb_sync.api.node_selection import select_node_ids
-        from configdb_sync.api.sources import MCOLLECTIVE
+        from configdb_sync.api.wiring.node_selection import select_node_ids
+        from configdb_sync.api.wiring.sources import MCOLLECTIVE
         from configdb_sync.fuel.nailgun.model import MASTER_UID
 
         names, roles = parse_selection(node, role)
@@ -157,7 +157,7 @@ class Workspace:
     def _find_only_environment_id(self, source: str | Path | None) -> int:
         file_ids = []
         if source is not None:
-            from configdb_sync.api.sources import read_environment_ids
+            from configdb_sync.api.wiring.sources import read_environment_ids
 
             file_ids = read_environment_ids(source)
         if len(file_ids) == 1:

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 import click
 import msgspec
 
-from configdb_sync.api.session import Session
+from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.workspace import Workspace
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json

@@ -8,8 +8,14 @@ from typing import Any
 
 import msgspec
 
-from configdb_sync.api.doctor import DISCOVERY_TIMEOUT_SECONDS, HealthCheck, SettingInfo, list_settings, run_checks
-from configdb_sync.api.session import Session
+from configdb_sync.api.admin.doctor import (
+    DISCOVERY_TIMEOUT_SECONDS,
+    HealthCheck,
+    SettingInfo,
+    list_settings,
+    run_checks,
+)
+from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.cli.admin.services import SERVICE_DEFINITIONS
 from configdb_sync.cli.help import command, replace_parameter_names

@@ -14,7 +14,7 @@ from typing import Literal, Self
 import click
 
 from configdb_sync.api.environment import Environment, Side
-from configdb_sync.api.runs import SyncJob
+from configdb_sync.api.wiring.runs import SyncJob
 from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.basics.common.hints import add_environment
 from configdb_sync.basics.common.private_files import write_file_atomically

@@ -9,7 +9,7 @@ import click
 
 from configdb_sync.api.environment import Environment
 from configdb_sync.api.history import DocumentHistory, History
-from configdb_sync.api.session import Session
+from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.workspace import Workspace
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.cli.help import CommandGroup

@@ -12,7 +12,7 @@ from typing import Any, TypeVar
 
 import click
 
-from configdb_sync.api.session import Session, open_session
+from configdb_sync.api.wiring.session import Session, open_session
 from configdb_sync.api.workspace import Workspace
 from configdb_sync.basics.common.private_files import read_text_file
 from configdb_sync.basics.settings.loader import FAILURE_POLICY_CHOICES, MAX_ENVIRONMENT_ID, Settings

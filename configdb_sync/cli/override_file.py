@@ -11,7 +11,6 @@ import click
 import msgspec
 
 from configdb_sync.api.environment import Environment
-from configdb_sync.api.override_file import check_overrides_file
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.names import format_names
 from configdb_sync.basics.common.wording import format_count
@@ -44,6 +43,7 @@ from configdb_sync.cli.override_options import (
 )
 from configdb_sync.cli.override_output import show_rule_change
 from configdb_sync.core.overrides.file import OverridesFile, parse_file
+from configdb_sync.core.overrides.file_apply import check_overrides_file
 from configdb_sync.core.overrides.file_edit import describe_manager
 from configdb_sync.core.overrides.results import ApplyResult, OverrideOutput
 from configdb_sync.core.overrides.rules import Rule

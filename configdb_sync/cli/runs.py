@@ -10,7 +10,7 @@ from typing import Any
 import click
 
 from configdb_sync.api.environment import Environment, Side
-from configdb_sync.api.session import Session
+from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.workspace import APPROVAL_LIFETIME_RUNS, Workspace
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.wording import format_count

@@ -9,8 +9,8 @@ from typing import Any
 import click
 from click.core import ParameterSource
 
-from configdb_sync.api.session import Session
-from configdb_sync.api.systemd import ServiceDefinition, StartupCheck
+from configdb_sync.api.admin.services import ServiceDefinition, StartupCheck
+from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.settings import parsers
 from configdb_sync.basics.settings.loader import ENABLED_KEY, PARSERS
 from configdb_sync.cli.options import F

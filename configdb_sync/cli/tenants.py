@@ -12,7 +12,6 @@ from typing import Any
 import click
 import msgspec
 
-from configdb_sync.api.session import Session
 from configdb_sync.api.tenant_operations import (
     check_service_url,
     render_policy_sample,
@@ -20,6 +19,7 @@ from configdb_sync.api.tenant_operations import (
     validate_policy_file,
 )
 from configdb_sync.api.tenants import Tenants
+from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.workspace import Workspace
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.names import sanitize_line

@@ -8,9 +8,9 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
-from configdb_sync.api.serve import ServiceOptions, read_token
+from configdb_sync.api.admin.serve import ServiceOptions, read_token
 from configdb_sync.api.service import ServiceApi
-from configdb_sync.api.session import Session
+from configdb_sync.api.wiring.session import Session
 from configdb_sync.infrastructure.http.session import RetryPolicy
 from configdb_sync.infrastructure.keystone import clouds
 from configdb_sync.infrastructure.policy.enforcer import Policy

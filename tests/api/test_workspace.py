@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 
 from configdb_sync import Workspace
-from configdb_sync.api import session
-from configdb_sync.api.sources import find_last_source
+from configdb_sync.api.wiring import session
+from configdb_sync.api.wiring.sources import find_last_source
 from configdb_sync.basics.common.clock import SystemClock, generate_run_id
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.errors import SettingsError

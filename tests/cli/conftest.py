@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.api.embedded import connect_embedded
+from configdb_sync.api.wiring.embedded import connect_embedded
 from tests.cli.support import ENV, NODE, ConfigDBCommands
 from tests.configdb.client.legacy import legacy_url
 

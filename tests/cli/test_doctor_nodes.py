@@ -7,7 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.api import doctor, sources
+from configdb_sync.api.admin import doctor
+from configdb_sync.api.wiring import sources
 from configdb_sync.basics.common.exit_codes import ExitCode
 from tests.cli.support import get_node_results
 from tests.simulator.direct import SIGNER, DirectRpc

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.api.embedded import connect_embedded
+from configdb_sync.api.wiring.embedded import connect_embedded
 from configdb_sync.configdb.client.dump import InvalidDumpError, LoadConflictError
 from configdb_sync.errors import EnvironmentMismatchError, NotFoundError, SettingsError
 from tests.cli.support import ConfigDBCommands

@@ -11,8 +11,8 @@ from typing import Any
 
 import pytest
 
-from configdb_sync.api import sources
-from configdb_sync.api.session import Session
+from configdb_sync.api.wiring import sources
+from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.errors import BusError, ConfigDBSyncError, EnvironmentMismatchError, NailgunError
 from configdb_sync.fuel.mcollective.outcomes import NoReply, Outcome, Reply

@@ -9,8 +9,9 @@ from typing import Any, NamedTuple
 import pytest
 import yaml
 
-from configdb_sync.api import Workspace, session
-from configdb_sync.api.runs import SyncJob
+from configdb_sync.api import Workspace
+from configdb_sync.api.wiring import session
+from configdb_sync.api.wiring.runs import SyncJob
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.core.sync.run_options import RunOptions
 from configdb_sync.fuel.plugin.fuel_settings import Master

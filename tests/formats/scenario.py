@@ -15,8 +15,9 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from configdb_sync.api import Workspace, session
-from configdb_sync.api.override_access import open_editor
+from configdb_sync.api import Workspace
+from configdb_sync.api.wiring import session
+from configdb_sync.api.wiring.override_access import open_editor
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.core.deploy.journal import JournalEntry, OpenBatch, RolloutJournal
 from configdb_sync.core.deploy.prepare.plan import Batch, ChangedKey

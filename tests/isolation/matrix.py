@@ -21,7 +21,7 @@ from wsgiref.types import WSGIApplication
 from werkzeug.test import run_wsgi_app
 
 from configdb_sync.api.service import ServiceApi
-from configdb_sync.api.session import Session
+from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.settings.loader import read_settings
 from configdb_sync.configdb.server import routes as configdb_routes
 from configdb_sync.configdb.server.app import create_app

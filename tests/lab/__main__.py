@@ -11,7 +11,7 @@ from pathlib import Path
 
 import click
 
-from configdb_sync.api.sources import load_bus_settings
+from configdb_sync.api.wiring.sources import load_bus_settings
 from configdb_sync.basics.common.exit_codes import get_exit_code
 from configdb_sync.basics.settings.loader import read_settings
 from configdb_sync.errors import ConfigDBSyncError

@@ -13,7 +13,8 @@ from typing import Any
 import pytest
 import yaml
 
-from configdb_sync.api import Environment, Workspace, session
+from configdb_sync.api import Environment, Workspace
+from configdb_sync.api.wiring import session
 from configdb_sync.basics.common.names import LevelPath
 from configdb_sync.basics.hiera.data_source_config import DEFAULT_DATA_SOURCES
 from configdb_sync.basics.hiera.layouts import Layout

@@ -18,7 +18,8 @@ from typing import Any
 
 import pytest
 
-from configdb_sync.api import doctor, embedded
+from configdb_sync.api.admin import doctor
+from configdb_sync.api.wiring import embedded
 from configdb_sync.cli.main import main
 from configdb_sync.infrastructure.http import session
 from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse, Transport

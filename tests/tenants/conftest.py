@@ -7,7 +7,7 @@ from contextlib import closing
 
 import pytest
 
-from configdb_sync.api.embedded import connect_embedded
+from configdb_sync.api.wiring.embedded import connect_embedded
 from tests.support.command_line import CommandLine
 from tests.tenants.support import open_state_registry
 from tests.tenants.synced_state import SyncedState

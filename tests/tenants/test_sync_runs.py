@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.api.embedded import connect_embedded
+from configdb_sync.api.wiring.embedded import connect_embedded
 from configdb_sync.basics.common.clock import SystemClock
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.names import format_component_name

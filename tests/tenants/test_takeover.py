@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 import yaml
 
-from configdb_sync.api.embedded import connect_embedded
+from configdb_sync.api.wiring.embedded import connect_embedded
 from configdb_sync.basics.common.exit_codes import ExitCode
 from tests.support.command_line import CommandLine
 from tests.support.trees import create_node_trees

@@ -6,7 +6,7 @@ import shlex
 
 import click
 
-from configdb_sync.api.configdb_api import DEFAULT_PORT, ApiSetup, disable_api, enable_api
+from configdb_sync.api.admin.configdb_api import DEFAULT_PORT, ApiSetup, disable_api, enable_api
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.cli.admin.services import (
     SERVICE_DEFINITIONS,

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import click
 
-from configdb_sync.api.dumps import load_dump, write_dump
+from configdb_sync.api.admin.dumps import load_dump, write_dump
 from configdb_sync.api.environment import Environment
-from configdb_sync.api.session import Session
+from configdb_sync.api.wiring.session import Session
 from configdb_sync.cli.help import command
 from configdb_sync.cli.options import (
     CONNECTION_SETTINGS,

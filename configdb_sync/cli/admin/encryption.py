@@ -6,8 +6,8 @@ from pathlib import Path
 
 import click
 
-from configdb_sync.api import encryption as api
-from configdb_sync.api.session import Session
+from configdb_sync.api.admin import encryption as api
+from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.wording import format_count
 from configdb_sync.cli.help import CommandGroup
 from configdb_sync.cli.options import STATE_SETTINGS, NamedPath, with_session

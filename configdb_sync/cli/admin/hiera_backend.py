@@ -9,8 +9,8 @@ from typing import Any
 import click
 import msgspec
 
+from configdb_sync.api.admin.hiera_backend import BackendRemoval, remove_hiera_backend
 from configdb_sync.api.environment import Environment
-from configdb_sync.api.hiera_backend import BackendRemoval, remove_hiera_backend
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.cli.help import CommandGroup, replace_parameter_names

@@ -7,8 +7,8 @@ from typing import Any
 
 import click
 
-from configdb_sync.api.keystone import INTERFACES, Registration, register_configdb
-from configdb_sync.api.session import Session
+from configdb_sync.api.admin.keystone import INTERFACES, Registration, register_configdb
+from configdb_sync.api.wiring.session import Session
 from configdb_sync.cli.help import CommandGroup
 from configdb_sync.cli.options import file_option, read_text, with_session
 from configdb_sync.cli.output import show_message

@@ -7,9 +7,9 @@ from dataclasses import replace
 
 import click
 
-from configdb_sync.api.serve import check_configdb_server
-from configdb_sync.api.status_page import PageSetup, relink_status_page
-from configdb_sync.api.systemd import ServiceUpdate, UnitStep, apply_services, get_service_statuses
+from configdb_sync.api.admin.serve import check_configdb_server
+from configdb_sync.api.admin.services import ServiceUpdate, UnitStep, apply_services, get_service_statuses
+from configdb_sync.api.admin.status_page import PageSetup, relink_status_page
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.cli.help import CommandGroup
 from configdb_sync.cli.options import F

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from configdb_sync.api.status_page import DEFAULT_PORT, PageSetup, disable_status_page, enable_status_page
+from configdb_sync.api.admin.status_page import DEFAULT_PORT, PageSetup, disable_status_page, enable_status_page
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.cli.admin.services import SERVICE_DEFINITIONS, listen_option, show_kept_services, show_setup
 from configdb_sync.cli.help import DocumentedCommand

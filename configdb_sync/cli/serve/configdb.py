@@ -8,8 +8,8 @@ from typing import Any
 
 import click
 
-from configdb_sync.api.serve import ConfigDBServerOptions, run_configdb_server
-from configdb_sync.api.session import Session
+from configdb_sync.api.admin.serve import ConfigDBServerOptions, run_configdb_server
+from configdb_sync.api.wiring.session import Session
 from configdb_sync.cli.help import command
 from configdb_sync.cli.options import STATE_SETTINGS, with_session
 from configdb_sync.cli.output import set_log_run_id

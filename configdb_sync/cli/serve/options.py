@@ -8,7 +8,7 @@ from typing import Any
 
 import click
 
-from configdb_sync.api.serve import ServiceOptions
+from configdb_sync.api.admin.serve import ServiceOptions
 from configdb_sync.cli.help import GroupedOption
 from configdb_sync.cli.options import F, FiniteRange, file_option
 

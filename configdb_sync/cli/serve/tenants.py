@@ -9,7 +9,7 @@ from typing import Any
 
 import click
 
-from configdb_sync.api.session import Session
+from configdb_sync.api.wiring.session import Session
 from configdb_sync.cli.help import command
 from configdb_sync.cli.options import CONNECTION_SETTINGS, file_option, with_session
 from configdb_sync.cli.serve.options import NON_NEGATIVE, field_option, shared_options

@@ -9,7 +9,9 @@ from configdb_sync.basics.common.jsonvalues import is_json_equal
 from configdb_sync.basics.common.names import format_names, suggest_names
 from configdb_sync.basics.hiera.keys import KeyPath, format_key, get_option_title
 from configdb_sync.core.inventory.keys import is_overlapping
-from configdb_sync.core.overrides.rules import Rule, RuleSet, Scope
+from configdb_sync.core.inventory.nodes import Inventory
+from configdb_sync.core.inventory.selection import Names, parse_names
+from configdb_sync.core.overrides.rules import ALL_NODES, Rule, RuleSet, Scope
 from configdb_sync.core.overrides.validation import Proposal, RuleConflictError
 from configdb_sync.errors import SettingsError
 
@@ -67,3 +69,12 @@ def unset_rules(current: RuleSet, scopes: Collection[Scope], keys: Collection[Ke
     # On its own, the parameter `secret` would keep the option in Hiera, and so its value in the service's file.
     unset_keys = {*keys, *((*key[:-1], "secret") for key in keys if get_option_title(key))}
     return [rule for rule in current.rules if rule.scope not in scopes or rule.key not in unset_keys]
+
+
+def resolve_scopes(inventory: Inventory, node: Names | None, role: Names | None, *, all_nodes: bool) -> list[Scope]:
+    """Return the distinct scopes. Raises ``SettingsError`` unless exactly one of the three selectors is given."""
+    if [node is not None, role is not None, bool(all_nodes)].count(True) != 1:
+        raise SettingsError("an override needs exactly one kind of scope", hint="give `node`, `role` or `all_nodes`")
+    scopes = [Scope("node", inventory.resolve_id(name)) for name in parse_names(node, "node")]
+    scopes += [Scope("role", name) for name in parse_names(role, "role")]
+    return [ALL_NODES] if all_nodes else list(dict.fromkeys(scopes))

@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
-from configdb_sync.api.serve import ServiceOptions
-from configdb_sync.api.session import Session
+from configdb_sync.api.admin.serve import ServiceOptions
+from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.settings.loader import read_settings
 from configdb_sync.configdb.server.schema import DatabaseOutageError
 from configdb_sync.errors import StateError

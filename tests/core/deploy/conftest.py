@@ -13,7 +13,8 @@ import pytest
 import yaml
 from werkzeug.wrappers import Request
 
-from configdb_sync.api import Environment, Report, RolloutListener, RolloutReport, TransactionResult, sources
+from configdb_sync.api import Environment, Report, RolloutListener, RolloutReport, TransactionResult
+from configdb_sync.api.wiring import sources
 from configdb_sync.basics.hiera.keys import OPTION_PARAMETERS
 from configdb_sync.basics.hiera.option_files import OPTION_PATHS
 from configdb_sync.errors import ConfigDBSyncError

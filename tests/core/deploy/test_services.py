@@ -6,7 +6,8 @@ from unittest import mock
 
 import pytest
 
-from configdb_sync.api import ExitCode, RolloutFailedError, ServiceStoppedError, sources
+from configdb_sync.api import ExitCode, RolloutFailedError, ServiceStoppedError
+from configdb_sync.api.wiring import sources
 from tests.core.deploy.conftest import MANAGED_OPTION, NEW_OPTION, NOVA, FuelCloud, format_option_key
 
 pytestmark = pytest.mark.slow

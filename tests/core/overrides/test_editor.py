@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from configdb_sync.api.override_access import open_editor
+from configdb_sync.api.wiring.override_access import open_editor
 from configdb_sync.core.overrides.editor import ChangeRequest
 from tests.core.overrides.builders import build_rule
 from tests.support.cloud import Cloud

@@ -24,7 +24,8 @@ from hypothesis.stateful import (
     rule,
 )
 
-from configdb_sync.api import REMOVE, embedded
+from configdb_sync.api import REMOVE
+from configdb_sync.api.wiring import embedded
 from configdb_sync.basics.common import failpoints
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.configdb.server.app import create_app

@@ -11,7 +11,8 @@ from typing import Any
 
 import pytest
 
-from configdb_sync.api import Secret, sources
+from configdb_sync.api import Secret
+from configdb_sync.api.wiring import sources
 from configdb_sync.core.overrides.validation import InvalidRuleError
 from configdb_sync.core.overrides.warnings import WarningKind
 from configdb_sync.errors import BusError, SettingsError

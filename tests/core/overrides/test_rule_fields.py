@@ -17,7 +17,7 @@ import pytest
 import yaml
 from jsonschema import Draft202012Validator  # type: ignore[import-untyped]
 
-from configdb_sync.api.override_access import open_editor
+from configdb_sync.api.wiring.override_access import open_editor
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.core.overrides.editor import ChangeRequest
 from configdb_sync.core.overrides.file import build_schema

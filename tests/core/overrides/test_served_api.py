@@ -9,8 +9,8 @@ from functools import partial
 
 import pytest
 
-from configdb_sync.api.override_access import open_editor
-from configdb_sync.api.sync_hooks import SessionHooks
+from configdb_sync.api.wiring.override_access import open_editor
+from configdb_sync.api.wiring.server_hooks import SessionHooks
 from configdb_sync.configdb.server import create_app
 from configdb_sync.core.history.entries import ChangeEntry
 from configdb_sync.core.overrides.rules import Change

@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.api.readers import load_reader_map
-from configdb_sync.api.session import open_session
+from configdb_sync.api.wiring.readers import load_reader_map
+from configdb_sync.api.wiring.session import open_session
 from configdb_sync.core.readers.model import ReaderMap
 
 Scan = Callable[[Path], ReaderMap]

@@ -12,9 +12,9 @@ from pathlib import Path
 import pytest
 import yaml
 
-from configdb_sync.api import session as session_module
-from configdb_sync.api.readers import load_reader_map
-from configdb_sync.api.session import open_session
+from configdb_sync.api.wiring import session as session_module
+from configdb_sync.api.wiring.readers import load_reader_map
+from configdb_sync.api.wiring.session import open_session
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.core.readers.model import ReaderMap
 from configdb_sync.errors import SettingsError
@@ -86,7 +86,7 @@ def test_concurrent_scans_get_their_own_results(scan: Scan, tmp_path: Path) -> N
 def test_cached_scan_does_not_load_the_lexer(scan: Scan, modules: Path, tmp_path: Path) -> None:
     scan(write_modules(modules, {"task": READ}))
     code = (
-        "import sys; from configdb_sync.api import readers, session;"
+        "import sys; from configdb_sync.api.wiring import readers, session;"
         " assert readers.load_reader_map(session.open_session({'state': sys.argv[1], 'manifests': sys.argv[2]}), 1);"
         " assert 'pygments' not in sys.modules"
     )

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.api.embedded import connect_embedded
+from configdb_sync.api.wiring.embedded import connect_embedded
 from configdb_sync.infrastructure.http.session import RetryPolicy
 from configdb_sync.infrastructure.store.bootstrap import open_store
 from tests.configdb.client.legacy import legacy_url

@@ -11,8 +11,8 @@ from typing import NamedTuple
 
 import pytest
 
-from configdb_sync.api import session
-from configdb_sync.api.embedded import connect_embedded
+from configdb_sync.api.wiring import session
+from configdb_sync.api.wiring.embedded import connect_embedded
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse
 from tests.core.sync.helpers import (

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.api import session, sources
+from configdb_sync.api.wiring import session, sources
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.fuel.plugin.fuel_settings import PLUGIN_NAME, Master
 from tests.simulator.direct import SIGNER, DirectRpc

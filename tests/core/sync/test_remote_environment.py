@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from configdb_sync.api.embedded import connect_embedded
+from configdb_sync.api.wiring.embedded import connect_embedded
 from configdb_sync.basics.common.names import (
     BOOKKEEPING_DATA_SOURCE,
     format_bookkeeping_component_name,

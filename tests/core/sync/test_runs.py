@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from configdb_sync import Workspace
-from configdb_sync.api import session
-from configdb_sync.api.embedded import connect_embedded
+from configdb_sync.api.wiring import session
+from configdb_sync.api.wiring.embedded import connect_embedded
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.errors import BusyError
 from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse

@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from configdb_sync.api import session
+from configdb_sync.api.wiring import session
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.fuel.nailgun.connect import connect
 from configdb_sync.fuel.plugin.dashboard_link import build_page_url

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from configdb_sync.api import session
+from configdb_sync.api.wiring import session
 from configdb_sync.basics.settings.loader import Settings
 from configdb_sync.fuel.plugin.fuel_settings import Master
 from tests.fuel.nailgun.conftest import create_small_nailgun

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.api.serve import read_token
+from configdb_sync.api.admin.serve import read_token
 from configdb_sync.errors import SettingsError
 from configdb_sync.infrastructure.http import tokens
 

@@ -15,7 +15,7 @@ import pytest
 from msgspec import structs
 
 from configdb_sync.api.service import ServiceApi
-from configdb_sync.api.session import Session
+from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.settings.loader import read_settings
 from configdb_sync.core.deploy.tracker import DeploymentTracker, _decode_nodes, _encode_node
 from configdb_sync.core.overrides.tracking.states import DeploymentState, KeyState, State

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.api import sources
-from configdb_sync.api.session import Session
+from configdb_sync.api.wiring import sources
+from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.fuel.nodes.directory import DirectoryNodes
 from configdb_sync.fuel.nodes.node_files import BUS_LOCATION

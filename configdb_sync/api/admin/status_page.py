@@ -6,9 +6,9 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from configdb_sync.api.presets import Preset
-from configdb_sync.api.session import Session, open_service_session
-from configdb_sync.api.systemd import ServiceDefinition, ServiceUpdate
+from configdb_sync.api.admin.presets import Preset
+from configdb_sync.api.admin.services import ServiceDefinition, ServiceUpdate
+from configdb_sync.api.wiring.session import Session, open_service_session
 from configdb_sync.api.workspace import Workspace
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.fuel.nailgun.connect import MASTER_CERTIFICATE

@@ -8,12 +8,11 @@ from typing import Any, Literal
 
 import msgspec
 
-from configdb_sync.api import sources
-from configdb_sync.api.arguments import Names
-from configdb_sync.api.readers import load_reader_map
-from configdb_sync.api.session import Session
-from configdb_sync.api.systemd import ServiceDefinition, check_services
+from configdb_sync.api.admin.services import ServiceDefinition, check_services
 from configdb_sync.api.tracking import find_interrupted_batch
+from configdb_sync.api.wiring import sources
+from configdb_sync.api.wiring.readers import load_reader_map
+from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.workspace import Workspace
 from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.basics.common.hints import add_environment
@@ -25,6 +24,7 @@ from configdb_sync.basics.settings.loader import PARSERS
 from configdb_sync.basics.settings.parsers import format_setting
 from configdb_sync.configdb.client.connect import CATALOG
 from configdb_sync.core.deploy.interruption import RolloutInterruptedError
+from configdb_sync.core.inventory.selection import Names
 from configdb_sync.errors import BusError, ConfigDBSyncError, NodeError, StateError
 from configdb_sync.fuel.mcollective.broker import check_broker
 from configdb_sync.fuel.nailgun.connect import get_keystone_trust, get_nailgun_trust

@@ -8,11 +8,11 @@ from typing import Literal
 
 import msgspec
 
-from configdb_sync.api import sources
-from configdb_sync.api.arguments import Names, parse_selection
-from configdb_sync.api.node_selection import select_node_ids
-from configdb_sync.api.session import Session
+from configdb_sync.api.wiring import sources
+from configdb_sync.api.wiring.node_selection import select_node_ids
+from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.package import PACKAGE_DIRECTORY
+from configdb_sync.core.inventory.selection import Names, parse_selection
 from configdb_sync.errors import NodeError
 from configdb_sync.fuel.nodes.hiera_backend import (
     RemovalRequest,

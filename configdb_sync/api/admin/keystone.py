@@ -5,7 +5,7 @@ from __future__ import annotations
 import dataclasses
 from collections.abc import Iterator
 
-from configdb_sync.api.session import Session
+from configdb_sync.api.wiring.session import Session
 from configdb_sync.configdb.client.connect import CONFIGDB
 from configdb_sync.errors import SettingsError
 from configdb_sync.infrastructure.http.transport import TransferLimits

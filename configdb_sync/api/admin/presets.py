@@ -10,8 +10,8 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from configdb_sync.api.session import Session, open_service_session
-from configdb_sync.api.systemd import ServiceDefinition, ServiceUpdate, apply_services, get_service_statuses
+from configdb_sync.api.admin.services import ServiceDefinition, ServiceUpdate, apply_services, get_service_statuses
+from configdb_sync.api.wiring.session import Session, open_service_session
 from configdb_sync.basics.settings.loader import ENABLED_KEY, read_preset, write_preset
 from configdb_sync.errors import SettingsError
 from configdb_sync.fuel.plugin.firewall import find_command_to_open

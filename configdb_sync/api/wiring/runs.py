@@ -11,10 +11,6 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from configdb_sync.api.arguments import Selection
-from configdb_sync.api.node_selection import select_node_ids
-from configdb_sync.api.session import Session
-from configdb_sync.api.sources import can_forget_nodes, get_provider, open_source
 from configdb_sync.api.tracking import (
     SyncTracker,
     check_stages,
@@ -24,10 +20,14 @@ from configdb_sync.api.tracking import (
     refresh_deployments,
     summarize_deployments,
 )
+from configdb_sync.api.wiring.node_selection import select_node_ids
+from configdb_sync.api.wiring.session import Session
+from configdb_sync.api.wiring.sources import can_forget_nodes, get_provider, open_source
 from configdb_sync.basics.common.masking import is_secret_path
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.settings.loader import Settings
 from configdb_sync.core.deploy.tracker import DeploymentTracker
+from configdb_sync.core.inventory.selection import Selection
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary
 from configdb_sync.core.sync.decision import Accept
 from configdb_sync.core.sync.limits import Deadline, get_stage_limit

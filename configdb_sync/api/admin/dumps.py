@@ -8,7 +8,7 @@ from itertools import chain
 from pathlib import Path
 
 from configdb_sync.api.config import Config
-from configdb_sync.api.session import Session
+from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE
 from configdb_sync.configdb.client import dump
 from configdb_sync.configdb.client.dump import DumpEntry, LoadResult

@@ -10,7 +10,7 @@ from typing import Any
 
 import msgspec
 
-from configdb_sync.api.session import Session, open_service_session
+from configdb_sync.api.wiring.session import Session, open_service_session
 from configdb_sync.basics.common import formats
 from configdb_sync.basics.common.private_files import write_file_atomically
 from configdb_sync.basics.settings.loader import ENABLED_KEY

@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Literal
 
-from configdb_sync.api.session import Session
-from configdb_sync.api.sync_hooks import SessionHooks
+from configdb_sync.api.wiring.server_hooks import SessionHooks
+from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.private_files import read_private_file
 from configdb_sync.configdb.server import app
 from configdb_sync.configdb.server.messages import ServerLimits

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 
-from configdb_sync.api.override_access import open_editor
-from configdb_sync.api.session import Session
+from configdb_sync.api.wiring.override_access import open_editor
+from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.basics.common.names import LevelPath
 from configdb_sync.configdb.client.client import ConfigDBClient

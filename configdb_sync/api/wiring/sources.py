@@ -17,7 +17,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, ClassVar, NoReturn
 
-from configdb_sync.api.session import Session
+from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.jsonvalues import Document
 from configdb_sync.basics.common.names import natural_sort_key, sanitize_line
 from configdb_sync.basics.settings.loader import Settings

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import msgspec
 
-from configdb_sync.api.session import Session
+from configdb_sync.api.wiring.session import Session
 from configdb_sync.core.readers.cache import CachedScan, read_cache, write_cache
 from configdb_sync.core.readers.files import ManifestFiles, ManifestLocations
 from configdb_sync.core.readers.model import ReaderMap

@@ -8,7 +8,6 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime
 from pathlib import Path
 
-from configdb_sync.api.arguments import Names, resolve_scopes
 from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json
 from configdb_sync.basics.common.masking import is_secret_path
@@ -18,8 +17,10 @@ from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client import typed
 from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.core.inventory.nodes import AmbiguousNodeError, UnknownNodeError
+from configdb_sync.core.inventory.selection import Names
 from configdb_sync.core.overrides import export
 from configdb_sync.core.overrides.editor import ChangeRequest, OverrideEditor
+from configdb_sync.core.overrides.edits import resolve_scopes
 from configdb_sync.core.overrides.expiry import parse_expiry
 from configdb_sync.core.overrides.file import (
     Entry,

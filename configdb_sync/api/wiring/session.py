@@ -12,7 +12,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from configdb_sync.api.embedded import EMBEDDED, connect_embedded
+from configdb_sync.api.wiring.embedded import EMBEDDED, connect_embedded
 from configdb_sync.basics.common.clock import Clock, SystemClock, generate_run_id
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import NAILGUN_CONFIGDB_PATH

@@ -6,11 +6,11 @@ from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from configdb_sync.api.arguments import Selection
-from configdb_sync.api.session import Session
-from configdb_sync.api.sources import get_provider, list_nailgun_nodes, open_source
+from configdb_sync.api.wiring.session import Session
+from configdb_sync.api.wiring.sources import get_provider, list_nailgun_nodes, open_source
 from configdb_sync.core.inventory.discovery import select_in_source
 from configdb_sync.core.inventory.nodes import Node, UnknownNodeError, is_node_id, select_nodes
+from configdb_sync.core.inventory.selection import Selection
 from configdb_sync.core.sync.run_options import RunOptions
 from configdb_sync.errors import UnknownNameError
 

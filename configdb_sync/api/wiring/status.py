@@ -6,9 +6,7 @@ from collections import Counter
 from contextlib import closing, suppress
 from dataclasses import replace
 
-from configdb_sync.api.override_access import build_view
 from configdb_sync.api.service import ServiceApi
-from configdb_sync.api.session import Session
 from configdb_sync.api.tracking import (
     check_interrupted_batch,
     check_stages,
@@ -16,6 +14,8 @@ from configdb_sync.api.tracking import (
     log_tracking_errors,
     refresh_deployments,
 )
+from configdb_sync.api.wiring.override_access import build_view
+from configdb_sync.api.wiring.session import Session
 from configdb_sync.core.deploy.tracker import DeploymentTracker
 from configdb_sync.core.overrides.tracking.count_stamp import CountStamp
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary, KeyProgress

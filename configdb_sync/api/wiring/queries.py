@@ -12,8 +12,7 @@ from pathlib import Path
 
 import msgspec
 
-from configdb_sync.api.arguments import Selection
-from configdb_sync.api.session import Session
+from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import LevelPath, format_names
 from configdb_sync.basics.hiera import hierarchy
@@ -25,6 +24,7 @@ from configdb_sync.configdb.client import changes, model
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.core.inventory.keys import is_overlapping, suggest_keys
 from configdb_sync.core.inventory.nodes import Inventory, Node, UnknownNodeError
+from configdb_sync.core.inventory.selection import Selection
 from configdb_sync.core.overrides.storage import OverrideStorage
 from configdb_sync.core.queries import comparison, explanation
 from configdb_sync.core.queries.comparison import Difference
@@ -311,7 +311,7 @@ class Queries:
 
     def _load_reader_map(self) -> ReaderMap | None:
         # Deferred: only an explanation needs the manifests and Nailgun's tasks.
-        from configdb_sync.api.readers import load_reader_map
+        from configdb_sync.api.wiring.readers import load_reader_map
 
         return load_reader_map(self.session, self.environment_id)
 
@@ -321,7 +321,7 @@ class Queries:
         if not node_ids:
             return []
         # Deferred: it loads the clients for all sources of nodes.
-        from configdb_sync.api.sources import can_forget_nodes
+        from configdb_sync.api.wiring.sources import can_forget_nodes
 
         note = f"This includes old data of nodes that the last full sync did not find: {format_names(node_ids)}."
         if can_forget_nodes(self.session, self.environment_id):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from configdb_sync.api.session import Session
+from configdb_sync.api.wiring.session import Session
 from configdb_sync.operations.backup import state_copy
 from configdb_sync.operations.backup.archive import BackupManifest
 

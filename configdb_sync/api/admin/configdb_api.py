@@ -8,11 +8,11 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-from configdb_sync.api.embedded import connect_embedded
-from configdb_sync.api.keystone import log_in, register_configdb
-from configdb_sync.api.presets import Preset
-from configdb_sync.api.session import Session, open_service_session
-from configdb_sync.api.systemd import ServiceDefinition, ServiceUpdate
+from configdb_sync.api.admin.keystone import log_in, register_configdb
+from configdb_sync.api.admin.presets import Preset
+from configdb_sync.api.admin.services import ServiceDefinition, ServiceUpdate
+from configdb_sync.api.wiring.embedded import connect_embedded
+from configdb_sync.api.wiring.session import Session, open_service_session
 from configdb_sync.basics.common.names import NAILGUN_CONFIGDB_PATH
 from configdb_sync.basics.settings import loader, parsers
 from configdb_sync.configdb.client.connect import CATALOG

@@ -11,8 +11,8 @@ from pathlib import Path
 import sqlalchemy as sa
 from sqlalchemy.exc import DBAPIError
 
-from configdb_sync.api.embedded import EMBEDDED
-from configdb_sync.api.session import Session
+from configdb_sync.api.wiring.embedded import EMBEDDED
+from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.staging import remove_abandoned_directories
 from configdb_sync.configdb.server import schema as configdb_schema
 from configdb_sync.errors import SettingsError, StateError

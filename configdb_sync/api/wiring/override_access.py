@@ -8,9 +8,9 @@ from contextlib import ExitStack, closing, contextmanager
 from dataclasses import fields
 from functools import cache, partial
 
-from configdb_sync.api.readers import load_reader_map
-from configdb_sync.api.session import Session
 from configdb_sync.api.tracking import load_checks, load_shown_deployments, track_changes
+from configdb_sync.api.wiring.readers import load_reader_map
+from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client.client import ConfigDBClient

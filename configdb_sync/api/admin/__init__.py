@@ -1,0 +1,1 @@
+"""The entry points of the commands ``admin``, ``doctor`` and ``serve``, which have no public class."""

@@ -1,0 +1,1 @@
+"""Builds clients, runs and editors from the settings, for the facade and for ``admin``. None of this is public."""
