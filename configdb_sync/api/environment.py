@@ -29,13 +29,13 @@ if TYPE_CHECKING:
     from configdb_sync.api.nodes import EnvironmentNodes
     from configdb_sync.api.overrides import Overrides
     from configdb_sync.api.wiring.runs import SyncJob
+    from configdb_sync.basics.common.stages import Stage
     from configdb_sync.core.deploy.execute.rollout import RolloutListener
     from configdb_sync.core.deploy.interruption import Interruption
     from configdb_sync.core.deploy.prepare.plan import RolloutPlan
     from configdb_sync.core.deploy.report import RolloutReport
     from configdb_sync.core.sync.plan import Plan
     from configdb_sync.core.sync.report import ProgressListener, Report
-    from configdb_sync.fuel.plugin.stages import Stage
 
 Side = Literal["node", "configdb"]
 """The side that wins when a change is ambiguous."""

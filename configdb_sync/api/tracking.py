@@ -9,6 +9,7 @@ from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass
 
 from configdb_sync.api.wiring.session import Session
+from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.core.deploy.journal import OpenBatch, RolloutJournal
@@ -24,7 +25,6 @@ from configdb_sync.core.overrides.tracking.stage_runs import StageRuns, describe
 from configdb_sync.core.overrides.tracking.states import KeyCheck
 from configdb_sync.errors import AccessError, ConfigDBSyncError, NailgunError
 from configdb_sync.fuel.plugin.fuel_settings import build_no_nailgun_error
-from configdb_sync.fuel.plugin.stages import Stage
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.lease import is_rollout_locked
 from configdb_sync.operations.findings.lifecycle import (

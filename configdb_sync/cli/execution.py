@@ -18,6 +18,7 @@ from configdb_sync.api.wiring.runs import SyncJob
 from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.basics.common.hints import add_environment
 from configdb_sync.basics.common.private_files import write_file_atomically
+from configdb_sync.basics.common.stages import Stage
 from configdb_sync.cli.help import add_options_to_suggestions, replace_parameter_names_in_error
 from configdb_sync.cli.output import create_progress, format_json, show_escaped_lines
 from configdb_sync.core.sync.plan import Plan
@@ -33,7 +34,6 @@ from configdb_sync.core.sync.stages import (
     format_stage_log,
 )
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
-from configdb_sync.fuel.plugin.stages import Stage
 
 CLEANUP_TIMEOUT_SECONDS = 1.0
 

@@ -13,6 +13,7 @@ from configdb_sync.api.environment import Environment, Side
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.workspace import APPROVAL_LIFETIME_RUNS, Workspace
 from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.common.wording import format_count
 from configdb_sync.cli import execution
 from configdb_sync.cli.execution import ResultWriter, StageTask
@@ -29,7 +30,6 @@ from configdb_sync.cli.output import create_progress, output_option, show_messag
 from configdb_sync.core.sync.render.outputs import PlanOutput, ReportOutput
 from configdb_sync.core.sync.report import get_plan_exit_code
 from configdb_sync.errors import SettingsError
-from configdb_sync.fuel.plugin.stages import Stage
 
 _FORMATS = ("text", "json", "markdown")
 _report_option = file_option("--report", text="Also write the result to FILE, which must end in .json, .md or .txt.")

@@ -8,11 +8,11 @@ import click
 import pytest
 from click.testing import CliRunner
 
+from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.settings.loader import PARSERS
 from configdb_sync.cli.help import DocumentedCommand, LazyGroup, replace_parameter_names
 from configdb_sync.cli.main import cli
 from configdb_sync.cli.options import SETTING_OPTIONS
-from configdb_sync.fuel.plugin.stages import Stage
 from tests.cli.support import ALL_COMMANDS, LEAF_COMMANDS, get_help
 
 HEADINGS = ["Examples", "Target", "Options"]

@@ -24,6 +24,7 @@ from configdb_sync.api.wiring.node_selection import select_node_ids
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.sources import can_forget_nodes, get_provider, open_source
 from configdb_sync.basics.common.masking import is_secret_path
+from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.settings.loader import Settings
 from configdb_sync.core.deploy.tracker import DeploymentTracker
@@ -40,7 +41,6 @@ from configdb_sync.core.sync.stages import FailureKind
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.fuel.nailgun.roster import Roster
 from configdb_sync.fuel.plugin.dashboard_link import get_page_url, update_link
-from configdb_sync.fuel.plugin.stages import Stage
 from configdb_sync.infrastructure.store.runs import RunInfo
 from configdb_sync.operations.findings.lifecycle import record_sync
 from configdb_sync.tenants.task import TaskOwners

@@ -10,6 +10,7 @@ from typing import TypeVar
 from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.basics.common.stages import STAGE_TASKS, Stage
 from configdb_sync.basics.common.wording import format_count, format_node_ids
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.deploy.noop_changes import PropertyChange, extract_changes
@@ -20,7 +21,6 @@ from configdb_sync.core.sync.report import Report
 from configdb_sync.errors import ConfigDBSyncError, NodeError, UnsafeError
 from configdb_sync.fuel.nailgun.model import MASTER_UID
 from configdb_sync.fuel.nailgun.transactions import FINAL_STATUSES, TaskRun, TaskStatus
-from configdb_sync.fuel.plugin.stages import STAGE_TASKS, Stage
 
 T = TypeVar("T")
 

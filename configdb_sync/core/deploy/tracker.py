@@ -13,6 +13,7 @@ import msgspec
 from msgspec.structs import replace
 
 from configdb_sync.basics.common.interning import intern_value
+from configdb_sync.basics.common.stages import STAGE_TASKS, Stage
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.deploy import tracking
 from configdb_sync.core.deploy.journal import RolloutJournal
@@ -33,7 +34,6 @@ from configdb_sync.core.overrides.tracking.states import (
 from configdb_sync.fuel.nailgun.model import MASTER_UID
 from configdb_sync.fuel.nailgun.roster import UNDEPLOYED_STATUSES
 from configdb_sync.fuel.nailgun.transactions import TaskStatus, Transaction
-from configdb_sync.fuel.plugin.stages import STAGE_TASKS, Stage
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.tracked_nodes import DeploymentCounts, TrackedNodeStore, TrackedRow
 

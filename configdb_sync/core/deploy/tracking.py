@@ -15,6 +15,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
+from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.layers import BASE_SOURCES
 from configdb_sync.core.deploy.prepare.direct_or_tasks import OPTIONS_TASK
 from configdb_sync.core.deploy.prepare.plan import ChangedKey
@@ -28,7 +29,6 @@ from configdb_sync.core.overrides.tracking.task_effects import (
     find_resetting_tasks,
     is_watched_by_agent_tasks,
 )
-from configdb_sync.fuel.plugin.stages import Stage
 
 NodeKeys = tuple[KeyDeployment, ...]
 """The tracked keys of one node."""

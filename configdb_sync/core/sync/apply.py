@@ -13,6 +13,7 @@ from functools import partial
 from configdb_sync.basics.common import failpoints
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, dumps, is_json_equal
 from configdb_sync.basics.common.names import LevelPath
+from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.model import DocumentAddress, Etags
@@ -36,7 +37,6 @@ from configdb_sync.core.sync.node_work import (
 )
 from configdb_sync.core.sync.report import NodeReport
 from configdb_sync.errors import ConfigDBSyncError, NodeFileError, UnexpectedResponseError
-from configdb_sync.fuel.plugin.stages import Stage
 from configdb_sync.infrastructure.store.records import Record
 
 _MAX_LISTED_KEYS = 3

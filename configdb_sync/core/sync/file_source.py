@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from configdb_sync.basics.common.jsonvalues import EMPTY_DIGEST
+from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.documents import HieraDocument, HieraReader
 from configdb_sync.core.overrides.rules import RuleSet
 from configdb_sync.core.sync.decision import NodeValues, derive_node_values, needs_stored_values
@@ -19,7 +20,6 @@ from configdb_sync.core.sync.node_work import NodeWork, RunContext, SourceDocume
 from configdb_sync.core.sync.record_recovery import can_precede_upload
 from configdb_sync.core.sync.remote_node import RemoteNode
 from configdb_sync.fuel.nodes.node_files import NodeFile, NodeSnapshot
-from configdb_sync.fuel.plugin.stages import Stage
 from configdb_sync.infrastructure.store.records import Record
 
 

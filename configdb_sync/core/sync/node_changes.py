@@ -22,6 +22,7 @@ from configdb_sync.basics.common.jsonvalues import (
 )
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import format_names, sanitize_line
+from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.documents import HieraDocument
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.basics.hiera.marker import Marker
@@ -40,7 +41,6 @@ from configdb_sync.core.sync.remote_node import RemoteNode
 from configdb_sync.core.sync.run_options import ChangeHandling, RunOptions
 from configdb_sync.core.sync.three_way_merge import OverriddenLeaf, iter_written_changes, replace_leaves
 from configdb_sync.errors import AmbiguousError
-from configdb_sync.fuel.plugin.stages import Stage
 
 _MAX_KEYS_LENGTH = 1000
 

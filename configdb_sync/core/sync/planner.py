@@ -11,6 +11,7 @@ from typing import TypeVar
 from configdb_sync.basics.common.jsonvalues import EMPTY_DIGEST, Document
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import LevelPath, format_names
+from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera import hierarchy
 from configdb_sync.basics.hiera.data_sources import SUFFIX, NodeMap, map_data_sources_to_files
 from configdb_sync.basics.hiera.documents import HieraDocument
@@ -76,7 +77,6 @@ from configdb_sync.core.sync.safety_checks import (
 )
 from configdb_sync.errors import ConfigDBError, ConfigDBSyncError, DocumentError, NodeError
 from configdb_sync.fuel.nodes.node_files import NodeSnapshot, SkippedNode
-from configdb_sync.fuel.plugin.stages import Stage
 
 T = TypeVar("T")
 

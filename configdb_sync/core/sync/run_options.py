@@ -8,11 +8,11 @@ from enum import Enum
 from functools import cached_property
 from typing import Any
 
+from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.data_source_config import check_entries
 from configdb_sync.basics.settings.parsers import DEFAULT_LEVELS, Levels
 from configdb_sync.configdb.client.addresses import Addresses
 from configdb_sync.core.sync.decision import Accept
-from configdb_sync.fuel.plugin.stages import Stage
 
 
 class ChangeHandling(Enum):

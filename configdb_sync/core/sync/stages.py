@@ -15,6 +15,7 @@ from enum import Enum
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.hints import shorten_message
 from configdb_sync.basics.common.names import format_names, sanitize_line
+from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.common.wording import format_count, format_node_ids, format_problems, group_by_line
 from configdb_sync.core.overrides.derived_values import GLOBALS
 from configdb_sync.core.sync.decision import FileAction
@@ -32,7 +33,6 @@ from configdb_sync.errors import (
     UnsafeError,
 )
 from configdb_sync.fuel.nailgun.roster import DEPLOYING, READY
-from configdb_sync.fuel.plugin.stages import Stage
 
 
 class FailureKind(Enum):

@@ -11,6 +11,7 @@ from collections.abc import Callable, Collection, Iterable
 from typing import TYPE_CHECKING
 
 from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.core.deploy.journal import OpenBatch, RolloutJournal
 from configdb_sync.core.inventory.keys import parse_key
@@ -20,7 +21,6 @@ from configdb_sync.core.sync.plan import Plan
 from configdb_sync.core.sync.report import NodeReport, Report
 from configdb_sync.core.sync.run_options import ChangeHandling, RunOptions
 from configdb_sync.errors import DoubtError
-from configdb_sync.fuel.plugin.stages import Stage
 from configdb_sync.infrastructure.store.runs import RunStore
 from configdb_sync.operations.findings.detection import (
     abbreviate_names,

@@ -15,10 +15,10 @@ from werkzeug.wrappers import Request
 
 from configdb_sync.api import Environment, Report, RolloutListener, RolloutReport, TransactionResult
 from configdb_sync.api.wiring import sources
+from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.keys import OPTION_PARAMETERS
 from configdb_sync.basics.hiera.option_files import OPTION_PATHS
 from configdb_sync.errors import ConfigDBSyncError
-from configdb_sync.fuel.plugin.stages import Stage
 from tests.core.deploy.memory_cloud import MemoryCloud, open_memory_cloud
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
 from tests.support.command_line import CommandLine

@@ -19,6 +19,7 @@ import pytest
 
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
+from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.deploy.clusters import parse_clusters
 from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
@@ -53,7 +54,6 @@ from configdb_sync.core.sync.report import NodeReport, Report
 from configdb_sync.errors import NodeError
 from configdb_sync.fuel.nailgun.client import NailgunClient
 from configdb_sync.fuel.nodes.option_survey import OptionSurveyor
-from configdb_sync.fuel.plugin.stages import Stage
 from configdb_sync.infrastructure.http.transport import InProcessTransport
 from configdb_sync.infrastructure.store.bootstrap import open_store
 from configdb_sync.infrastructure.store.database import Database

@@ -12,8 +12,8 @@ import pytest
 
 from configdb_sync.api import ExitCode, Workspace
 from configdb_sync.api.wiring.runs import limit_waits
+from configdb_sync.basics.common.stages import STAGE_TASKS, Stage
 from configdb_sync.core.overrides.tracking.stage_runs import StageRuns
-from configdb_sync.fuel.plugin.stages import STAGE_TASKS, Stage
 from tests.core.deploy.conftest import FuelCloud
 
 PRE, MAIN, POST = Stage

@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from configdb_sync.basics.common.stages import Stage
 from configdb_sync.core.deploy.prepare.old_and_new_values import add_option_facts
 from configdb_sync.core.deploy.prepare.plan import Batch, ChangedKey, NodeChanges, PlannedValue, RolloutPlan, ShownValue
 from configdb_sync.core.deploy.show.plan_text import render_rollout_plan
@@ -15,7 +16,6 @@ from configdb_sync.core.overrides.option_check import collect_warnings
 from configdb_sync.fuel.nodes.option_descriptions import OptionDescription, OptionQuestion
 from configdb_sync.fuel.nodes.option_survey import OptionFacts, build_failed_survey
 from configdb_sync.fuel.nodes.service_files import OptionSource, ServiceFile
-from configdb_sync.fuel.plugin.stages import Stage
 from tests.core.deploy.conftest import (
     MANAGED_OPTION,
     NEW_PASSWORD,

@@ -7,9 +7,9 @@ from unittest import mock
 
 import pytest
 
+from configdb_sync.basics.common.stages import Stage
 from configdb_sync.core.deploy.tracker import find_first_usable_id
 from configdb_sync.core.overrides.tracking.states import DeploymentState
-from configdb_sync.fuel.plugin.stages import Stage
 from tests.core.deploy.memory_cloud import MemoryCloud
 from tests.support.transactions import STAGE_TASKS
 

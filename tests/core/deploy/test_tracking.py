@@ -11,6 +11,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
+from configdb_sync.basics.common.stages import Stage
 from configdb_sync.core.deploy import tracking
 from configdb_sync.core.deploy.prepare.plan import ChangedKey
 from configdb_sync.core.deploy.tracking import NodeHistory, NodeKeys
@@ -23,7 +24,6 @@ from configdb_sync.core.overrides.tracking.states import (
     KeyDeployment,
     OriginalLines,
 )
-from configdb_sync.fuel.plugin.stages import Stage
 
 KEY, OWN_VALUE = ("debug",), 0
 GRAPH = ("upload", "pre", "globals", "main", "service", "post")

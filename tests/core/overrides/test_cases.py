@@ -8,9 +8,9 @@ import pytest
 
 from configdb_sync.api import REMOVE
 from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.basics.common.stages import Stage
 from configdb_sync.core.overrides.tracking.states import State
 from configdb_sync.errors import SettingsError
-from configdb_sync.fuel.plugin.stages import Stage
 from tests.support.cloud import Cloud
 
 MINUTE = 60

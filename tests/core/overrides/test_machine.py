@@ -28,13 +28,13 @@ from configdb_sync.api import REMOVE
 from configdb_sync.api.wiring import embedded
 from configdb_sync.basics.common import failpoints
 from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.basics.common.stages import Stage
 from configdb_sync.configdb.server.app import create_app
 from configdb_sync.core.overrides.node_data import RawOverride
 from configdb_sync.core.overrides.tracking.states import State
 from configdb_sync.core.sync.stages import StageResult, format_stage_log
 from configdb_sync.errors import AmbiguousError, NodeFileError
 from configdb_sync.fuel.nodes.directory import DirectoryNodes
-from configdb_sync.fuel.plugin.stages import Stage
 from configdb_sync.infrastructure.http.transport import InProcessTransport
 from tests.basics.hiera.ruby_oracle import start_ruby_oracle
 from tests.core.overrides.interruptions import run_until_killed

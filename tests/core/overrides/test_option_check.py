@@ -13,12 +13,12 @@ import pytest
 
 from configdb_sync.api import Secret
 from configdb_sync.api.wiring import sources
+from configdb_sync.basics.common.stages import Stage
 from configdb_sync.core.overrides.validation import InvalidRuleError
 from configdb_sync.core.overrides.warnings import WarningKind
 from configdb_sync.errors import BusError, SettingsError
 from configdb_sync.fuel.mcollective.outcomes import Outcome, Reply
 from configdb_sync.fuel.nodes.services import NodeServices
-from configdb_sync.fuel.plugin.stages import Stage
 from tests.support.cloud import Cloud
 from tests.support.installed_services import InstalledServices
 

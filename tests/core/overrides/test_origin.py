@@ -12,8 +12,8 @@ from werkzeug import Response
 
 from configdb_sync.api import Secret
 from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.basics.common.stages import Stage
 from configdb_sync.core.sync.stages import StageResult, format_stage_log
-from configdb_sync.fuel.plugin.stages import Stage
 from tests.core.overrides.commands import run_watch
 from tests.core.overrides.interruptions import run_until_killed
 from tests.support.cloud import Cloud

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from configdb_sync.basics.common.exit_codes import ExitCode
-from configdb_sync.fuel.plugin.stages import Stage
+from configdb_sync.basics.common.stages import Stage
 from tests.support.cloud import Cloud
 from tests.support.overview import assert_overview_is_sum_of_nodes
 

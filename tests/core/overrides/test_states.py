@@ -10,11 +10,11 @@ import pytest
 
 from configdb_sync.api.tracking import SyncTracker
 from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.basics.common.stages import Stage
 from configdb_sync.core.overrides.tracking.states import State
 from configdb_sync.core.sync.stages import StageResult, format_stage_log
 from configdb_sync.errors import NodeFileError
 from configdb_sync.fuel.nodes.directory import DirectoryNodes
-from configdb_sync.fuel.plugin.stages import Stage
 from tests.core.overrides.outputs import Outputs
 from tests.support.cloud import Cloud
 from tests.support.nailgun import create_nailgun, serve_with_login

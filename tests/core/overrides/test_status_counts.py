@@ -7,7 +7,7 @@ from collections.abc import Callable
 import pytest
 
 from configdb_sync.api.tracking import SyncTracker
-from configdb_sync.fuel.plugin.stages import Stage
+from configdb_sync.basics.common.stages import Stage
 from tests.support.cloud import Cloud
 from tests.support.overview import assert_overview_is_sum_of_nodes
 

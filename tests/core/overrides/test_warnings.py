@@ -6,8 +6,8 @@ import shutil
 
 import pytest
 
+from configdb_sync.basics.common.stages import Stage
 from configdb_sync.core.overrides.warnings import WarningKind
-from configdb_sync.fuel.plugin.stages import Stage
 from configdb_sync.operations.status.environment_lists import build_override_item
 from tests.support.cloud import Cloud
 

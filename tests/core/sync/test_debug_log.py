@@ -10,8 +10,8 @@ from typing import Any
 
 import pytest
 
+from configdb_sync.basics.common.stages import Stage
 from configdb_sync.core.sync import debug_log
-from configdb_sync.fuel.plugin.stages import Stage
 from tests.core.overrides.conftest import cloud, empty_cloud, server_settings
 from tests.core.sync.helpers import delete_local_records
 from tests.support.cloud import Cloud

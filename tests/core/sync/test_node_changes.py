@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 from configdb_sync.basics.common.jsonvalues import ABSENT
+from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.documents import HieraReader
 from configdb_sync.basics.hiera.marker import Marker, replace_marker
 from configdb_sync.core.overrides.warnings import WarningKind
@@ -18,7 +19,6 @@ from configdb_sync.core.sync.origin import Evidence
 from configdb_sync.core.sync.run_options import ChangeHandling
 from configdb_sync.errors import AmbiguousError, UnknownOriginError
 from configdb_sync.fuel.nodes.node_files import NodeFile
-from configdb_sync.fuel.plugin.stages import Stage
 from configdb_sync.infrastructure.store.records import OverriddenKey, Record
 from tests.core.overrides.builders import build_rule
 from tests.core.sync.master import Master, list_errors

@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.errors import UnreadableDocumentError
 from configdb_sync.core.overrides.rules import DamagedRulesError, Scope
 from configdb_sync.core.sync.decision import Accept
@@ -26,7 +27,6 @@ from configdb_sync.errors import (
     WithheldUploadError,
 )
 from configdb_sync.fuel.nodes.node_files import NodeSnapshot
-from configdb_sync.fuel.plugin.stages import Stage
 from configdb_sync.infrastructure.http.transport import HttpResponse
 from configdb_sync.infrastructure.store.approvals import Approvals
 from tests.core.overrides.builders import build_rule

@@ -9,6 +9,7 @@ import pytest
 
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.masking import Masker
+from configdb_sync.basics.common.stages import Stage
 from configdb_sync.core.overrides.secrets import read_secret_fields
 from configdb_sync.core.overrides.tracking.states import NO_OVERRIDE, NOT_WRITTEN, KeyCheck
 from configdb_sync.core.sync.decision import Accept
@@ -24,7 +25,6 @@ from configdb_sync.errors import (
     RequestRejectedError,
     SettingsError,
 )
-from configdb_sync.fuel.plugin.stages import Stage
 from configdb_sync.infrastructure.store.lease import LEASE_SECONDS, lock_environment
 from configdb_sync.infrastructure.store.runs import DONE, FAILED, INTERRUPTED, RunStore
 from tests.core.overrides.builders import build_rule

@@ -12,6 +12,7 @@ import pytest
 from configdb_sync import errors
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.hints import shorten_message
+from configdb_sync.basics.common.stages import Stage
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.sync.decision import FileAction
 from configdb_sync.core.sync.plan import Digests, DocumentChange, EnvironmentChange, NodePlan
@@ -27,7 +28,6 @@ from configdb_sync.core.sync.stages import (
     format_stage_log,
     may_cause_wrong_values,
 )
-from configdb_sync.fuel.plugin.stages import Stage
 from configdb_sync.infrastructure.store.approvals import UnsafeChange
 from configdb_sync.operations.findings.detection import build_error_finding, find_failed
 

@@ -11,6 +11,7 @@ from dataclasses import dataclass, replace
 from configdb_sync.basics.common import failpoints
 from configdb_sync.basics.common.clock import Clock
 from configdb_sync.basics.common.masking import Masker
+from configdb_sync.basics.common.stages import STAGE_TASKS
 from configdb_sync.basics.common.wording import format_node_ids
 from configdb_sync.core.deploy.execute.saved_changes import SavedChanges
 from configdb_sync.core.deploy.journal import OpenBatch, RolloutJournal
@@ -37,7 +38,6 @@ from configdb_sync.fuel.nailgun.client import NailgunClient
 from configdb_sync.fuel.nailgun.model import MASTER_UID, NailgunNode
 from configdb_sync.fuel.nailgun.roster import FAILED_STATUSES, READY, get_skip_reason
 from configdb_sync.fuel.nailgun.transactions import PARENT_NAME, TaskStatus, Transaction, was_stopped
-from configdb_sync.fuel.plugin.stages import STAGE_TASKS
 
 PENDING_SECONDS = 900.0
 """How long a transaction may wait for its start. Nailgun needs some minutes to prepare one for a large cloud."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from dataclasses import replace
 
+from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.common.wording import format_node_ids
 from configdb_sync.basics.hiera.option_files import OPTION_FILES
 from configdb_sync.core.deploy.execute.failed_values import stop_values
@@ -23,7 +24,6 @@ from configdb_sync.core.deploy.report import (
     TransactionResult,
 )
 from configdb_sync.core.overrides.tracking.stage_runs import StageRuns, describe_missed_stages
-from configdb_sync.fuel.plugin.stages import Stage
 
 
 def finish_transaction(rollout: Rollout, request: OpenBatch, *, is_resumed: bool) -> None:

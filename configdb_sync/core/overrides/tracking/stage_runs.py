@@ -12,9 +12,9 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from configdb_sync.basics.common.clock import SystemClock
+from configdb_sync.basics.common.stages import STAGE_TASKS, Stage
 from configdb_sync.fuel.nailgun.model import MASTER_UID
 from configdb_sync.fuel.nailgun.transactions import TaskStatus, Transaction
-from configdb_sync.fuel.plugin.stages import STAGE_TASKS, Stage
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.runs import DIED, INTERRUPTED, RunStore
 
