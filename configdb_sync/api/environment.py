@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Literal, Never
 
 from configdb_sync.api.arguments import DEFAULT_BATCH_SIZE, Key, reject_removed_arguments
-from configdb_sync.api.wiring.queries import Queries
+from configdb_sync.api.wiring.queries import look_up_key, open_stored_nodes
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.basics.hiera.layers import PuppetCaller
@@ -22,6 +22,8 @@ from configdb_sync.core.inventory.selection import Names, parse_names, parse_sel
 from configdb_sync.core.queries.results import Comparison, LookupResult, SearchResult
 from configdb_sync.core.queries.search import KeyMatch, parse_pattern
 from configdb_sync.core.queries.stored_keys import StoredKey
+from configdb_sync.core.queries.stored_nodes import StoredNodes
+from configdb_sync.errors import SettingsError
 
 if TYPE_CHECKING:
     from configdb_sync.api.config import Config
@@ -319,7 +321,10 @@ class Environment:
 
         Raises ``SettingsError`` for invalid arguments or if the nodes disagree, and ``ConfigDBError``.
         """
-        return _build_queries(self, node, role, show_secrets=show_secrets).lookup(
+        return look_up_key(
+            replace(self.session, show_secrets=show_secrets),
+            self.id,
+            parse_selection(node, role),
             parse_key(key),
             merge=merge,
             explain=explain,
@@ -345,8 +350,9 @@ class Environment:
         ``value`` is a glob too, unless ``exact`` is set. Without ``show_secrets``, a secret is masked, and is matched
         only by its exact value. Raises ``SettingsError`` and ``ConfigDBError``.
         """
-        queries = _build_queries(self, node, role, show_secrets=show_secrets)
-        return queries.find(parse_pattern(pattern, value, exact=exact))
+        parsed_pattern = parse_pattern(pattern, value, exact=exact)
+        with _open_nodes(self, node, role, show_secrets=show_secrets) as nodes:
+            return nodes.find(parsed_pattern)
 
     def find_stored(
         self,
@@ -359,8 +365,9 @@ class Environment:
         show_secrets: bool = False,
     ) -> SearchResult[StoredKey]:
         """Like ``find``, but return the levels at which each key is stored as a value or as an override (U16)."""
-        queries = _build_queries(self, node, role, show_secrets=show_secrets)
-        return queries.find_stored(parse_pattern(pattern, value, exact=exact))
+        parsed_pattern = parse_pattern(pattern, value, exact=exact)
+        with _open_nodes(self, node, role, show_secrets=show_secrets) as nodes:
+            return nodes.find_stored(parsed_pattern)
 
     def compare(
         self,
@@ -375,12 +382,19 @@ class Environment:
 
         Raises ``MissingKeyError`` if no node has ``key``, ``SettingsError`` and ``ConfigDBError``.
         """
-        queries = _build_queries(self, node, role, show_secrets=show_secrets)
         path = None if key is None else parse_key(key)
-        if other is None:
-            return queries.compare_nodes(path)
-        return queries.compare_environments(_build_queries(other, node, role, show_secrets=show_secrets), path)
+        if other is not None and parse_names(node, "node"):
+            raise SettingsError(
+                "`node` cannot be combined with two environments", hint="name one environment, or use `role`"
+            )
+        with _open_nodes(self, node, role, show_secrets=show_secrets) as nodes:
+            if other is None:
+                return nodes.compare_nodes(path)
+            with _open_nodes(other, node, role, show_secrets=show_secrets) as other_nodes:
+                return nodes.compare_environments(other_nodes, path)
 
 
-def _build_queries(env: Environment, node: Names | None, role: Names | None, *, show_secrets: bool) -> Queries:
-    return Queries(replace(env.session, show_secrets=show_secrets), env.id, parse_selection(node, role))
+def _open_nodes(
+    env: Environment, node: Names | None, role: Names | None, *, show_secrets: bool
+) -> AbstractContextManager[StoredNodes]:
+    return open_stored_nodes(replace(env.session, show_secrets=show_secrets), env.id, parse_selection(node, role))

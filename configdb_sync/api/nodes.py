@@ -11,16 +11,11 @@ from configdb_sync.api.tracking import is_deleted_in_fuel
 from configdb_sync.api.wiring.override_access import open_editor, open_view
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.sources import find_last_source, get_provider, list_nailgun_nodes
-from configdb_sync.basics.common.names import format_names
 from configdb_sync.core.inventory.discovery import iter_environment_ids
-from configdb_sync.core.inventory.nodes import Inventory, Node, UnknownNodeError
+from configdb_sync.core.inventory.nodes import Inventory, Node
 from configdb_sync.core.inventory.selection import Names, parse_names, parse_selection
-from configdb_sync.core.overrides import edits
-from configdb_sync.core.overrides.editor import ChangeRequest
-from configdb_sync.core.overrides.node_data import RawAddress
-from configdb_sync.core.overrides.results import ChangeResult, OverrideStatus
-from configdb_sync.core.overrides.rules import Scope
-from configdb_sync.core.overrides.view import OverrideView
+from configdb_sync.core.overrides.replacement import Replacement, replace_node
+from configdb_sync.core.overrides.results import OverrideStatus
 from configdb_sync.core.sync.forget import ExistingNodes, ForgetResult, RemovedNodeCleaner
 from configdb_sync.errors import SettingsError
 from configdb_sync.operations.findings.lifecycle import record_deletion, record_forgotten_nodes
@@ -41,24 +36,6 @@ class NodeDetails:
     node: KnownNode
     hierarchy: tuple[str, ...]
     overrides: Sequence[OverrideStatus]
-
-
-@dataclass(frozen=True)
-class Replacement:
-    """The outcome of moving a node's rules. ``raw_overrides`` are those that stay with the old node."""
-
-    result: ChangeResult
-    raw_overrides: Sequence[RawAddress]
-
-    @property
-    def warnings(self) -> list[str]:
-        """Messages about the steps that are left to the user."""
-        moved_rules = self.result.change.removed if self.result.change else ()
-        warnings = [
-            f"the file {name} still names the old node; update it before applying it again"
-            for name in sorted({rule.manager for rule in moved_rules if rule.manager})
-        ]
-        return [*warnings, _format_raw_overrides_warning(self.raw_overrides)] if self.raw_overrides else warnings
 
 
 @dataclass(frozen=True)
@@ -106,19 +83,7 @@ class EnvironmentNodes:
         """
         with open_editor(self.session, self.environment_id, dry_run=dry_run) as editor:
             old_id, new_id = (editor.inventory.resolve_id(*parse_names(name, "node")) for name in (old, new))
-            if old_id == new_id:
-                raise SettingsError(f"node {old_id} cannot replace itself", hint="name two different nodes")
-            if not new_node and all(node.id != new_id for node in editor.inventory.nodes):
-                raise UnknownNodeError(f"there is no node {new_id}", hint="pass `new_node` if it will be added later")
-            raw_overrides = _list_raw_overrides(editor, old_id)
-            scopes = Scope("node", old_id), Scope("node", new_id)
-            request = ChangeRequest("replace", lambda rule_set: edits.move_rules(rule_set, *scopes), reason)
-            try:
-                return Replacement(editor.change(request), raw_overrides)
-            except edits.NoSuchRuleError as error:
-                if raw_overrides:
-                    raise replace(error, hint=_format_raw_overrides_warning(raw_overrides)) from None
-                raise
+            return replace_node(editor, old_id, new_id, new_node=new_node, reason=reason)
 
     def forget(
         self, node: Names | None = None, *, remove: bool = False, remove_overrides: bool = False
@@ -180,20 +145,3 @@ class EnvironmentNodes:
 def _build_known_node(node: Node, inventory: Inventory) -> KnownNode:
     """Return a copy of a node that also says whether the last full sync failed to find it."""
     return KnownNode(**vars(node), is_missing=node.id in inventory.missing_ids)
-
-
-def _list_raw_overrides(view: OverrideView, node_id: str) -> list[RawAddress]:
-    """Return the addresses of a node's raw overrides, even if the node no longer exists."""
-    inventory, addresses = view.inventory, view.inventory.addresses
-    node_level = addresses.node_level, addresses.get_level_value(node_id, None)
-    level_paths = [node.levels for node in inventory.nodes if node.id == node_id]
-    level_paths += [path for path in inventory.vacant_levels if path[-1] == node_level]
-    return [override.address for path in level_paths for override in view.storage.read_raw_overrides(path)]
-
-
-def _format_raw_overrides_warning(addresses: Sequence[RawAddress]) -> str:
-    keys = format_names(f"{address.key} in {address.data_source}" for address in addresses)
-    return (
-        f"raw overrides are not moved: {keys};"
-        " set the keys that the new node needs with `configdb-sync override set KEY=VALUE --node NODE`"
-    )

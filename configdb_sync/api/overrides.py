@@ -25,13 +25,9 @@ from configdb_sync.core.overrides import edits
 from configdb_sync.core.overrides.editor import ChangeRequest, OverrideEditor
 from configdb_sync.core.overrides.edits import resolve_scopes
 from configdb_sync.core.overrides.expiry import format_time, parse_duration, parse_expiry
+from configdb_sync.core.overrides.export import export_overrides_file
 from configdb_sync.core.overrides.file import OverridesFile
-from configdb_sync.core.overrides.file_apply import (
-    ApplyOptions,
-    apply_overrides_file,
-    export_overrides_file,
-    read_overrides_file,
-)
+from configdb_sync.core.overrides.file_apply import ApplyOptions, apply_overrides_file, read_overrides_file
 from configdb_sync.core.overrides.node_data import RawOverride
 from configdb_sync.core.overrides.raw_documents import RawDocuments
 from configdb_sync.core.overrides.results import ApplyResult, ChangeResult, ExportResult, OverrideStatus

@@ -1,10 +1,10 @@
 """The names that ``configdb_sync.api`` exports."""
 
 from configdb_sync.api.environment import Environment
-from configdb_sync.api.nodes import KnownNode, NodeDetails, Replacement
+from configdb_sync.api.nodes import KnownNode, NodeDetails
 from configdb_sync.api.overrides import REMOVE
 from configdb_sync.api.tenants import Tenants
-from configdb_sync.api.watch import Watcher, WatchReport
+from configdb_sync.api.watch import Watcher
 from configdb_sync.api.workspace import Workspace
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.jsonvalues import ABSENT
@@ -31,6 +31,7 @@ from configdb_sync.core.overrides.file import InvalidFileError
 from configdb_sync.core.overrides.file_edit import TakeoverError
 from configdb_sync.core.overrides.node_data import RawOverride
 from configdb_sync.core.overrides.raw_documents import RawResult
+from configdb_sync.core.overrides.replacement import Replacement
 from configdb_sync.core.overrides.results import (
     ApplyResult,
     ChangeResult,
@@ -71,6 +72,7 @@ from configdb_sync.infrastructure.store.runs import RunNode, StoredRun
 from configdb_sync.operations.findings.model import FindingKind, StoredFinding
 from configdb_sync.operations.findings.store import SKIPPED
 from configdb_sync.operations.status.representations import EnvironmentSummary
+from configdb_sync.operations.watch.report import WatchReport
 from configdb_sync.tenants.errors import TenantError
 
 __all__ = [

@@ -8,25 +8,25 @@ from dataclasses import dataclass, replace
 
 from configdb_sync.api.environment import Environment
 from configdb_sync.api.wiring.override_access import open_editor, open_view
-from configdb_sync.api.wiring.queries import Queries
+from configdb_sync.api.wiring.queries import open_stored_nodes
 from configdb_sync.api.wiring.session import Session
-from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, is_json_equal
-from configdb_sync.basics.common.masking import Masker, contains_mask
+from configdb_sync.basics.common.jsonvalues import Document, Json
+from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import LevelPath
-from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.configdb.client import changes
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.model import OVERRIDES, DocumentAddress
 from configdb_sync.core.inventory.nodes import Inventory
 from configdb_sync.core.inventory.selection import Selection
 from configdb_sync.core.overrides.raw_documents import RawDocuments, RawEdit, RawEditor, build_history_only_request
+from configdb_sync.core.overrides.raw_edits import select_raw_blocks
 from configdb_sync.core.overrides.results import OverrideStatus
 from configdb_sync.core.overrides.storage import OverrideStorage
 from configdb_sync.core.overrides.tracking.states import KeyState
 from configdb_sync.core.queries.explanation import Explanation
 from configdb_sync.core.queries.results import SearchResult
 from configdb_sync.core.queries.search import KeyMatch, Pattern
-from configdb_sync.errors import SettingsError, UnknownNameError
+from configdb_sync.errors import UnknownNameError
 from configdb_sync.operations.status.parameters import LookupQuery
 
 _LOG = logging.getLogger(__name__)
@@ -88,8 +88,8 @@ class ServiceApi:
 
     def find(self, environment_id: int, pattern: Pattern) -> SearchResult[KeyMatch]:
         """Return the matching keys of all nodes. Whether a key matches never depends on a secret."""
-        queries = Queries(self.environment(environment_id).session, environment_id, Selection())
-        result = queries.find(pattern, max_matches=_MAX_MATCHES)
+        with open_stored_nodes(self.environment(environment_id).session, environment_id, Selection()) as nodes:
+            result = nodes.find(pattern, max_matches=_MAX_MATCHES)
         return replace(result, matches=tuple(match for match in result.matches if not pattern.probes_secret(match)))
 
     def explain(self, environment_id: int, query: LookupQuery) -> Explanation:
@@ -127,7 +127,7 @@ class ServiceApi:
                 effective, masked_document = self._read_plain_and_masked(address)
                 check(masked_document)
                 _raw_blocks, rendered_blocks = documents.read(address, OVERRIDES)
-                return _select_raw_blocks(overrides, effective, masked_document, rendered=rendered_blocks)
+                return select_raw_blocks(overrides, effective, masked_document, rendered=rendered_blocks)
 
             write_result = documents.write(
                 [RawEdit(address, OVERRIDES, build_raw_overrides)], build_history_only_request("tenant API PUT", None)
@@ -142,25 +142,3 @@ class ServiceApi:
         storage = OverrideStorage.open(self.get_client(), address.env)
         masker = storage.load_masker(self.session.masker, storage.read_rules_for_levels([address.levels]))
         return effective, masker.mask_sensitive((), effective)
-
-
-def _select_raw_blocks(
-    submitted_document: Document, effective_data: Document, masked_document: Document, *, rendered: Document
-) -> dict[str, Json]:
-    """Return the raw overrides in a request body, which may be an edited copy of ``masked_document``.
-
-    An unedited block gets its secrets back from ``effective_data``. Blocks that equal what the rules wrote
-    (``rendered``) are left out. Raises ``SettingsError`` if an edited block still contains a mask.
-    """
-    raw_blocks = {}
-    for key, submitted_block in submitted_document.items():
-        is_unedited = is_json_equal(submitted_block, masked_document.get(key, ABSENT))
-        block = effective_data[key] if is_unedited else submitted_block
-        if contains_mask([key, block]):
-            raise SettingsError(
-                f"the value of {format_key([key])} contains the placeholder of a masked secret",
-                hint="replace the placeholder with the real value",
-            )
-        if not is_json_equal(block, rendered.get(key, ABSENT)):
-            raw_blocks[key] = block
-    return raw_blocks

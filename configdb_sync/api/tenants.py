@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass, replace
 from datetime import timedelta
-from typing import Any
+from pathlib import Path
 
 import msgspec
 
@@ -37,17 +37,16 @@ from configdb_sync.tenants.results import (
     TenantInfo,
     TenantPurge,
     TenantTransfer,
+    build_tenant_data_source,
+    build_tenant_environment,
+    build_tenant_info,
+    build_transfer,
 )
 from configdb_sync.tenants.rows import (
     ChangeInfo,
-    EnvironmentHolding,
-    Resource,
-    StatusRow,
-    Tenant,
     build_change_info,
     require_existing_tenant,
 )
-from configdb_sync.tenants.status import Status, format_status
 from configdb_sync.tenants.tokens import derive_token
 
 _NO_LIMIT = 10**9
@@ -72,18 +71,18 @@ class Tenants:
         (path,) = self._build_resource_paths(tenant_id, environment, [] if data_source is None else [data_source])
         with self._open_registry() as registry:
             if path.data_source is not None:
-                return _build_tenant_data_source(registry.get_data_source(path))
+                return build_tenant_data_source(registry.get_data_source(path))
             if path.environment is not None:
                 holding = registry.locate(path).holding
                 resources = registry.list_resources(holding.number, None, _NO_LIMIT).items
                 return TenantEnvironmentDetails(
-                    **msgspec.structs.asdict(_build_tenant_environment(holding)),
-                    data_sources=[_build_tenant_data_source(resource) for resource in resources],
+                    **msgspec.structs.asdict(build_tenant_environment(holding)),
+                    data_sources=[build_tenant_data_source(resource) for resource in resources],
                 )
             tenant, holdings = registry.get_tenant_with_holdings(tenant_id, _NO_LIMIT)
         return TenantDetails(
-            **msgspec.structs.asdict(_build_tenant_info(tenant)),
-            environments=[_build_tenant_environment(holding) for holding in holdings.items],
+            **msgspec.structs.asdict(build_tenant_info(tenant)),
+            environments=[build_tenant_environment(holding) for holding in holdings.items],
         )
 
     def create(
@@ -92,7 +91,7 @@ class Tenants:
         """Create a tenant. With ``updatable=False``, its metadata can never be changed."""
         validate_tenant_id(tenant_id)
         with self._open_registry() as registry:
-            return _build_tenant_info(
+            return build_tenant_info(
                 registry.create(self._build_change_info(), tenant_id, metadata, updatable=updatable)
             )
 
@@ -125,7 +124,7 @@ class Tenants:
             deletion = registry.mark_deleted(
                 self._build_change_info(), tenant_id, retention // timedelta(microseconds=1)
             )
-        environments = [_build_tenant_environment(holding) for holding in deletion.holdings]
+        environments = [build_tenant_environment(holding) for holding in deletion.holdings]
         return TenantDeletion(environments, from_microseconds(deletion.purge_after))
 
     def recover(self, tenant_id: str) -> list[TenantEnvironment]:
@@ -133,7 +132,7 @@ class Tenants:
         validate_tenant_id(tenant_id)
         with self._open_registry() as registry:
             return [
-                _build_tenant_environment(holding) for holding in registry.recover(self._build_change_info(), tenant_id)
+                build_tenant_environment(holding) for holding in registry.recover(self._build_change_info(), tenant_id)
             ]
 
     def move(
@@ -162,11 +161,11 @@ class Tenants:
             if dry_run:
                 for path in paths:
                     collect_items(registry.preview_move(path, destination))
-                return _build_transfer(items_by_path.values(), [])
+                return build_transfer(items_by_path.values(), [])
             with self._session.open_client() as client:
                 check_move_support(client)
                 registry.move(self._build_change_info(), paths, destination, collect_items)
-                return _build_transfer(items_by_path.values(), self._apply_queued_changes(registry, client))
+                return build_transfer(items_by_path.values(), self._apply_queued_changes(registry, client))
 
     def adopt(
         self, tenant_id: str, *, environment: int | None = None, data_sources: Sequence[str] = ()
@@ -258,53 +257,19 @@ class Tenants:
         """Return the tenants ordered by ID. With ``recoverable``, return those marked for deletion instead."""
         with self._open_registry() as registry:
             tenants = registry.list_tenants(None, _NO_LIMIT, recoverable=recoverable).items
-        return [_build_tenant_info(tenant) for tenant in tenants]
+        return [build_tenant_info(tenant) for tenant in tenants]
 
 
-def _build_status_fields(row: StatusRow) -> dict[str, Any]:
-    return {
-        "status": format_status(row.status),
-        "status_details": row.details,
-        "created_at": from_microseconds(row.created_at),
-        "updated_at": from_microseconds(row.updated_at),
-    }
+def render_policy_sample() -> str:
+    """Return a policy file with all default rules commented out."""
+    from configdb_sync.infrastructure.policy import files, rules  # Deferred: it loads oslo.policy.
+
+    return files.render_sample(rules.NAMESPACE)
 
 
-def _build_tenant_info(tenant: Tenant) -> TenantInfo:
-    return TenantInfo(
-        **_build_status_fields(tenant),
-        id=tenant.id,
-        data_source_count=tenant.counts.size,
-        metadata=tenant.metadata,
-        updatable=tenant.updatable,
-        recoverable_until=None if tenant.purge_after is None else from_microseconds(tenant.purge_after),
-    )
+def validate_policy_file(path: Path) -> dict[str, str]:
+    """Return the rules of a policy file. Raises ``SettingsError`` if the services would reject it."""
+    from configdb_sync.infrastructure.policy import files, rules  # Deferred: it loads oslo.policy.
 
-
-def _build_tenant_environment(holding: EnvironmentHolding) -> TenantEnvironment:
-    return TenantEnvironment(
-        **_build_status_fields(holding),
-        environment=holding.environment,
-        home=holding.home,
-        data_source_count=holding.counts.size,
-    )
-
-
-def _build_tenant_data_source(resource: Resource) -> TenantDataSource:
-    return TenantDataSource(**_build_status_fields(resource), environment=resource.environment, name=resource.name)
-
-
-def _build_transfer(moved_items: Iterable[MoveItem], configdb_changes: list[OutboxResult]) -> TenantTransfer:
-    names_by_environment: dict[int, list[str]] = {}
-    home_environments, busy_environments = set(), set()
-    for item in moved_items:
-        environment_id = item.path.environment
-        assert environment_id is not None
-        names = names_by_environment.setdefault(environment_id, [])
-        if item.path.data_source is not None:
-            names.append(item.path.data_source)
-        if item.home:
-            home_environments.add(environment_id)
-        if item.status is Status.BUILD:
-            busy_environments.add(environment_id)
-    return TenantTransfer(names_by_environment, configdb_changes, sorted(home_environments), sorted(busy_environments))
+    checks, _stamp = files.read_policy_file(path, rules.build_default_rules())
+    return checks

@@ -25,72 +25,27 @@ from configdb_sync.api.wiring.runs import build_run_options, open_run
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.sources import MCOLLECTIVE, find_last_source, get_provider, read_environment_ids
 from configdb_sync.basics.common.clock import generate_run_id
-from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.deploy.tracker import DeploymentTracker
 from configdb_sync.core.deploy.verify.health import HealthMonitor
 from configdb_sync.core.overrides.view import OverrideView
-from configdb_sync.core.overrides.warnings import WarningKind
 from configdb_sync.core.sync.report import ProgressListener, Report
 from configdb_sync.core.sync.run import Run
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.fuel.plugin.dashboard_link import get_page_url, update_link
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.runs import RunStore
-from configdb_sync.operations.findings.detection import get_findings_exit_code
 from configdb_sync.operations.findings.lifecycle import record_outages
 from configdb_sync.operations.findings.model import JOURNAL_KINDS, Finding, FindingKind
 from configdb_sync.operations.findings.notifications import update_notifications
-from configdb_sync.operations.findings.store import FORGOTTEN, SKIPPED, FindingStore, WatchRound
+from configdb_sync.operations.findings.store import FindingStore
 from configdb_sync.operations.status.gauges import render_gauges
-from configdb_sync.operations.watch.round import Watch, WatchLimits, WatchResult
+from configdb_sync.operations.watch.report import EnvironmentCheck, WatchReport, read_stored_report
+from configdb_sync.operations.watch.round import Watch, WatchLimits
 
 _LOG = logging.getLogger(__name__)
 _DEFAULT_PARALLEL = 2
 """Lower than for a sync, because the watch runs in the background and each node takes memory."""
-
-
-@dataclass(frozen=True)
-class EnvironmentCheck:
-    """The result of checking an environment. If it was synced, ``result`` is that of a second check afterwards."""
-
-    result: WatchResult
-    sync_report: Report | None = None
-    sync_error: ConfigDBSyncError | None = None
-
-    @property
-    def discarded_edits(self) -> list[tuple[str, str]]:
-        """The node ID and the warning for each edit that the sync overwrote. The findings no longer show it (U36)."""
-        return [
-            (node.plan.node, warning.message)
-            for node in (() if self.sync_report is None else self.sync_report.nodes)
-            for warning in node.plan.warnings
-            if warning.kind is WarningKind.EDITED
-        ]
-
-    @property
-    def exit_code(self) -> ExitCode:
-        """The exit code of the sync if it failed, else the exit code for the findings."""
-        if self.sync_error is not None:
-            return get_exit_code(self.sync_error)
-        return (self.sync_report and self.sync_report.exit_code) or self.result.exit_code
-
-
-@dataclass(frozen=True)
-class WatchReport:
-    """The results of one round. ``error`` is set if a round of ``Watcher.repeat`` failed as a whole."""
-
-    checks: Sequence[EnvironmentCheck]
-    error: ConfigDBSyncError | None = None
-
-    @property
-    def exit_code(self) -> ExitCode:
-        """The code of the first failure, else ``DRIFT`` if there are findings, else ``OK``."""
-        if self.error is not None:
-            return get_exit_code(self.error)
-        exit_codes = [check.exit_code for check in self.checks if check.exit_code is not ExitCode.OK]
-        failure_codes = [exit_code for exit_code in exit_codes if exit_code is not ExitCode.DRIFT]
-        return next(iter(failure_codes or exit_codes), ExitCode.OK)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -134,7 +89,9 @@ class Watcher:
             with watch.lock(self.session.run_id, socket.gethostname()):
                 for environment_id in self.environment_ids or self._list_environments(database):
                     if is_deleted_in_fuel(self.session, environment_id):
-                        checks += replace(self, environment_ids=[environment_id]).read_stored_report().checks
+                        checks += read_stored_report(
+                            FindingStore(database, self.session.clock), [environment_id]
+                        ).checks
                         continue
                     with log_tracking_errors():  # The round is skipped while that batch's transaction runs.
                         check_interrupted_batch(self.session, database, environment_id)
@@ -165,18 +122,8 @@ class Watcher:
 
     def read_stored_report(self) -> WatchReport:
         """Return the stored findings without checking anything."""
-        checks = []
         with closing(self.session.open_database()) as database:
-            store = FindingStore(database, self.session.clock)
-            rounds, now = store.read_rounds(), self.session.clock.now()
-            for environment_id in store.count_open().keys() - rounds.keys():  # A sync opens findings too.
-                rounds[environment_id] = WatchRound(environment_id, now, now, SKIPPED, "the watch has not run yet")
-            for environment_id, watch_round in sorted(rounds.items()):
-                if watch_round.outcome != FORGOTTEN and environment_id in (self.environment_ids or [environment_id]):
-                    stored_findings = tuple(store.list_open(environment_id))
-                    exit_code = get_findings_exit_code(stored_findings)
-                    checks.append(EnvironmentCheck(WatchResult(watch_round, stored_findings, exit_code)))
-        return WatchReport(checks)
+            return read_stored_report(FindingStore(database, self.session.clock), self.environment_ids)
 
     def render_metrics(self) -> str:
         """Return the gauges of all environments in Prometheus' text format."""

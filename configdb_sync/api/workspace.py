@@ -114,7 +114,7 @@ class Workspace:
 
     def status(self, environment_id: int | None = None) -> list[EnvironmentSummary]:
         """Return the status of all synced environments, or of one (U35). Raises ``SettingsError`` if that has none."""
-        from configdb_sync.api.wiring.status import export_status
+        from configdb_sync.api.status import export_status
 
         session = self.session if environment_id is None else self.environment(environment_id).session
         return export_status(session, environment_id).summaries

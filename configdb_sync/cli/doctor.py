@@ -8,19 +8,15 @@ from typing import Any
 
 import msgspec
 
-from configdb_sync.api.admin.doctor import (
-    DISCOVERY_TIMEOUT_SECONDS,
-    HealthCheck,
-    SettingInfo,
-    list_settings,
-    run_checks,
-)
+from configdb_sync.api.admin.doctor import DISCOVERY_TIMEOUT_SECONDS, run_checks
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.cli.admin.services import SERVICE_DEFINITIONS
 from configdb_sync.cli.help import command, replace_parameter_names
 from configdb_sync.cli.options import SETTING_OPTIONS, env_option, selection_options, with_session
 from configdb_sync.cli.output import output_option, show_json_with_hints, show_message
+from configdb_sync.operations.doctor.results import HealthCheck
+from configdb_sync.operations.doctor.settings import SettingInfo, list_settings
 
 _RESULT_LABELS = {"ok": "ok", "failed": "FAIL", "skipped": "-"}
 _VALUE_INDENT = " " * 24
@@ -51,7 +47,7 @@ def doctor(session: Session, *, environment: int | None, output_format: str, **s
         session = session.for_environment(environment_id)
     has_explicit_timeout = session.settings.origins["mco_timeout"] == "--mco-timeout"
     timeout = session.settings.mco_timeout if has_explicit_timeout else DISCOVERY_TIMEOUT_SECONDS
-    settings = list_settings(session)
+    settings = list_settings(session.settings)
     results = run_checks(session, environment_id, discovery_timeout=timeout, services=SERVICE_DEFINITIONS, **selection)
     if output_format == "text":
         _show_settings(settings)

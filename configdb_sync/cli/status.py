@@ -9,8 +9,8 @@ from pathlib import Path
 import click
 import msgspec
 
+from configdb_sync.api.status import export_status
 from configdb_sync.api.wiring.session import Session
-from configdb_sync.api.wiring.status import export_status
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.hints import add_environment
 from configdb_sync.basics.common.names import format_names

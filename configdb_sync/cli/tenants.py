@@ -12,13 +12,7 @@ from typing import Any
 import click
 import msgspec
 
-from configdb_sync.api.tenant_operations import (
-    check_service_url,
-    render_policy_sample,
-    summarize_usage,
-    validate_policy_file,
-)
-from configdb_sync.api.tenants import Tenants
+from configdb_sync.api.tenants import Tenants, render_policy_sample, validate_policy_file
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.workspace import Workspace
 from configdb_sync.basics.common.exit_codes import ExitCode
@@ -31,6 +25,7 @@ from configdb_sync.cli.output import F, output_option, show_error, show_json, sh
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.core.overrides.expiry import format_time
 from configdb_sync.errors import ConfigDBError
+from configdb_sync.tenants.proxy_check import check_service_url
 from configdb_sync.tenants.results import (
     DEFAULT_RETENTION_DAYS,
     OutboxResult,
@@ -42,7 +37,7 @@ from configdb_sync.tenants.results import (
     TenantInfo,
     TenantTransfer,
 )
-from configdb_sync.tenants.usage import TenantUsage, UsageReport
+from configdb_sync.tenants.usage import TenantUsage, UsageReport, summarize_usage
 
 _MAX_RETENTION_DAYS = 36500
 

@@ -13,7 +13,7 @@ from typing import Any
 import click
 import msgspec
 
-from configdb_sync.api.watch import EnvironmentCheck, Watcher, WatchReport
+from configdb_sync.api.watch import Watcher
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.hints import add_environment
@@ -40,6 +40,7 @@ from configdb_sync.core.overrides.expiry import format_time, parse_duration
 from configdb_sync.errors import identify_cause
 from configdb_sync.operations.findings.model import StoredFinding
 from configdb_sync.operations.findings.store import SKIPPED
+from configdb_sync.operations.watch.report import EnvironmentCheck, WatchReport
 from configdb_sync.operations.watch.round import WatchLimits
 
 

@@ -12,7 +12,6 @@ from configdb_sync.api.service import ServiceApi
 from configdb_sync.basics.common.clock import SystemClock
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
-from configdb_sync.infrastructure.http.proxy_check import find_proxy_problem
 from configdb_sync.infrastructure.policy.enforcer import Policy
 from configdb_sync.infrastructure.policy.rules import build_default_rules
 from configdb_sync.infrastructure.store.database import close_all_databases
@@ -24,6 +23,7 @@ from configdb_sync.tenant_service.context import ApiLimits, ServiceContext
 from configdb_sync.tenant_service.messages import MAX_UNEXPECTED_BODY_BYTES
 from configdb_sync.tenant_service.status_page.pages import StatusPage
 from configdb_sync.tenants.outbox_worker import LazyClient, OutboxWorker
+from configdb_sync.tenants.proxy_check import find_proxy_problem
 from configdb_sync.tenants.registry import Registry, open_registry
 from configdb_sync.tenants.status_chain import DriverChain
 from configdb_sync.tenants.usage import open_usage_log

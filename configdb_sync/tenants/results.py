@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from datetime import datetime
 from typing import Any
 
 import msgspec
 
-from configdb_sync.tenants.status import StatusName
+from configdb_sync.basics.common.clock import from_microseconds
+from configdb_sync.tenants.moves import MoveItem
+from configdb_sync.tenants.rows import EnvironmentHolding, Resource, StatusRow, Tenant
+from configdb_sync.tenants.status import Status, StatusName, format_status
 
 DEFAULT_RETENTION_DAYS = 30
 
@@ -111,3 +115,56 @@ class TenantPurge(msgspec.Struct, frozen=True):
 
     tenant_ids: list[str]
     configdb_changes: list[OutboxResult]
+
+
+def _build_status_fields(row: StatusRow) -> dict[str, Any]:
+    return {
+        "status": format_status(row.status),
+        "status_details": row.details,
+        "created_at": from_microseconds(row.created_at),
+        "updated_at": from_microseconds(row.updated_at),
+    }
+
+
+def build_tenant_info(tenant: Tenant) -> TenantInfo:
+    """Return the public description of a tenant."""
+    return TenantInfo(
+        **_build_status_fields(tenant),
+        id=tenant.id,
+        data_source_count=tenant.counts.size,
+        metadata=tenant.metadata,
+        updatable=tenant.updatable,
+        recoverable_until=None if tenant.purge_after is None else from_microseconds(tenant.purge_after),
+    )
+
+
+def build_tenant_environment(holding: EnvironmentHolding) -> TenantEnvironment:
+    """Return the public description of a tenant's share of an environment."""
+    return TenantEnvironment(
+        **_build_status_fields(holding),
+        environment=holding.environment,
+        home=holding.home,
+        data_source_count=holding.counts.size,
+    )
+
+
+def build_tenant_data_source(resource: Resource) -> TenantDataSource:
+    """Return the public description of a data source."""
+    return TenantDataSource(**_build_status_fields(resource), environment=resource.environment, name=resource.name)
+
+
+def build_transfer(moved_items: Iterable[MoveItem], configdb_changes: list[OutboxResult]) -> TenantTransfer:
+    """Return the result of a move, with its items grouped by environment."""
+    names_by_environment: dict[int, list[str]] = {}
+    home_environments, busy_environments = set(), set()
+    for item in moved_items:
+        environment_id = item.path.environment
+        assert environment_id is not None
+        names = names_by_environment.setdefault(environment_id, [])
+        if item.path.data_source is not None:
+            names.append(item.path.data_source)
+        if item.home:
+            home_environments.add(environment_id)
+        if item.status is Status.BUILD:
+            busy_environments.add(environment_id)
+    return TenantTransfer(names_by_environment, configdb_changes, sorted(home_environments), sorted(busy_environments))

@@ -354,7 +354,7 @@ def test_drop_key_error_hides_password_parameter(
     old_key = keyring.read_key_file(key_file)[0]
     keyring.add_key(key_file)
     # Stands in for an empty PostgreSQL database, because an SQLite URL has no password.
-    monkeypatch.setattr("configdb_sync.api.admin.encryption._count_values", lambda _: {})
+    monkeypatch.setattr("configdb_sync.operations.encryption._count_values", lambda _: {})
     url = f"postgresql://sync@db.example/state?password={CANARY}"
     result = encrypted_cli("admin", "encryption", "drop-key", old_key.id, "--database", url)
     assert result.code == ExitCode.USAGE

@@ -17,13 +17,13 @@ from unittest.mock import Mock
 
 import pytest
 
-from configdb_sync.api.admin import services
 from configdb_sync.api.wiring import session
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.settings.loader import read_settings
 from configdb_sync.cli.main import main
 from configdb_sync.fuel.plugin.fuel_settings import Master
 from configdb_sync.fuel.plugin.units import Systemd
+from configdb_sync.operations.services import systemd
 from configdb_sync.tenant_service.startup import TenantServiceOptions, _build_service
 from tests.fuel.nailgun.conftest import create_small_nailgun
 from tests.lab.certificates import create_master_certificate
@@ -110,7 +110,7 @@ class FakeMachine:
 def machine(tmp_path: Path, cli: CommandLine, monkeypatch: pytest.MonkeyPatch) -> FakeMachine:
     fake_machine = FakeMachine(tmp_path / "m", cli)
     monkeypatch.setenv("PATH", f"{fake_machine.directory / 'bin'}{os.pathsep}{os.environ['PATH']}")
-    monkeypatch.setattr(services, "SYSTEMD", Systemd(fake_machine.directory))
+    monkeypatch.setattr(systemd, "SYSTEMD", Systemd(fake_machine.directory))
     monkeypatch.setattr("configdb_sync.basics.settings.loader.DEFAULT_FILE", fake_machine.settings_file)
     # Services do not inherit the shell's variables, so these must be ignored.
     monkeypatch.setenv("CONFIGDB_SYNC_STATE", "/nonexistent")
@@ -556,7 +556,7 @@ def test_printed_and_documented_curl_commands_work(
         patch.setattr(session, "MASTER", Master(cloud))
         patch.setattr("configdb_sync.basics.settings.loader.DEFAULT_FILE", cloud / "settings.yaml")
         assert master.command_line("sync", "--env", 1, "--from", cloud).code == ExitCode.OK
-    monkeypatch.setattr("configdb_sync.api.admin.configdb_api.is_loopback", lambda _: False)
+    monkeypatch.setattr("configdb_sync.operations.services.presets.is_loopback", lambda _: False)
     printed_lines = [line for line in run_admin("api", "--listen", address).splitlines() if line.startswith("  ")]
     guide = (ROOT / "docs/how-to/other-tools.md").read_text().partition("## Connect from")[2].partition("## Apply")[0]
     script = "\n".join(re.findall(r"^(?:\$ |    )(.*)", guide, re.MULTILINE))

@@ -18,7 +18,6 @@ from typing import Any
 
 import pytest
 
-from configdb_sync.api.admin import doctor
 from configdb_sync.api.wiring import embedded
 from configdb_sync.cli.main import main
 from configdb_sync.infrastructure.http import session
@@ -132,7 +131,10 @@ def create_command_line(state: Path, patch: pytest.MonkeyPatch) -> CommandLine:
     # Tables are laid out as on a terminal, although the output is captured.
     patch.setattr("configdb_sync.cli.tables.get_terminal_width", lambda _stream: 80)
     # Otherwise `doctor` would check the MCollective installation of the machine that runs the tests.
-    patch.setattr(doctor, "_is_bus_configured", lambda session: session.settings.origins["mco_config"] != "default")
+    patch.setattr(
+        "configdb_sync.operations.doctor.bus.is_bus_configured",
+        lambda settings: settings.origins["mco_config"] != "default",
+    )
     cli = CommandLine(state)
     create_transport = embedded._create_transport
 

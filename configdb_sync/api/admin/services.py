@@ -1,51 +1,25 @@
-"""Make the systemd services on this machine match the settings file (U3)."""
+"""Read the systemd services from the settings file, and turn presets on and off (U3)."""
 
 from __future__ import annotations
 
-import json
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
-from pathlib import Path
+from functools import partial
 from typing import Any
 
-import msgspec
-
 from configdb_sync.api.wiring.session import Session, open_service_session
-from configdb_sync.basics.common import formats
-from configdb_sync.basics.common.private_files import write_file_atomically
-from configdb_sync.basics.settings.loader import ENABLED_KEY
+from configdb_sync.basics.settings.loader import ENABLED_KEY, write_preset
 from configdb_sync.core.overrides.expiry import parse_duration
-from configdb_sync.errors import ConfigDBSyncError, SettingsError
-from configdb_sync.fuel.plugin import sandbox, units
+from configdb_sync.errors import SettingsError
+from configdb_sync.fuel.plugin import units
 from configdb_sync.fuel.plugin.fuel_settings import build_no_login_error
-from configdb_sync.fuel.plugin.units import DesiredUnitState, ServiceError, Systemd, UnitState, UnitStep
+from configdb_sync.fuel.plugin.units import ServiceError
 from configdb_sync.infrastructure.http.session import NO_RETRIES
 from configdb_sync.infrastructure.keystone.login import read_login
-from configdb_sync.infrastructure.store.engine import parse_database_url
 from configdb_sync.infrastructure.web.service import ListenAddress
-
-__all__ = [
-    "ServiceDefinition",
-    "ServiceStatus",
-    "ServiceUpdate",
-    "UnitStep",
-    "apply_services",
-    "check_services",
-    "get_service_statuses",
-]
-
-SYSTEMD = Systemd()
-
-_INPUT_FILE_OPTIONS = (
-    "token_file",
-    "tls_cert",
-    "tls_key",
-    "policy_file",
-    "metrics_token_file",
-    "configdb_token_file",
-    "configdb_ca",
-)
-_OUTPUT_FILE_OPTIONS = ("usage_log", "text_file")
+from configdb_sync.operations.services import systemd
+from configdb_sync.operations.services.presets import Preset, check_not_overridden
+from configdb_sync.operations.services.systemd import Service, ServiceStatus, ServiceUpdate
 
 StartupCheck = Callable[[Session, Mapping[str, Any]], Mapping[str, ListenAddress]]
 """Raises what a service would raise when it starts with these options. Returns its addresses, by option."""
@@ -60,59 +34,22 @@ class ServiceDefinition:
     check_startup: StartupCheck
 
 
-@dataclass(frozen=True)
-class ServiceStatus:
-    """A service's unit compared with the settings file. ``pending_steps`` is empty if they match.
-
-    ``settings_error`` says why an enabled service could not work with these settings.
-    """
-
-    name: str
-    is_enabled: bool
-    unit: UnitState
-    pending_steps: tuple[UnitStep, ...]
-    settings_error: ConfigDBSyncError | None = None
-
-    @property
-    def problem(self) -> ConfigDBSyncError | None:
-        """What the operator must fix first, if anything."""
-        if self.settings_error is not None or not self.pending_steps:
-            return self.settings_error
-        hint = "run `configdb-sync admin services apply`"
-        if self.unit.failed or self.unit.last_run_failed:
-            return ServiceError(
-                "its last run ended with an error",
-                hint=f"see `journalctl -u {units.UNITS[self.name]} -n 20`, then {hint}",
-            )
-        return ServiceError("it does not match the settings", hint=hint)
-
-
-@dataclass(frozen=True)
-class ServiceUpdate:
-    """The steps that were applied to a service, and the error that stopped the remaining ones, if any."""
-
-    name: str
-    is_enabled: bool
-    steps: tuple[UnitStep, ...]
-    error: ConfigDBSyncError | None = None
-
-
 def get_service_statuses(definitions: Mapping[str, ServiceDefinition]) -> list[ServiceStatus]:
     """Compare each service with the settings file. Raises ``SettingsError`` or ``StateError``."""
     return [service.get_status() for service in _load_services(definitions)]
 
 
-def apply_services(definitions: Mapping[str, ServiceDefinition]) -> Iterator[ServiceUpdate]:
-    """Make each service match the settings file, and yield what was done. One failure does not stop the others.
+def apply_services(definitions: Mapping[str, ServiceDefinition]) -> list[ServiceUpdate]:
+    """Make each service match the settings file, and return what was done. One failure does not stop the others.
 
     A service that could not work with its settings is left as it is. Raises ``SettingsError`` or ``StateError``.
     """
-    return (service.apply() for service in _load_services(definitions))
+    return [service.apply() for service in _load_services(definitions)]
 
 
 def check_services(session: Session, definitions: Mapping[str, ServiceDefinition]) -> str | None:
     """Describe the enabled services, or return None without any. Raises ``ServiceError`` if one has a problem."""
-    if not session.settings.services or not SYSTEMD.is_running():
+    if not session.settings.services or not systemd.SYSTEMD.is_running():
         return None
     statuses = get_service_statuses(definitions)
     for status in statuses:
@@ -122,142 +59,37 @@ def check_services(session: Session, definitions: Mapping[str, ServiceDefinition
     return f"{', '.join(names)} running" if names else None
 
 
-@dataclass(frozen=True)
-class _Service:
-    name: str
-    session: Session
-    is_enabled: bool
-    definition: ServiceDefinition
-    own_options: Mapping[str, Any]
-    drop_in: str | None
+def enable_preset(
+    preset: Preset, definitions: Mapping[str, ServiceDefinition], listen: str | None, check: Callable[[Session], None]
+) -> list[ServiceUpdate]:
+    """Store a preset's options and start its services. Safe to repeat.
 
-    @property
-    def options(self) -> Mapping[str, Any]:
-        """Everything that the service is started with: the settings that it reads, and its own options."""
-        settings = {name: getattr(self.session.settings, name) for name in self.definition.setting_names}
-        return {**settings, **self.own_options}
-
-    @property
-    def unit(self) -> str:
-        """The unit to enable and start: the service's timer if it has one."""
-        return units.TIMERS.get(self.name, units.UNITS[self.name])
-
-    def get_status(self) -> ServiceStatus:
-        current_state, settings_error = self._read_current_state(), None
-        try:
-            if self.is_enabled:
-                self._check_settings()
-        except ConfigDBSyncError as error:
-            settings_error = error
-        steps = units.plan_steps(current_state, self._get_desired_state())
-        return ServiceStatus(self.name, self.is_enabled, current_state, steps, settings_error)
-
-    def _check_settings(self) -> None:
-        """Raise ``ConfigDBSyncError`` if the service would fail to start, or fail at every request or run."""
-        unit = units.UNITS[self.name]
-        if not SYSTEMD.is_installed(self.unit):
-            raise ServiceError(f"the unit {self.unit} is not installed", hint="install the plugin's package")
-        for name in (*_INPUT_FILE_OPTIONS, "key_file", "nailgun_ca"):
-            if path := self.options.get(name):
-                sandbox.check_path(name, Path(path), writable=False, root=SYSTEMD.root)
-        for name, directory in _iter_output_directories(self.session, self.options):
-            sandbox.check_path(name, directory, writable=True, root=SYSTEMD.root)
-        for name in _OUTPUT_FILE_OPTIONS:
-            if (path := self.options.get(name)) and Path(path).is_dir():
-                raise SettingsError(f"{name}: {path} is a directory", hint="name a file in it")
-        self._check_connections()
-        for name, address in self.definition.check_startup(self.session, self.own_options).items():
-            sandbox.check_address(f"services.{self.name}.{name}", address, SYSTEMD.get_main_pid(unit))
-
-    def _check_connections(self) -> None:
-        """Raise ``ConfigDBSyncError`` unless the service can use its database, ConfigDB and Keystone."""
-        session = self.session
-        session.open_database().close()
-        if "configdb" in self.options:
-            with session.open_client(policy=NO_RETRIES) as client:
-                client.list_environments()
-        if self.options.get("auth") == "keystone":
-            if session.master.read_admin_address() and not session.settings.has_credentials:
-                raise build_no_login_error()
-            read_login(session.environ).get_token()
-
-    def apply(self) -> ServiceUpdate:
-        """Run the steps that make the unit match the settings. An error is returned in the result, not raised."""
-        applied_steps = []
-        try:
-            status = self.get_status()
+    ``listen`` is ``HOST:PORT``. ``check`` receives a session with the new settings, and may raise to reject them.
+    Raises ``ConfigDBSyncError``, in which case neither the settings nor the services have changed.
+    """
+    session = open_service_session()
+    with preset.store(session.settings, session.master, listen, session.clock.now()) as requested:
+        session = open_service_session()
+        check_not_overridden(requested, session.settings)
+        for status in get_service_statuses(preset.select(definitions)):
             if status.settings_error is not None:
-                return ServiceUpdate(self.name, self.is_enabled, (), status.settings_error)
-            for step in status.pending_steps:
-                self._run_step(step)
-                applied_steps.append(step)
-        except ServiceError as error:
-            return ServiceUpdate(self.name, self.is_enabled, tuple(applied_steps), error)
-        return ServiceUpdate(self.name, self.is_enabled, tuple(applied_steps))
-
-    def _run_step(self, step: UnitStep) -> None:
-        if step in {UnitStep.WRITE, UnitStep.REMOVE}:
-            SYSTEMD.write_drop_in(self.unit, self.drop_in if self.is_enabled else None)
-        elif step is UnitStep.RERUN:
-            SYSTEMD.run("start", units.UNITS[self.name])  # This waits for the run, and fails if that does.
-        elif step is UnitStep.RESET:
-            SYSTEMD.run(step.value, units.UNITS[self.name])
-        else:
-            SYSTEMD.run(step.value, self.unit)
-        if step in {UnitStep.START, UnitStep.RESTART}:
-            # Recompute the fingerprint, because the service may have created its token file while starting.
-            self._save_fingerprint(self._compute_fingerprint())
-
-    def _get_desired_state(self) -> DesiredUnitState:
-        if not self.is_enabled:
-            return DesiredUnitState(enabled=False)
-        return DesiredUnitState(enabled=True, drop_in=self.drop_in, fingerprint=self._compute_fingerprint())
-
-    def _read_current_state(self) -> UnitState:
-        active_state = SYSTEMD.get_active_state(self.unit)
-        return UnitState(
-            enabled=SYSTEMD.is_enabled(self.unit),
-            active=active_state in {"active", "reloading"},
-            failed=active_state in {"failed", "activating", "deactivating"},
-            drop_in=SYSTEMD.read_drop_in(self.unit),
-            fingerprint=self._load_fingerprints().get(self.name),
-            last_run_failed=self.name in units.TIMERS and SYSTEMD.get_active_state(units.UNITS[self.name]) == "failed",
-        )
-
-    def _compute_fingerprint(self) -> str:
-        """Return a hash of the service's options and input files. If it changes, the service needs a restart."""
-        state, settings = self.session.state, self.session.settings
-        uses_login = self.options.get("auth") == "keystone" or settings.configdb == "catalog"
-        config = {"options": dict(self.options), "login": dict(settings.login) if uses_login else {}}
-        generated_files = {
-            "configdb": (state.token_file,),
-            "tenants": (state.tenants_token_file, state.tenants_key_file),
-        }.get(self.name, ())
-        input_files = [Path(self.options[name]) for name in _INPUT_FILE_OPTIONS if self.options.get(name)]
-        contents_by_path = {str(path): _read_bytes_or_empty(path) for path in (*input_files, *generated_files)}
-        return units.compute_fingerprint(state.read_mask_key(), config, contents_by_path)
-
-    def _load_fingerprints(self) -> dict[str, str]:
-        try:
-            document = msgspec.json.decode(self.session.state.services_file.read_bytes(), type=dict)
-            return msgspec.convert(formats.SERVICE_FINGERPRINTS.read(document), dict[str, str])
-        except (OSError, ValueError, msgspec.DecodeError):
-            return {}
-
-    def _save_fingerprint(self, fingerprint: str) -> None:
-        path = self.session.state.services_file
-        document = formats.SERVICE_FINGERPRINTS.stamp(self._load_fingerprints() | {self.name: fingerprint})
-        try:
-            write_file_atomically(path, json.dumps(document) + "\n")
-        except OSError as error:
-            raise ServiceError(
-                f"{path} cannot be written: {error.strerror}", hint="check the state directory"
-            ) from None
+                raise status.settings_error
+        check(session)
+    return apply_services(preset.select(definitions))
 
 
-def _load_services(definitions: Mapping[str, ServiceDefinition]) -> list[_Service]:
+def remove_preset(preset: Preset, definitions: Mapping[str, ServiceDefinition]) -> None:
+    """Delete a preset's options, after which ``apply_services`` stops its services. Raises ``SettingsError``."""
+    sections = open_service_session().settings.services
+    # A mistake in the settings file must not leave a service running without its options.
+    for name, definition in preset.select(definitions).items():
+        definition.parse_options(sections.get(name, {}))
+    write_preset(preset.name, {})
+
+
+def _load_services(definitions: Mapping[str, ServiceDefinition]) -> list[Service]:
     """Return every service with its options from the settings file. Raises ``SettingsError`` if they are invalid."""
-    SYSTEMD.check_running()
+    systemd.SYSTEMD.check_running()
     session = open_service_session()
     services = []
     for name, definition in definitions.items():
@@ -265,28 +97,27 @@ def _load_services(definitions: Mapping[str, ServiceDefinition]) -> list[_Servic
         is_enabled = section.get(ENABLED_KEY, False)
         if not isinstance(is_enabled, bool):
             raise SettingsError(f"services.{name}.{ENABLED_KEY} is not a boolean", hint="use true or false")
-        options, drop_in = definition.parse_options(section), None
-        if interval := options.get("interval"):
+        own_options, drop_in = definition.parse_options(section), None
+        if interval := own_options.get("interval"):
             drop_in = units.render_timer_drop_in(parse_duration(interval, "interval").total_seconds())
-        services.append(_Service(name, session, is_enabled, definition, options, drop_in))
+        options = {setting: getattr(session.settings, setting) for setting in definition.setting_names} | {
+            **own_options
+        }
+        check_startup = partial(_check_startup, session, definition, own_options)
+        services.append(Service(name, is_enabled, options, drop_in, session.settings, session.state, check_startup))
     return services
 
 
-def _iter_output_directories(session: Session, options: Mapping[str, Any]) -> Iterator[tuple[str, Path]]:
-    """Yield each directory that a service writes to, after the name of its setting. Raises ``StateError``."""
-    yield "state", session.state.path
-    for name in ("database", "configdb_database"):
-        if options.get(name):
-            url = parse_database_url(options[name], name)
-            if url.get_backend_name() == "sqlite" and url.database:
-                yield name, Path(url.database).parent
-    for name in _OUTPUT_FILE_OPTIONS:
-        if options.get(name):
-            yield name, Path(options[name]).parent
-
-
-def _read_bytes_or_empty(path: Path) -> bytes:
-    try:
-        return path.read_bytes()
-    except OSError:
-        return b""
+def _check_startup(
+    session: Session, definition: ServiceDefinition, options: Mapping[str, Any]
+) -> Mapping[str, ListenAddress]:
+    """Return a service's addresses. Raises ``ConfigDBSyncError`` unless it can use its options and its peers."""
+    session.open_database().close()
+    if "configdb" in definition.setting_names:
+        with session.open_client(policy=NO_RETRIES) as client:
+            client.list_environments()
+    if options.get("auth") == "keystone":
+        if session.master.read_admin_address() and not session.settings.has_credentials:
+            raise build_no_login_error()
+        read_login(session.environ).get_token()
+    return definition.check_startup(session, options)

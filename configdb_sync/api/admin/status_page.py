@@ -6,17 +6,14 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from configdb_sync.api.admin.presets import Preset
-from configdb_sync.api.admin.services import ServiceDefinition, ServiceUpdate
+from configdb_sync.api.admin.services import ServiceDefinition, apply_services, enable_preset, remove_preset
 from configdb_sync.api.wiring.session import Session, open_service_session
 from configdb_sync.api.workspace import Workspace
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
-from configdb_sync.fuel.nailgun.connect import MASTER_CERTIFICATE
 from configdb_sync.fuel.plugin.dashboard_link import get_page_url, update_link
 from configdb_sync.fuel.plugin.fuel_settings import build_no_nailgun_error
-from configdb_sync.infrastructure.web.service import ListenAddress
-
-DEFAULT_PORT = 8083
+from configdb_sync.operations.services.presets import STATUS_PAGE
+from configdb_sync.operations.services.systemd import ServiceUpdate
 
 
 @dataclass(frozen=True)
@@ -35,21 +32,12 @@ class PageSetup:
     firewall_command: str | None = None
 
 
-def _get_tls_options(session: Session, _address: ListenAddress) -> dict[str, str]:
-    """Return the certificate of the Fuel UI, which the users' browsers know already."""
-    certificate = session.master.root / MASTER_CERTIFICATE.relative_to("/")
-    return {"tls_cert": str(certificate), "tls_key": str(certificate.with_suffix(".key"))}
-
-
-_PRESET = Preset("status-page", "tenants", "admin", DEFAULT_PORT, _get_tls_options, other_services=("watch",))
-
-
 def enable_status_page(definitions: Mapping[str, ServiceDefinition], listen: str | None = None) -> PageSetup:
     """Start the page and the watch, and link each synced environment's dashboard to the page. Safe to repeat.
 
     ``listen`` is ``HOST:PORT``. Raises ``SettingsError`` or ``StateError``, in which case nothing has changed.
     """
-    updates = _PRESET.enable(definitions, listen, _check_page_url)
+    updates = enable_preset(STATUS_PAGE, definitions, listen, _check_page_url)
     if any(update.error for update in updates if update.name == "tenants"):
         return PageSetup(updates)
     return replace(_publish_page(open_service_session()), updates=updates)
@@ -66,9 +54,9 @@ def relink_status_page(updates: Iterable[ServiceUpdate]) -> PageSetup:
 def disable_status_page(definitions: Mapping[str, ServiceDefinition]) -> PageSetup:
     """Undo ``enable_status_page``. What the settings file enables keeps running. Raises ``SettingsError``."""
     session = open_service_session()
-    _PRESET.remove(definitions)
+    remove_preset(STATUS_PAGE, definitions)
     setup = _update_links(session, None)
-    return replace(setup, updates=_PRESET.apply(definitions))
+    return replace(setup, updates=apply_services(STATUS_PAGE.select(definitions)))
 
 
 def _check_page_url(session: Session) -> None:
@@ -90,7 +78,7 @@ def _publish_page(session: Session) -> PageSetup:
         setup,
         url=f"{url}/status",
         token_file=None if options.get("auth") == "keystone" else token_file,
-        firewall_command=_PRESET.find_firewall_command(session),
+        firewall_command=STATUS_PAGE.find_firewall_command(session.settings),
     )
 
 

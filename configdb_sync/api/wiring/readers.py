@@ -1,22 +1,17 @@
-"""Find an environment's manifests and tasks, and return which tasks may read which keys (U33)."""
+"""Give ``core.readers`` the settings, the cache and Nailgun's tasks (U33)."""
 
 from __future__ import annotations
 
 import logging
-from contextlib import suppress
 from pathlib import Path
 
-import msgspec
-
 from configdb_sync.api.wiring.session import Session
-from configdb_sync.core.readers.cache import CachedScan, read_cache, write_cache
-from configdb_sync.core.readers.files import ManifestFiles, ManifestLocations
+from configdb_sync.core.readers.loading import load_directory, load_release
 from configdb_sync.core.readers.model import ReaderMap
-from configdb_sync.core.readers.tasks import TaskList, build_task_list, read_task_files
-from configdb_sync.errors import ConfigDBSyncError, SettingsError, StateError
+from configdb_sync.core.readers.tasks import TaskList, build_task_list
+from configdb_sync.errors import ConfigDBSyncError, StateError
 
 _LOG = logging.getLogger(__name__)
-_NO_PLUGIN_TASKS = "the plugins' tasks are unknown without Nailgun"
 
 
 def load_reader_map(session: Session, environment_id: int | None) -> ReaderMap | None:
@@ -28,44 +23,13 @@ def load_reader_map(session: Session, environment_id: int | None) -> ReaderMap |
 
     Raises ``SettingsError`` only if ``manifests`` is set but has no tasks.
     """
-    if session.settings.manifests is not None:
-        return _load_configured_reader_map(session, session.settings.manifests)
-    modules_by_release = session.master.list_release_modules()
-    if environment_id is None or not modules_by_release:
+    settings = session.settings
+    if settings.manifests is not None:
+        return load_directory(settings.manifests, settings.origins["manifests"], _find_cache_file(session, None))
+    if environment_id is None or not session.master.list_release_modules():
         return None
-    cache_file = _find_cache_file(session, environment_id)
-    cached_scan = read_cache(cache_file) if cache_file else None
-    release, nailgun_tasks = _fetch_release_and_tasks(session, environment_id)
-    if release is None and cached_scan is not None:
-        release, nailgun_tasks = Path(cached_scan.locations.modules).parent.name, cached_scan.nailgun_tasks
-    elif release is None:
-        with suppress(SettingsError):
-            release = session.master.read_release_version(environment_id)
-    if release not in modules_by_release:
-        return None
-    plugins = {node_path: str(path) for node_path, path in session.master.list_plugin_scripts().items()}
-    locations = ManifestLocations(str(modules_by_release[release]), plugins)
-    reader_map = _scan_if_changed(locations, nailgun_tasks, cached_scan, cache_file)
-    if not reader_map.tasks:
-        return None
-    if nailgun_tasks is None:
-        return msgspec.structs.replace(reader_map, problems=(_NO_PLUGIN_TASKS, *reader_map.problems))
-    return reader_map
-
-
-def _load_configured_reader_map(session: Session, directory: Path) -> ReaderMap:
-    """Return the readers for the ``manifests`` setting's ``directory``. Raises ``SettingsError`` if it has no tasks."""
-    cache_file = _find_cache_file(session, None)
-    cached_scan = read_cache(cache_file) if cache_file else None
-    reader_map = _scan_if_changed(ManifestLocations(str(directory.absolute())), None, cached_scan, cache_file)
-    if not reader_map.tasks:
-        origin = session.settings.origins["manifests"]
-        causes = "".join(f"; {problem}" for problem in reader_map.problems[:1])
-        raise SettingsError(
-            f"{origin}: 'manifests' points to {directory}, which is not a directory with tasks{causes}",
-            hint="use a directory of Puppet modules with tasks.yaml files, such as fuel-library's deployment/puppet",
-        )
-    return reader_map
+    release, tasks = _fetch_release_and_tasks(session, environment_id)
+    return load_release(session.master, environment_id, release, tasks, _find_cache_file(session, environment_id))
 
 
 def _find_cache_file(session: Session, environment_id: int | None) -> Path | None:
@@ -86,22 +50,3 @@ def _fetch_release_and_tasks(session: Session, environment_id: int) -> tuple[str
     except ConfigDBSyncError as error:
         _LOG.info("cannot get the tasks from Nailgun: %s", error)
     return None, None
-
-
-def _scan_if_changed(
-    locations: ManifestLocations,
-    nailgun_tasks: TaskList | None,
-    cached_scan: CachedScan | None,
-    cache_file: Path | None,
-) -> ReaderMap:
-    """Return the cached readers if they are current, else scan. Without ``nailgun_tasks``, task files are read."""
-    if cached_scan is not None and cached_scan.is_current(locations, nailgun_tasks):
-        return cached_scan.reader_map
-    # Deferred: it loads Pygments' lexers.
-    from configdb_sync.core.readers.scan import scan_tasks
-
-    files = ManifestFiles()
-    reader_map = scan_tasks(files, locations, nailgun_tasks or read_task_files(files, locations.modules))
-    if cache_file is not None and reader_map.tasks:
-        write_cache(cache_file, CachedScan(reader_map, locations, nailgun_tasks, files.stamps))
-    return reader_map

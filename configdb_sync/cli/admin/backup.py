@@ -6,7 +6,7 @@ from pathlib import Path
 
 import click
 
-from configdb_sync.api.admin.backup import create_backup, restore_backup
+from configdb_sync.api.admin.state import create_backup, restore_backup
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.cli.help import command
 from configdb_sync.cli.options import STATE_SETTINGS, NamedPath, with_session

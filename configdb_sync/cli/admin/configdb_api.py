@@ -6,7 +6,7 @@ import shlex
 
 import click
 
-from configdb_sync.api.admin.configdb_api import DEFAULT_PORT, ApiSetup, disable_api, enable_api
+from configdb_sync.api.admin.configdb_api import ApiSetup, disable_api, enable_api
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.cli.admin.services import (
     SERVICE_DEFINITIONS,
@@ -17,10 +17,11 @@ from configdb_sync.cli.admin.services import (
 )
 from configdb_sync.cli.help import DocumentedCommand
 from configdb_sync.cli.output import show_error, show_message
+from configdb_sync.operations.services.presets import CONFIGDB_API
 
 
 @click.command("api", cls=DocumentedCommand, example="configdb-sync admin api")
-@listen_option("the API", DEFAULT_PORT)
+@listen_option("the API", CONFIGDB_API.default_port)
 @click.option("--disable", is_flag=True, help="Turn the API off, and remove it from the catalog.")
 def api(*, listen: str | None, disable: bool) -> ExitCode:
     """Turn on the ConfigDB API for other tools on a Fuel master.

@@ -6,12 +6,13 @@ from pathlib import Path
 
 import click
 
-from configdb_sync.api.admin import encryption as api
+from configdb_sync.api.admin.state import locate_encryptable_state
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.wording import format_count
 from configdb_sync.cli.help import CommandGroup
 from configdb_sync.cli.options import STATE_SETTINGS, NamedPath, with_session
 from configdb_sync.cli.output import show_message
+from configdb_sync.operations import encryption as keys
 
 
 @click.group(cls=CommandGroup)
@@ -29,7 +30,7 @@ def create_key(file: Path) -> None:
 
     FILE gets mode 0600. Store a copy separately from your backups: encrypted data cannot be read without the key.
     """
-    key_id = api.create_key_file(file)
+    key_id = keys.create_key_file(file)
     show_message(f"Created {file.absolute()} with key {key_id}.")
     show_message("Keep a copy in a safe place: backups do not include the key, and a lost key cannot be recovered.")
     show_message(
@@ -45,7 +46,7 @@ def add_key(session: Session) -> None:
 
     The new key encrypts everything that is written from now on. Services do not need a restart.
     """
-    key_id = api.add_key(session)
+    key_id = keys.add_key(session.settings.key_file)
     show_message(f"Added key {key_id} to {session.settings.key_file}.")
     show_message("To re-encrypt existing data, run `configdb-sync admin encryption convert`.")
 
@@ -54,7 +55,7 @@ def add_key(session: Session) -> None:
 @with_session(*STATE_SETTINGS)
 def list_keys(session: Session) -> None:
     """Show the keys and how many values each one encrypts."""
-    usage = api.get_key_usage(session)
+    usage = keys.get_key_usage(locate_encryptable_state(session))
     if not usage.key_ids:
         show_message("No key file is set (key_file).")
     for key_id in usage.key_ids:
@@ -81,7 +82,9 @@ def convert(session: Session, *, to_clear: bool) -> None:
     interrupted, run it again to continue.
     """
     remnants = ["earlier backups, dumps and reports", "unused disk blocks"]
-    for database, (row_count, server_remnants) in api.convert_databases(session, decrypt=to_clear):
+    for database, (row_count, server_remnants) in keys.convert_databases(
+        locate_encryptable_state(session), decrypt=to_clear
+    ):
         remnants += (remnant for remnant in server_remnants if remnant not in remnants)
         if row_count:
             show_message(f"{'Decrypted' if to_clear else 'Encrypted'} {format_count(row_count, 'row')} of {database}.")
@@ -105,6 +108,6 @@ def drop_key(session: Session, *, key_id: str, force: bool) -> None:
 
     Fails unless both databases show that they no longer need the key ID. The key is saved next to the key file.
     """
-    dropped_key_file = api.drop_key(session, key_id, force=force)
+    dropped_key_file = keys.drop_key(locate_encryptable_state(session), key_id, force=force)
     show_message(f"Moved key {key_id} from {session.settings.key_file} to {dropped_key_file}.")
     show_message("Delete that file once no backup, dump or other state needs the key.")

@@ -8,7 +8,7 @@ from dataclasses import replace
 import click
 
 from configdb_sync.api.admin.serve import check_configdb_server
-from configdb_sync.api.admin.services import ServiceUpdate, UnitStep, apply_services, get_service_statuses
+from configdb_sync.api.admin.services import apply_services, get_service_statuses
 from configdb_sync.api.admin.status_page import PageSetup, relink_status_page
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.cli.help import CommandGroup
@@ -18,6 +18,7 @@ from configdb_sync.cli.serve.configdb import serve_configdb
 from configdb_sync.cli.serve.tenants import check_tenants_options, serve_tenants
 from configdb_sync.cli.service_options import build_service_definition
 from configdb_sync.cli.watch import check_watch_options, watch
+from configdb_sync.operations.services.systemd import ServiceUpdate, UnitStep
 
 SERVICE_DEFINITIONS = {
     "configdb": build_service_definition("configdb", serve_configdb, check_configdb_server),
@@ -52,7 +53,7 @@ def apply() -> ExitCode:
     Only services that differ from the settings file are changed. One whose new settings cannot work is left as it is.
     Environment variables are ignored, because the services do not inherit them.
     """
-    updates = list(apply_services(SERVICE_DEFINITIONS))
+    updates = apply_services(SERVICE_DEFINITIONS)
     return show_setup(replace(relink_status_page(updates), updates=updates))
 
 

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import click
 
-from configdb_sync.api.admin.status_page import DEFAULT_PORT, PageSetup, disable_status_page, enable_status_page
+from configdb_sync.api.admin.status_page import PageSetup, disable_status_page, enable_status_page
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.cli.admin.services import SERVICE_DEFINITIONS, listen_option, show_kept_services, show_setup
 from configdb_sync.cli.help import DocumentedCommand
 from configdb_sync.cli.output import show_message
+from configdb_sync.operations.services.presets import STATUS_PAGE
 
 
 @click.command(
@@ -17,7 +18,7 @@ from configdb_sync.cli.output import show_message
     example="configdb-sync admin status-page",
     renamed_flags={"--remove": "--disable"},
 )
-@listen_option("the page", DEFAULT_PORT)
+@listen_option("the page", STATUS_PAGE.default_port)
 @click.option("--disable", is_flag=True, help="Turn the page and the watch off, and remove the links.")
 def status_page(*, listen: str | None, disable: bool) -> ExitCode:
     """Turn on the status page and the watch on a Fuel master.

@@ -1,4 +1,4 @@
-"""Turn rules into the entries of an overrides file (U28). No I/O."""
+"""Turn rules into the entries of an overrides file (U28)."""
 
 from __future__ import annotations
 
@@ -11,13 +11,23 @@ from datetime import datetime
 
 from msgspec import UNSET
 
+from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.basics.common.jsonvalues import hash_value, is_json_equal
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.keys import parse_key
-from configdb_sync.core.overrides.file import Entry, Reference, encode_value, get_copied_fields
-from configdb_sync.core.overrides.node_data import NodeData
-from configdb_sync.core.overrides.rendering import is_left_out
+from configdb_sync.core.overrides.file import (
+    Entry,
+    FileContent,
+    Reference,
+    check_name,
+    encode_value,
+    format_file,
+    get_copied_fields,
+)
+from configdb_sync.core.overrides.node_data import NodeData, RawOverride
+from configdb_sync.core.overrides.rendering import is_left_out, render
+from configdb_sync.core.overrides.results import ExportResult
 from configdb_sync.core.overrides.rules import Rule
 from configdb_sync.core.overrides.validation import (
     InvalidRuleError,
@@ -25,6 +35,7 @@ from configdb_sync.core.overrides.validation import (
     find_parent_rules,
     validate_and_convert_value,
 )
+from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.errors import SettingsError
 
 
@@ -97,3 +108,27 @@ def _encode_key(key: KeyPath) -> str | KeyPath:
         if parse_key(text := format_key(key)) == key:
             return text
     return key
+
+
+def export_overrides_file(view: OverrideView, name: str | None) -> ExportResult:
+    """Return all rules as an overrides file; see ``Overrides.export``."""
+    name = f"export-{generate_run_id()[-12:]}" if name is None else name
+    check_name(name)
+    rule_set = view.read_rules()
+    rules = rule_set.rules
+    nodes = list(view.read_nodes(view.inventory.nodes, {rule.key[0] for rule in rules}))
+    # A value's label may be in another rule, or on any node.
+    documents = (document for data in nodes for document in render(data, rule_set, view.now).effective.values())
+    variables_by_rule = assign_secret_variables(rules, view.load_masker(rule_set).with_secrets_in(documents))
+    proposals = [build_proposal_to_recreate(rule, rules, nodes, view.now) for rule in rules]
+    entries = tuple(build_entry(proposal, variables_by_rule.get(proposal.rule)) for proposal in proposals)
+    content = FileContent(
+        version=1, name=name, environment=view.storage.environment_id, complete=True, overrides=entries
+    )
+    overrides = [status.override for status in view.list_overrides()]
+    return ExportResult(
+        text=format_file(content),
+        rules=rules,
+        variables={variable: rule for rule, variable in variables_by_rule.items() if not rule.is_expired(view.now)},
+        omitted=tuple(override.address for override in overrides if isinstance(override, RawOverride)),
+    )

@@ -1,4 +1,4 @@
-"""Export and apply overrides files: the I/O behind ``Overrides.export`` and ``Overrides.apply`` (U28)."""
+"""Read, check and apply an overrides file, with the values that it refers to (U28)."""
 
 from __future__ import annotations
 
@@ -8,7 +8,6 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime
 from pathlib import Path
 
-from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json
 from configdb_sync.basics.common.masking import is_secret_path
 from configdb_sync.basics.common.private_files import read_text_file
@@ -18,27 +17,21 @@ from configdb_sync.configdb.client import typed
 from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.core.inventory.nodes import AmbiguousNodeError, UnknownNodeError
 from configdb_sync.core.inventory.selection import Names
-from configdb_sync.core.overrides import export
 from configdb_sync.core.overrides.editor import ChangeRequest, OverrideEditor
 from configdb_sync.core.overrides.edits import resolve_scopes
 from configdb_sync.core.overrides.expiry import parse_expiry
 from configdb_sync.core.overrides.file import (
     Entry,
-    FileContent,
     OverridesFile,
     Reference,
     add_location_to_errors,
-    check_name,
     decode_value,
-    format_file,
     get_copied_fields,
     parse_file,
 )
 from configdb_sync.core.overrides.file_edit import FileEdit
-from configdb_sync.core.overrides.node_data import RawOverride
 from configdb_sync.core.overrides.openstack_config import list_superseded_keys
-from configdb_sync.core.overrides.rendering import render
-from configdb_sync.core.overrides.results import ApplyResult, ExportResult
+from configdb_sync.core.overrides.results import ApplyResult
 from configdb_sync.core.overrides.rules import NO_RULES, Rule, RuleSet, Scope
 from configdb_sync.core.overrides.service_options import restore_spelling
 from configdb_sync.core.overrides.validation import InvalidRuleError, Proposal, check_reason, check_target, check_value
@@ -89,30 +82,6 @@ def check_overrides_file(file: OverridesFile) -> None:
                 raise InvalidRuleError(
                     f"it has the same key and scope as entry {first_index + 1}", hint="remove one of the two entries"
                 )
-
-
-def export_overrides_file(view: OverrideView, name: str | None) -> ExportResult:
-    """Return all rules as an overrides file; see ``Overrides.export``."""
-    name = f"export-{generate_run_id()[-12:]}" if name is None else name
-    check_name(name)
-    rule_set = view.read_rules()
-    rules = rule_set.rules
-    nodes = list(view.read_nodes(view.inventory.nodes, {rule.key[0] for rule in rules}))
-    # A value's label may be in another rule, or on any node.
-    documents = (document for data in nodes for document in render(data, rule_set, view.now).effective.values())
-    variables_by_rule = export.assign_secret_variables(rules, view.load_masker(rule_set).with_secrets_in(documents))
-    proposals = [export.build_proposal_to_recreate(rule, rules, nodes, view.now) for rule in rules]
-    entries = tuple(export.build_entry(proposal, variables_by_rule.get(proposal.rule)) for proposal in proposals)
-    content = FileContent(
-        version=1, name=name, environment=view.storage.environment_id, complete=True, overrides=entries
-    )
-    overrides = [status.override for status in view.list_overrides()]
-    return ExportResult(
-        text=format_file(content),
-        rules=rules,
-        variables={variable: rule for rule, variable in variables_by_rule.items() if not rule.is_expired(view.now)},
-        omitted=tuple(override.address for override in overrides if isinstance(override, RawOverride)),
-    )
 
 
 def apply_overrides_file(editor: OverrideEditor, file: OverridesFile, options: ApplyOptions) -> ApplyResult:

@@ -1,4 +1,4 @@
-"""Read the effective data of nodes from ConfigDB, in the order of their Hiera hierarchies (U24)."""
+"""Read the settings of nodes from ConfigDB or from their files, in the order of their Hiera hierarchies (U24)."""
 
 from __future__ import annotations
 
@@ -8,12 +8,14 @@ from itertools import islice
 
 from configdb_sync.basics.common import formats
 from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, HIERARCHY_KEY, LevelPath
-from configdb_sync.basics.hiera.hierarchy import from_json
+from configdb_sync.basics.hiera import hierarchy
+from configdb_sync.basics.hiera.documents import HieraReader
 from configdb_sync.basics.hiera.layers import LayerBuilder, NodeSettings
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.document_cache import DocumentCache
 from configdb_sync.configdb.client.model import StoredEnvironment
-from configdb_sync.errors import NodeError
+from configdb_sync.errors import DocumentError, NodeError
+from configdb_sync.fuel.nodes.node_files import NodeSnapshot
 
 
 def read_node_settings(
@@ -48,7 +50,7 @@ def read_node_settings(
         formats.NODE_BOOKKEEPING.check(node_bookkeeping)
         try:
             return layer_builder.build(
-                node_id, node_levels[node_id], documents, from_json(node_bookkeeping.get(HIERARCHY_KEY))
+                node_id, node_levels[node_id], documents, hierarchy.from_json(node_bookkeeping.get(HIERARCHY_KEY))
             )
         except NodeError as error:
             return error
@@ -57,3 +59,28 @@ def read_node_settings(
         remaining_ids = iter(node_levels)
         while batch := list(islice(remaining_ids, max(1, parallel))):
             yield from zip(batch, pool.map(read_node, batch), strict=True)
+
+
+def build_settings_from_files(
+    snapshot: NodeSnapshot,
+    layer_builder: LayerBuilder,
+    reader: HieraReader,
+    custom_hierarchy: hierarchy.Hierarchy | None,
+) -> NodeSettings:
+    """Return a node's settings according to its files. ``custom_hierarchy`` replaces the node's own.
+
+    Raises ``DocumentError``.
+    """
+    node_hierarchy = custom_hierarchy or hierarchy.UNKNOWN_HIERARCHY
+    if snapshot.hiera_yaml is not None and custom_hierarchy is None:
+        try:
+            node_hierarchy = hierarchy.parse(snapshot.hiera_yaml)
+        except DocumentError as error:
+            node_hierarchy = node_hierarchy.with_rejection(error)
+    documents_by_path = {}
+    for path, file in snapshot.files.items():
+        try:
+            documents_by_path[path] = reader.read(file.content).values
+        except DocumentError as error:
+            raise error.with_context(node=snapshot.node_id, file=path) from None
+    return layer_builder.build_from_files(snapshot.node_id, documents_by_path, snapshot.errors, node_hierarchy)

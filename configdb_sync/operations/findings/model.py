@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import hashlib
+from collections import defaultdict
+from collections.abc import Collection, Iterable
 from datetime import datetime
 from enum import StrEnum
 
@@ -10,6 +12,7 @@ import msgspec
 
 from configdb_sync.basics.common.hints import add_environment
 from configdb_sync.basics.common.jsonvalues import dumps_canonical
+from configdb_sync.basics.common.names import format_names
 
 
 class FindingKind(StrEnum):
@@ -135,3 +138,17 @@ class StoredFinding(Finding, frozen=True, kw_only=True):
     first_seen_at: datetime
     last_seen_at: datetime
     resolved_at: datetime | None
+
+
+def describe_differing_files(findings: Iterable[Finding], node_ids: Collection[str]) -> str:
+    """Return the names of these nodes' files that differ from ConfigDB according to the open findings, if any.
+
+    A finding does not list all keys that its file has gained or changed, so it casts doubt on every key.
+    """
+    node_ids_by_file = defaultdict(list)
+    for finding in findings:
+        if finding.kind in DIFFERING_FILE_KINDS and finding.node and finding.node in node_ids:
+            node_ids_by_file[finding.data_source, finding.kind].append(finding.node)
+    return format_names(
+        f"{source} on node {format_names(ids)} ({kind})" for (source, kind), ids in node_ids_by_file.items()
+    )

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from configdb_sync.api.wiring.status import export_status
+from configdb_sync.api.status import export_status
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.cli import deploy, output
 from configdb_sync.errors import SettingsError

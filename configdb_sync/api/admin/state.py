@@ -1,12 +1,14 @@
-"""Back up and restore the state of an installation (U18)."""
+"""Find the files and databases of an installation, to back them up, restore or encrypt them (U18, U30)."""
 
 from __future__ import annotations
 
 from pathlib import Path
 
+from configdb_sync.api.wiring.embedded import EMBEDDED
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.operations.backup import state_copy
 from configdb_sync.operations.backup.archive import BackupManifest
+from configdb_sync.operations.encryption import EncryptableState
 
 
 def create_backup(session: Session, path: Path) -> BackupManifest:
@@ -24,4 +26,17 @@ def restore_backup(session: Session, path: Path, *, replace: bool = False) -> st
 def _locate_state_files(session: Session) -> state_copy.StateFiles:
     return state_copy.locate_state_files(
         session.state, session.database_url, session.configdb_database_url, session.settings.key_file
+    )
+
+
+def locate_encryptable_state(session: Session) -> EncryptableState:
+    """Return what the functions of ``operations.encryption`` work on."""
+    settings = session.settings
+    uses_configdb_database = settings.configdb == EMBEDDED or settings.configdb_database is not None
+    return EncryptableState(
+        session.state.path,
+        settings.key_file,
+        session.database_url,
+        session.configdb_database_url,
+        uses_configdb_database,
     )

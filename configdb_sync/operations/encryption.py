@@ -11,8 +11,6 @@ from pathlib import Path
 import sqlalchemy as sa
 from sqlalchemy.exc import DBAPIError
 
-from configdb_sync.api.wiring.embedded import EMBEDDED
-from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.staging import remove_abandoned_directories
 from configdb_sync.configdb.server import schema as configdb_schema
 from configdb_sync.errors import SettingsError, StateError
@@ -60,57 +58,88 @@ class _EncryptableDatabase:
         return has_database(self.url_without_keys, self.kind.description)
 
 
+@dataclass(frozen=True)
+class EncryptableState:
+    """The state directory, the key file if one is set, and the URLs of both databases.
+
+    ``uses_configdb_database`` is false for an installation with an external ConfigDB, which has only one database.
+    """
+
+    directory: Path
+    key_file: Path | None
+    database_url: str = field(repr=False)
+    configdb_database_url: str = field(repr=False)
+    uses_configdb_database: bool
+
+    @property
+    def databases(self) -> list[_EncryptableDatabase]:
+        """Both databases, whether or not they exist."""
+        return [
+            _EncryptableDatabase(STATE_DATABASE, self.database_url, bootstrap.open_store),
+            _EncryptableDatabase(
+                CONFIGDB_DATABASE,
+                self.configdb_database_url,
+                configdb_schema.open_configdb,
+                self.uses_configdb_database,
+            ),
+        ]
+
+    def iter_existing_databases(self) -> Iterator[_EncryptableDatabase]:
+        """Yield the databases that exist."""
+        return (database_info for database_info in self.databases if database_info.exists)
+
+
 def create_key_file(path: Path) -> str:
     """Create a key file with one key, and return the key's ID. Raises ``SettingsError``."""
     return keyring.create_key_file(path.absolute()).id
 
 
-def add_key(session: Session) -> str:
+def add_key(key_file: Path | None) -> str:
     """Add a key that encrypts all new data, and return its ID. Raises ``SettingsError``."""
-    return keyring.add_key(_require_key_file(session)).id
+    return keyring.add_key(_require_key_file(key_file)).id
 
 
-def get_key_usage(session: Session) -> KeyUsage:
+def get_key_usage(state: EncryptableState) -> KeyUsage:
     """Return the keys and the number of values that each one encrypts. This works even if a key is missing."""
-    keys = () if session.settings.key_file is None else keyring.read_key_file(_require_key_file(session))
-    value_counts = {info.kind.description: _count_values(info) for info in _iter_existing_databases(session)}
+    keys = () if state.key_file is None else keyring.read_key_file(state.key_file.absolute())
+    value_counts = {info.kind.description: _count_values(info) for info in state.iter_existing_databases()}
     return KeyUsage(tuple(key.id for key in keys), value_counts)
 
 
-def convert_databases(session: Session, *, decrypt: bool = False) -> Iterator[tuple[str, conversion.Conversion]]:
+def convert_databases(state: EncryptableState, *, decrypt: bool = False) -> Iterator[tuple[str, conversion.Conversion]]:
     """Encrypt the databases with the first key, or decrypt them.
 
     Yields each database's description and the result for it. Raises ``SettingsError`` or ``StateError``.
     """
-    _require_key_file(session)
-    for path in remove_abandoned_directories(session.state.path):
+    _require_key_file(state.key_file)
+    for path in remove_abandoned_directories(state.directory):
         _LOG.warning("removed %s, which an interrupted command left behind", path)
-    if not any(_iter_existing_databases(session)):
+    if not any(state.iter_existing_databases()):
         raise StateError(
             "there is nothing to convert: the state has no database yet",
             hint="check that `state` is the right directory; new databases are encrypted from the start",
         )
     # Rewriting a damaged database would destroy what can still be salvaged from it (R8).
-    for database_info in _list_databases(session):
+    for database_info in state.databases:
         verify_database(database_info.url, database_info.kind)
-    for database_info in _iter_existing_databases(session):
+    for database_info in state.iter_existing_databases():
         with closing(database_info.kind.open(database_info.url)) as database:
             result = conversion.convert_database(database, database_info.kind.tables, decrypt=decrypt)
         yield database_info.kind.description, result
 
 
-def drop_key(session: Session, key_id: str, *, force: bool = False) -> Path:
+def drop_key(state: EncryptableState, key_id: str, *, force: bool = False) -> Path:
     """Move a key that the databases no longer need to a file of its own, and return that file's path (R8).
 
     A database that is missing, empty or was never encrypted with this key file may be the wrong one, so it is accepted
     only with ``force``. Raises ``StateError`` for such a database or one that needs the key, and ``SettingsError``.
     """
-    key_file = _require_key_file(session)
+    key_file = _require_key_file(state.key_file)
     with ExitStack() as stack:
 
         def require_key_unused() -> None:
             keys = {key.id: key for key in keyring.read_key_file(key_file)}
-            for database_info in _list_databases(session):
+            for database_info in state.databases:
                 value_counts = _count_values(database_info) if database_info.exists else {}
                 if database_info.is_required and not force:
                     _check_uses_key_file(database_info, value_counts, keys)
@@ -161,28 +190,10 @@ def _count_values(database_info: _EncryptableDatabase) -> Mapping[str | None, in
         return conversion.count_values_by_key(database, database_info.kind.tables)
 
 
-def _list_databases(session: Session) -> list[_EncryptableDatabase]:
-    settings = session.settings
-    return [
-        _EncryptableDatabase(STATE_DATABASE, session.database_url, bootstrap.open_store),
-        _EncryptableDatabase(
-            CONFIGDB_DATABASE,
-            session.configdb_database_url,
-            configdb_schema.open_configdb,
-            is_required=settings.configdb == EMBEDDED or settings.configdb_database is not None,
-        ),
-    ]
-
-
-def _iter_existing_databases(session: Session) -> Iterator[_EncryptableDatabase]:
-    """Yield the databases that exist. An installation that uses an external ConfigDB has only one."""
-    return (database_info for database_info in _list_databases(session) if database_info.exists)
-
-
-def _require_key_file(session: Session) -> Path:
-    if session.settings.key_file is None:
+def _require_key_file(key_file: Path | None) -> Path:
+    if key_file is None:
         raise SettingsError(
             "no key file is set",
             hint="create one with `configdb-sync admin encryption create-key FILE`, and set `key_file`",
         )
-    return session.settings.key_file.absolute()
+    return key_file.absolute()

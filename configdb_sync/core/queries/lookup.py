@@ -1,0 +1,149 @@
+"""Look a key up on several nodes, as Puppet would on each (U24)."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import AbstractContextManager, nullcontext
+from dataclasses import replace
+from pathlib import Path
+
+import msgspec
+
+from configdb_sync.basics.common.masking import Masker
+from configdb_sync.basics.hiera import hierarchy
+from configdb_sync.basics.hiera.keys import KeyPath, format_key
+from configdb_sync.basics.hiera.layers import NodeSettings
+from configdb_sync.basics.hiera.lookup import HieraLookupError, MergeStrategy
+from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.core.queries import explanation
+from configdb_sync.core.queries.key_readers import find_key_readers
+from configdb_sync.core.queries.results import LookupResult
+from configdb_sync.core.queries.stored_nodes import StoredNodes, build_missing_key_error, load_masker
+from configdb_sync.core.readers.model import ReaderMap
+from configdb_sync.errors import ConfigDBSyncError, DocumentError, SettingsError, UnknownNameError
+
+
+def look_up(
+    nodes: Iterator[NodeSettings],
+    key: KeyPath,
+    merge: MergeStrategy | None,
+    *,
+    environment_id: int,
+    stored: StoredNodes | None,
+    base_masker: Masker,
+    open_client: Callable[[], AbstractContextManager[ConfigDBClient]],
+    reader_map: ReaderMap | None,
+    explain: bool,
+) -> tuple[LookupResult, Masker]:
+    """Return the result on ``nodes`` and its masker. Raises ``SettingsError`` if they disagree, or Hiera would fail.
+
+    ``stored`` is where the nodes come from, or None if they were read from files. Only in that case is ``open_client``
+    called, to learn which values are secret. Without ``merge``, that of the key's readers is used.
+    """
+    client, environment = (stored.client, stored.environment) if stored else (None, None)
+    file_warnings = (stored.file_warning,) if stored and stored.file_warning else ()
+    # The nodes must agree on the value, so the first one stands for all in the masking and the explanation.
+    first_node = next(nodes)
+    key_readers = find_key_readers(reader_map, first_node, key)
+    merge = merge or key_readers.default_merge
+    try:
+        lookup, unknown_variables = _look_up_on_nodes(first_node, nodes, key, merge)
+        connect = open_client if stored is None else lambda: nullcontext(stored.client)
+        masker, masking_notes = _load_node_masker(connect, environment_id, base_masker, first_node, explain=explain)
+        lookup = _mention_unknown_variables(
+            lookup, explanation.mask_variable_names(unknown_variables, first_node, masker)
+        )
+        lookup = replace(lookup, unevaluated=(*lookup.unevaluated, *file_warnings))
+        if lookup.exists:
+            lookup = replace(lookup, display_value=explanation.look_up_masked(first_node, key, merge, masker))
+        if explain:
+            details = explanation.explain(
+                client, environment, first_node, key, merge, key_readers=key_readers, masker=masker
+            )
+            lookup = _add_explanation(lookup, details, file_warnings)
+    except HieraLookupError as error:
+        raise SettingsError(f"{format_key(key)}: {error}", hint="the same lookup fails in Hiera on the node") from None
+    return replace(lookup, notes=(*(stored.notes if stored else ()), *masking_notes)), masker
+
+
+def _load_node_masker(
+    open_client: Callable[[], AbstractContextManager[ConfigDBClient]],
+    environment_id: int,
+    masker: Masker,
+    node: NodeSettings,
+    *,
+    explain: bool,
+) -> tuple[Masker, list[str]]:
+    """Return the masker for a lookup on a node, and notes about it."""
+    if masker.show_secrets:
+        return masker, []
+    try:
+        with open_client() as client:
+            masker = load_masker(client, environment_id, masker, [node.levels])
+    except UnknownNameError:
+        pass  # Files can be queried before the first sync.
+    except ConfigDBSyncError as error:
+        if explain:
+            raise
+        # The real value is still available, and is needed most when ConfigDB is down or damaged.
+        note = f"All values are masked, because it is unknown which are secret: {error.message}"
+        return masker.with_secrets(keys=[()]), [note]
+    return masker.with_secrets_in(node.documents.values()), []
+
+
+def _look_up_on_nodes(
+    first_node: NodeSettings, other_nodes: Iterable[NodeSettings], key: KeyPath, merge: MergeStrategy
+) -> tuple[LookupResult, frozenset[str]]:
+    """Return the result that all nodes share, and the variables that are unknown on the first."""
+    first_lookup = explanation.look_up(first_node, key, merge)
+    node_ids = [first_node.node]
+    unevaluated = dict.fromkeys(explanation.list_unevaluated(first_node, first_lookup, merge))
+    for node in other_nodes:
+        lookup = explanation.look_up(node, key, merge)
+        if not explanation.is_same_result(lookup, first_lookup):
+            raise SettingsError(
+                f"nodes {first_node.node} and {node.node} read different values for {format_key(key)}",
+                hint=f"name one node, or see all values with `configdb-sync diff --key {shlex.quote(format_key(key))}`",
+            )
+        node_ids.append(node.node)
+        unevaluated |= dict.fromkeys(explanation.list_unevaluated(node, lookup, merge))
+    error = (
+        None
+        if first_lookup.exists
+        else build_missing_key_error(f"node {first_node.node} has no key", key, [first_node])
+    )
+    result = LookupResult(first_lookup.value, tuple(node_ids), unevaluated=tuple(unevaluated), error=error)
+    return result, first_lookup.unknown_variables
+
+
+def _mention_unknown_variables(lookup: LookupResult, masked_names: Iterable[str]) -> LookupResult:
+    clauses = [f"the variable {name} is unknown, and is treated as empty" for name in masked_names]
+    return replace(lookup, unevaluated=(*lookup.unevaluated, *clauses))
+
+
+def _add_explanation(
+    lookup: LookupResult, details: explanation.Explanation, file_warnings: Iterable[str]
+) -> LookupResult:
+    """Return the result with its explanation. Each can be printed alone, so both say what was not evaluated."""
+    details = msgspec.structs.replace(details, unevaluated=(*details.unevaluated, *file_warnings))
+    unevaluated = tuple(dict.fromkeys([*lookup.unevaluated, *details.unevaluated]))
+    return replace(lookup, explanation=details, unevaluated=unevaluated)
+
+
+def parse_merge_strategy(name: str) -> MergeStrategy:
+    """Return the merge behavior with this name. Raises ``SettingsError``."""
+    try:
+        return MergeStrategy(name)
+    except ValueError:
+        choices = ", ".join(merge.value for merge in MergeStrategy)
+        raise SettingsError(f"{name!r} is not a merge behavior", hint=f"use one of {choices}") from None
+
+
+def read_hierarchy(path: Path) -> hierarchy.Hierarchy:
+    """Return the hierarchy in a ``hiera.yaml``. Raises ``SettingsError``."""
+    try:
+        return hierarchy.parse(path.read_bytes())
+    except (OSError, DocumentError) as error:
+        reason = error.strerror if isinstance(error, OSError) else error.message
+        raise SettingsError(f"cannot use {path}: {reason}", hint="give a node's hiera.yaml") from None

@@ -1,0 +1,200 @@
+"""Search and compare the settings that ConfigDB has for nodes (U26)."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from itertools import islice
+
+from configdb_sync.basics.common.masking import Masker
+from configdb_sync.basics.common.names import LevelPath, format_names
+from configdb_sync.basics.hiera.keys import KeyPath, format_key, get_option_title
+from configdb_sync.basics.hiera.layers import LayerBuilder, NodeSettings
+from configdb_sync.configdb.client import model
+from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.core.inventory.keys import is_overlapping, suggest_keys
+from configdb_sync.core.inventory.nodes import Inventory, Node
+from configdb_sync.core.inventory.selection import Selection
+from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.queries import comparison
+from configdb_sync.core.queries.comparison import Difference
+from configdb_sync.core.queries.node_settings import read_node_settings
+from configdb_sync.core.queries.results import Comparison, MatchT, MissingKeyError, SearchResult
+from configdb_sync.core.queries.search import KeyMatch, Pattern, Search, group_matches
+from configdb_sync.core.queries.stored_keys import StoredKey, find_stored_keys
+from configdb_sync.errors import NodeError, SettingsError, UnknownNameError
+
+
+@dataclass
+class StoredNodes:
+    """The selected nodes of an environment in ConfigDB. ``Environment`` documents the arguments of the queries.
+
+    ``parallel`` is the number of threads that read. ``notes`` names the nodes that are missing or unusable.
+    ``file_warning`` is a clause about the files that are known to differ from ConfigDB, if there are any.
+    """
+
+    client: ConfigDBClient
+    environment: model.StoredEnvironment
+    inventory: Inventory
+    selection: Selection
+    nodes: Sequence[Node]
+    base_masker: Masker
+    layer_builder: LayerBuilder
+    parallel: int
+    notes: list[str] = field(default_factory=list)
+    file_warning: str | None = None
+
+    def iter_settings(self) -> Iterator[NodeSettings]:
+        """Yield one node at a time: the settings of all nodes may not fit into memory."""
+        levels_by_node_id = {node.id: node.levels for node in self.nodes}
+        is_empty, skipped_ids_by_reason = True, defaultdict(list)
+        for node_id, settings in read_node_settings(
+            self.client, self.environment, levels_by_node_id, self.layer_builder, parallel=self.parallel
+        ):
+            if isinstance(settings, NodeError):
+                skipped_ids_by_reason[settings.message].append(node_id)
+            else:
+                is_empty = False
+                yield settings
+        self.notes += [f"node {format_names(ids)} is skipped: {text}" for text, ids in skipped_ids_by_reason.items()]
+        if is_empty:
+            raise UnknownNameError(
+                f"ConfigDB has no node settings for environment {self.environment.id}",
+                hint=f"upload them with `configdb-sync sync --env {self.environment.id}`",
+            )
+
+    def _iter_settings_and_note_gaps(self) -> Iterator[NodeSettings]:
+        """Like ``iter_settings``, and then note what else Hiera may read on these nodes."""
+        node_ids_by_gap = defaultdict(list)
+        for node in self.iter_settings():
+            for description in dict.fromkeys(gap.description for gap in node.order.gaps if gap.data_source is None):
+                node_ids_by_gap[description].append(node.node)
+            yield node
+        self.notes += [
+            f"This may be incomplete for node {format_names(node_ids)}: {description}."
+            for description, node_ids in node_ids_by_gap.items()
+        ]
+        if self.file_warning:
+            self.notes.append(f"The nodes may have other values: {self.file_warning}.")
+
+    def _read_documents(self, key: KeyPath | None, base: Masker) -> tuple[dict[str, comparison.NodeDocuments], Masker]:
+        """Return the effective data by node ID, and a masker for it. With ``key``, keep only its top-level key."""
+        documents_by_node: dict[str, comparison.NodeDocuments] = {}
+        masker = self._load_masker(base)
+        for node in self._iter_settings_and_note_gaps():
+            masker = masker.with_secrets_in(node.documents.values())
+            documents_by_node[node.node] = node.documents if key is None else node.select_key(key[0])
+        return documents_by_node, masker
+
+    def _load_masker(self, base: Masker) -> Masker:
+        """Return the environment's masker. Raises ``DamagedRulesError``, since any value might be sensitive."""
+        return load_masker(self.client, self.environment.id, base, [node.levels for node in self.nodes])
+
+    def find(self, pattern: Pattern, *, max_matches: int | None = None) -> SearchResult[KeyMatch]:
+        """Return the keys that match a pattern.
+
+        Raises ``SettingsError`` if the nodes have more than ``max_matches`` in total.
+        """
+        search = Search(pattern, self._load_masker(self.base_masker))
+        node_matches = (
+            (node.node, layer.name, path, value)
+            for node in self._iter_settings_and_note_gaps()
+            for layer in node.all_layers
+            for path, value in search.find_matches(layer.name, layer.document)
+        )
+        matches = group_matches(islice(node_matches, max_matches))
+        if next(node_matches, None) is not None:
+            raise SettingsError("too many keys match", hint="use a more specific key or value")
+        if not matches and pattern.value is None:
+            # One node is enough to correct a spelling, and reading all of them again would double the time.
+            sample = islice(self.iter_settings(), 1)
+            documents = (search.masker.mask((), dict(layer.document)) for node in sample for layer in node.layers)
+            if suggestions := suggest_keys(documents, pattern.parts):
+                self.notes.append(f"Did you mean {' or '.join(suggestions)}?")
+        return SearchResult(_mask_matches(matches, pattern, search.masker), tuple(self.notes))
+
+    def find_stored(self, pattern: Pattern) -> SearchResult[StoredKey]:
+        """Return the matching keys at all levels, or at those that the selected nodes read."""
+        storage = OverrideStorage.open(self.client, self.environment.id)
+        innermost_paths = [(), *(node.levels for node in self.nodes)]
+        if self.selection.selects_all_nodes:
+            innermost_paths += self.inventory.vacant_levels
+        search = Search(pattern, load_masker(self.client, self.environment.id, self.base_masker, innermost_paths))
+        matches = find_stored_keys(
+            self.client,
+            self.environment.id,
+            {source: storage.definitions[source] for source in storage.data_sources},
+            dict.fromkeys(path[:depth] for path in innermost_paths for depth in range(len(path) + 1)),
+            search,
+            parallel=self.parallel,
+        )
+        return SearchResult(_mask_matches(matches, pattern, search.masker), tuple(self.notes))
+
+    def compare_nodes(self, key: KeyPath | None) -> Comparison:
+        """Compare the selected nodes with each other."""
+        if key is None and len(self.nodes) == 1 and not self.selection.selects_all_nodes:
+            raise SettingsError(f"only node {self.nodes[0].id} is selected", hint="name at least two with `node`")
+        node_documents, masker = self._read_documents(key, self.base_masker)
+        differences = (
+            comparison.compare_nodes(node_documents) if key is None else comparison.compare_key(node_documents, key)
+        )
+        if key is not None and not differences:
+            raise build_missing_key_error("no node has the key", key, self.iter_settings())
+        key_differences = tuple((_mask_difference(difference, masker),) for difference in differences)
+        return Comparison((self.environment.id,), key_differences, len(node_documents), tuple(self.notes), key)
+
+    def compare_environments(self, other: StoredNodes, key: KeyPath | None) -> Comparison:
+        """Compare the values that occur in this environment and in another."""
+        first_documents, masker = self._read_documents(key, self.base_masker)
+        second_documents, masker = other._read_documents(key, masker)
+        env_documents = first_documents, second_documents
+        if key is not None and not any(comparison.compare_key(documents, key) for documents in env_documents):
+            raise build_missing_key_error("no node has the key", key, self.iter_settings())
+        notes = [*self.notes, *other.notes]
+        if comparison.has_mixed_layouts(*env_documents):
+            env_documents = (
+                comparison.convert_to_fuel9_layout(env_documents[0]),
+                comparison.convert_to_fuel9_layout(env_documents[1]),
+            )
+            notes.append("The layouts differ: Fuel 10's cluster and node are merged and shown as astute.")
+        key_differences = tuple(
+            tuple(_mask_difference(difference, masker) for difference in pair)
+            for pair in comparison.compare_environments(*env_documents)
+            if key is None or is_overlapping(key, pair[0].path)
+        )
+        environment_ids = self.environment.id, other.environment.id
+        return Comparison(environment_ids, key_differences, sum(map(len, env_documents)), tuple(notes), key)
+
+
+def build_missing_key_error(message: str, key: KeyPath, nodes: Iterable[NodeSettings]) -> MissingKeyError:
+    """Return an error that appends the key to ``message``, and suggests similar keys that the nodes have."""
+    suggestions = suggest_keys((layer.document for node in nodes for layer in node.layers), key)
+    hint = f"did you mean {' or '.join(suggestions)}?" if suggestions else "`configdb-sync find '*'` lists all keys"
+    if format_key(key) in suggestions:
+        hint = "a file has it, but a higher one hides it; try `merge=deep`, or `explain`"
+    elif get_option_title(key) and not suggestions:
+        hint = "Hiera has a service option only while it is overridden; read its value in the file on the node"
+    return MissingKeyError(f"{message} {format_key(key)}", hint=hint)
+
+
+def load_masker(client: ConfigDBClient, environment_id: int, base: Masker, level_paths: Sequence[LevelPath]) -> Masker:
+    """Return the masker for the documents at these levels, which knows the secrets at the first of them."""
+    if base.show_secrets:
+        return base
+    storage = OverrideStorage.open(client, environment_id)
+    return storage.load_masker(base, storage.read_rules_for_levels(level_paths), level_paths[:1])
+
+
+def _mask_matches(matches: Iterable[MatchT], pattern: Pattern, masker: Masker) -> tuple[MatchT, ...]:
+    """Return the masked matches. A value that turned out to be a secret after a glob had matched it is left out."""
+    return tuple(
+        replace(match, path=masker.mask_path(match.path), value=masker.mask(match.path, match.value))
+        for match in matches
+        if pattern.matches_value(match.path, match.value, masker)
+    )
+
+
+def _mask_difference(difference: Difference, masker: Masker) -> Difference:
+    groups = tuple(replace(group, value=masker.mask(difference.path, group.value)) for group in difference.groups)
+    return replace(difference, path=masker.mask_path(difference.path), groups=groups)

@@ -1,0 +1,75 @@
+"""Find the manifests to scan, and scan them unless the cache is current (U33)."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from pathlib import Path
+
+import msgspec
+
+from configdb_sync.core.readers.cache import CachedScan, read_cache, write_cache
+from configdb_sync.core.readers.files import ManifestFiles, ManifestLocations
+from configdb_sync.core.readers.model import ReaderMap
+from configdb_sync.core.readers.tasks import TaskList, read_task_files
+from configdb_sync.errors import SettingsError
+from configdb_sync.fuel.plugin.fuel_settings import Master
+
+_NO_PLUGIN_TASKS = "the plugins' tasks are unknown without Nailgun"
+
+
+def load_release(
+    master: Master, environment_id: int, release: str | None, nailgun_tasks: TaskList | None, cache_file: Path | None
+) -> ReaderMap | None:
+    """Return the readers in an environment's release and the plugins, or None if the master has no such manifests.
+
+    ``release`` and ``nailgun_tasks`` are None if Nailgun could not be asked. Those that it last gave are then used.
+    """
+    cached_scan = read_cache(cache_file) if cache_file else None
+    if release is None and cached_scan is not None:
+        release, nailgun_tasks = Path(cached_scan.locations.modules).parent.name, cached_scan.nailgun_tasks
+    elif release is None:
+        with suppress(SettingsError):
+            release = master.read_release_version(environment_id)
+    modules_by_release = master.list_release_modules()
+    if release not in modules_by_release:
+        return None
+    plugins = {node_path: str(path) for node_path, path in master.list_plugin_scripts().items()}
+    locations = ManifestLocations(str(modules_by_release[release]), plugins)
+    reader_map = _scan_if_changed(locations, nailgun_tasks, cached_scan, cache_file)
+    if not reader_map.tasks:
+        return None
+    if nailgun_tasks is None:
+        return msgspec.structs.replace(reader_map, problems=(_NO_PLUGIN_TASKS, *reader_map.problems))
+    return reader_map
+
+
+def load_directory(directory: Path, origin: str, cache_file: Path | None) -> ReaderMap:
+    """Return the readers for the setting ``manifests`` from ``origin``. Raises ``SettingsError`` if it has no tasks."""
+    cached_scan = read_cache(cache_file) if cache_file else None
+    reader_map = _scan_if_changed(ManifestLocations(str(directory.absolute())), None, cached_scan, cache_file)
+    if not reader_map.tasks:
+        causes = "".join(f"; {problem}" for problem in reader_map.problems[:1])
+        raise SettingsError(
+            f"{origin}: 'manifests' points to {directory}, which is not a directory with tasks{causes}",
+            hint="use a directory of Puppet modules with tasks.yaml files, such as fuel-library's deployment/puppet",
+        )
+    return reader_map
+
+
+def _scan_if_changed(
+    locations: ManifestLocations,
+    nailgun_tasks: TaskList | None,
+    cached_scan: CachedScan | None,
+    cache_file: Path | None,
+) -> ReaderMap:
+    """Return the cached readers if they are current, else scan. Without ``nailgun_tasks``, task files are read."""
+    if cached_scan is not None and cached_scan.is_current(locations, nailgun_tasks):
+        return cached_scan.reader_map
+    # Deferred: it loads Pygments' lexers.
+    from configdb_sync.core.readers.scan import scan_tasks
+
+    files = ManifestFiles()
+    reader_map = scan_tasks(files, locations, nailgun_tasks or read_task_files(files, locations.modules))
+    if cache_file is not None and reader_map.tasks:
+        write_cache(cache_file, CachedScan(reader_map, locations, nailgun_tasks, files.stamps))
+    return reader_map

@@ -1,0 +1,94 @@
+"""Check the state directory, the manifests and the master's services. A check that fails raises the error."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+
+from configdb_sync.basics.common.staging import list_abandoned_directories
+from configdb_sync.basics.settings.loader import Settings
+from configdb_sync.basics.settings.state_directory import StateDirectory
+from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.configdb.client.connect import CATALOG
+from configdb_sync.core.readers.model import ReaderMap
+from configdb_sync.errors import StateError
+from configdb_sync.fuel.nailgun.client import NailgunClient
+from configdb_sync.fuel.nailgun.connect import get_keystone_trust, get_nailgun_trust
+from configdb_sync.fuel.nailgun.roster import get_skip_reason
+from configdb_sync.infrastructure.http.trust import Trust
+from configdb_sync.infrastructure.keystone.login import read_login
+from configdb_sync.operations.backup.state_copy import verify_secrets
+from configdb_sync.operations.doctor.results import HealthCheck
+
+_MAX_LISTED_REASONS = 3
+_UNVERIFIED_NOTE = " (certificate not verified)"
+
+
+def check_state_directory(state: StateDirectory) -> str:
+    """Check the tokens and keys, and name the directories that encryption does not cover (U30)."""
+    verify_secrets(state)
+    if abandoned_paths := list_abandoned_directories(state.path):
+        raise StateError(
+            f"an interrupted command left {', '.join(map(str, abandoned_paths))}, which may contain passwords in clear"
+            " text",
+            hint="repeat that backup, restore or dump, or delete the directory",
+        )
+    if kept_names := [path.name for path in state.list_kept_directories()]:
+        return (
+            f"{state.path}; a restore kept unusable databases in {', '.join(kept_names)}, which may contain passwords"
+            " in clear text"
+        )
+    return str(state.path)
+
+
+def check_keystone(
+    settings: Settings, environ: Mapping[str, str], get_default_trust: Callable[[str], Trust]
+) -> str | None:
+    """Log in to Keystone and return a description of the login, or None if Keystone is not used."""
+    if not environ.get("OS_AUTH_URL") and not environ.get("OS_CLOUD"):
+        return None
+    if not settings.has_credentials and settings.configdb != CATALOG:
+        # On a master the plugin always sets Keystone's URL, even if nothing needs it.
+        return None
+    trust = get_default_trust(environ.get("OS_AUTH_URL", ""))
+    if settings.nailgun is not None:
+        trust = get_keystone_trust(get_nailgun_trust(settings.nailgun_ca), environ, settings.nailgun)
+    login = read_login(environ, default_ca=trust.file, ignore_hostname=trust.ignore_hostname)
+    login.get_token()
+    return f"logged in at {login.display_url}{_UNVERIFIED_NOTE if login.cloud.insecure else ''}"
+
+
+def check_configdb(client: ConfigDBClient, environment_id: int | None, *, is_insecure: bool) -> str:
+    """Return a description of the server, and of the environment if one is given."""
+    description = f"{client.get_capabilities().server_name} at {client.base_url.removesuffix(':')}"
+    if is_insecure:
+        description += _UNVERIFIED_NOTE
+    if environment_id is None:
+        return description
+    environment = client.get_environment(environment_id)
+    if environment is None:
+        return f"{description}; no environment {environment_id} yet, the first sync creates it"
+    return f"{description}; environment {environment_id} has the levels {', '.join(environment.levels) or 'none'}"
+
+
+def check_nailgun(client: NailgunClient, environment_id: int | None) -> str:
+    """Return Nailgun's version, and the number of nodes of the environment if one is given, as text."""
+    version = client.get_version()
+    auth_note = "" if version.auth_required else " (without authentication)"
+    description = f"Fuel {version.release} at {client.url}{auth_note}"
+    if environment_id is None:
+        return description
+    nodes = client.list_nodes(environment_id)
+    ready_count = sum(get_skip_reason(node) is None for node in nodes)
+    return f"{description}; environment {environment_id}: {ready_count} of {len(nodes)} nodes can be synced"
+
+
+def check_manifests(reader_map: ReaderMap | None) -> HealthCheck:
+    """Say how complete a scan of the manifests is (U33). It is no failure to have none."""
+    if reader_map is None:
+        return HealthCheck("manifests", "skipped", "not found, so readers are unknown", "set `manifests`")
+    phrases = [f"{len(reader_map.tasks)} tasks in {reader_map.directory}"]
+    if reasons := list(dict.fromkeys(gap.reason for gap in reader_map.unscanned)):
+        phrases.append(f"not scanned: {'; '.join(reasons[:_MAX_LISTED_REASONS])}")
+    if len(reasons) > _MAX_LISTED_REASONS:
+        phrases.append(f"and {len(reasons) - _MAX_LISTED_REASONS} more")
+    return HealthCheck("manifests", "ok", "; ".join(phrases))

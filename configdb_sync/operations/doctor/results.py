@@ -1,0 +1,52 @@
+"""The result of a check, which is a failure if the check raised an error."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Literal
+
+import msgspec
+
+from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
+from configdb_sync.errors import ConfigDBSyncError
+
+
+class NodeHealth(msgspec.Struct, frozen=True):
+    """The result of contacting one node over MCollective.
+
+    ``not-checked`` means that the node replied to the ping but its agents were not tested, because it is the master or
+    was not selected. ``clock_offset`` is the number of seconds that its clock is ahead.
+    """
+
+    node: str
+    result: Literal["ok", "not-deployed", "failed", "no-reply", "not-checked"]
+    file_count: int = 0
+    clock_offset: float = 0.0
+    message: str | None = None
+    hint: str | None = None
+
+
+class HealthCheck(msgspec.Struct, frozen=True):
+    """The result of checking one system. Only the check named ``nodes`` has ``nodes``."""
+
+    name: str
+    result: Literal["ok", "failed", "skipped"]
+    message: str
+    hint: str | None = None
+    exit_code: ExitCode = ExitCode.OK
+    nodes: tuple[NodeHealth, ...] = ()
+
+
+def run_check(name: str, check: Callable[[], str | None]) -> HealthCheck:
+    """Run a function that returns a description on success, or None if the system is not used."""
+    try:
+        description = check()
+    except ConfigDBSyncError as error:
+        return build_failed_check(name, error)
+    return HealthCheck(name, "skipped", "not used") if description is None else HealthCheck(name, "ok", description)
+
+
+def build_failed_check(name: str, error: ConfigDBSyncError) -> HealthCheck:
+    """Return the result of a check that raised ``error``."""
+    message = str(error).removesuffix(f" ({error.hint})")
+    return HealthCheck(name, "failed", message, error.hint, get_exit_code(error))

@@ -1,0 +1,1 @@
+"""Run the servers and the watch as systemd services on the master (U3, F7)."""

@@ -1,0 +1,71 @@
+"""The result of a round of the watch over all environments, and its exit code (U29)."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
+from configdb_sync.core.overrides.warnings import WarningKind
+from configdb_sync.core.sync.report import Report
+from configdb_sync.errors import ConfigDBSyncError
+from configdb_sync.operations.findings.detection import get_findings_exit_code
+from configdb_sync.operations.findings.store import FORGOTTEN, SKIPPED, FindingStore, WatchRound
+from configdb_sync.operations.watch.round import WatchResult
+
+
+@dataclass(frozen=True)
+class EnvironmentCheck:
+    """The result of checking an environment. If it was synced, ``result`` is that of a second check afterwards."""
+
+    result: WatchResult
+    sync_report: Report | None = None
+    sync_error: ConfigDBSyncError | None = None
+
+    @property
+    def discarded_edits(self) -> list[tuple[str, str]]:
+        """The node ID and the warning for each edit that the sync overwrote. The findings no longer show it (U36)."""
+        return [
+            (node.plan.node, warning.message)
+            for node in (() if self.sync_report is None else self.sync_report.nodes)
+            for warning in node.plan.warnings
+            if warning.kind is WarningKind.EDITED
+        ]
+
+    @property
+    def exit_code(self) -> ExitCode:
+        """The exit code of the sync if it failed, else the exit code for the findings."""
+        if self.sync_error is not None:
+            return get_exit_code(self.sync_error)
+        return (self.sync_report and self.sync_report.exit_code) or self.result.exit_code
+
+
+@dataclass(frozen=True)
+class WatchReport:
+    """The results of one round. ``error`` is set if a round of ``Watcher.repeat`` failed as a whole."""
+
+    checks: Sequence[EnvironmentCheck]
+    error: ConfigDBSyncError | None = None
+
+    @property
+    def exit_code(self) -> ExitCode:
+        """The code of the first failure, else ``DRIFT`` if there are findings, else ``OK``."""
+        if self.error is not None:
+            return get_exit_code(self.error)
+        exit_codes = [check.exit_code for check in self.checks if check.exit_code is not ExitCode.OK]
+        failure_codes = [exit_code for exit_code in exit_codes if exit_code is not ExitCode.DRIFT]
+        return next(iter(failure_codes or exit_codes), ExitCode.OK)
+
+
+def read_stored_report(store: FindingStore, environment_ids: Sequence[int]) -> WatchReport:
+    """Return the last rounds and the open findings of these environments, or of all if there are none."""
+    checks = []
+    rounds, now = store.read_rounds(), store.clock.now()
+    for environment_id in store.count_open().keys() - rounds.keys():  # A sync opens findings too.
+        rounds[environment_id] = WatchRound(environment_id, now, now, SKIPPED, "the watch has not run yet")
+    for environment_id, watch_round in sorted(rounds.items()):
+        if watch_round.outcome != FORGOTTEN and environment_id in (environment_ids or [environment_id]):
+            stored_findings = tuple(store.list_open(environment_id))
+            exit_code = get_findings_exit_code(stored_findings)
+            checks.append(EnvironmentCheck(WatchResult(watch_round, stored_findings, exit_code)))
+    return WatchReport(checks)
