@@ -5,8 +5,8 @@ from __future__ import annotations
 import socket
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, contextmanager
-from dataclasses import fields
 from functools import cache, partial
+from typing import TypeVar
 
 from configdb_sync.api.tracking import load_checks, load_shown_deployments, track_changes
 from configdb_sync.api.wiring.readers import load_reader_map
@@ -20,6 +20,8 @@ from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.infrastructure.store.lease import lock_environment
 from configdb_sync.infrastructure.store.records import load_edited_keys
+
+_ViewT = TypeVar("_ViewT", bound=OverrideView)
 
 
 @contextmanager
@@ -43,27 +45,29 @@ def open_editor(
     reader_map = load_reader_map(session, environment_id) if with_readers else None
     with ExitStack() as stack:
         client = stack.enter_context(session.open_client())
-        if dry_run:
-            view, access = build_view(session, client, environment_id), None
-        else:
-            check_writable = stack.enter_context(_lock_for_writing(session, environment_id))
-            # The view lists the nodes, and the previous holder of the lock may have added some.
-            view = build_view(session, client, environment_id)
-            access = stack.enter_context(track_changes(session, view.storage, check_writable))
-        yield OverrideEditor(
-            **{member.name: getattr(view, member.name) for member in fields(view)},
-            access=access,
+        check_writable = None if dry_run else stack.enter_context(_lock_for_writing(session, environment_id))
+        # The data sources and nodes are listed under the lock, because its previous holder may have added some.
+        storage = OverrideStorage.open(client, environment_id)
+        create_editor = partial(
+            OverrideEditor,
+            access=check_writable and stack.enter_context(track_changes(session, storage, check_writable)),
             author=session.author,
             reader_map=reader_map,
             has_nailgun=session.settings.nailgun is not None,
         )
+        yield _build(create_editor, session, storage)
 
 
 def build_view(session: Session, client: ConfigDBClient, environment_id: int) -> OverrideView:
     """Return an environment's overrides. Raises ``UnknownNameError`` if the environment does not exist."""
-    return OverrideView(
-        OverrideStorage.open(client, environment_id),
-        session.load_inventory(client, environment_id),
+    return _build(OverrideView, session, OverrideStorage.open(client, environment_id))
+
+
+def _build(create: Callable[..., _ViewT], session: Session, storage: OverrideStorage) -> _ViewT:
+    environment_id = storage.environment_id
+    return create(
+        storage,
+        session.load_inventory(storage.client, environment_id),
         session.masker,
         session.clock.now(),
         load_deployments=partial(load_shown_deployments, session, environment_id),
