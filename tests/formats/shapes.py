@@ -32,13 +32,11 @@ from configdb_sync.core.overrides.file import FileContent
 from configdb_sync.core.overrides.ledger import Ledger
 from configdb_sync.core.overrides.rules import RuleSet
 from configdb_sync.core.sync.digest_records import DigestRecord
-from configdb_sync.core.sync.fingerprint import NodeFingerprint
 from configdb_sync.core.sync.render.outputs import ReportOutput
 from configdb_sync.infrastructure.store import keyring
 from configdb_sync.infrastructure.store.bootstrap import STORE_TABLES
 from configdb_sync.infrastructure.store.records import _StoredRecord
 from configdb_sync.operations.backup.archive import BackupManifest
-from configdb_sync.operations.findings.model import FindingKind
 from configdb_sync.operations.findings.store import _StoredChanges
 from configdb_sync.tenants.usage import UsageEntry
 from tests.formats.frozen import thaw
@@ -50,6 +48,8 @@ ALL_FORMATS = {
 }
 
 _USER_DATA_COLUMNS = {"blocks.body", "versions.body", "tracked_nodes.body"}
+_CACHE_COLUMNS = {"fingerprints.body"}
+"""A release that cannot read such a value computes it again, so its shape may change freely."""
 
 
 class Description(TypedDict):
@@ -89,9 +89,7 @@ def describe_formats(generation: Path, scratch: Path) -> dict[str, Description]:
             *_describe_database(state / "configdb-sync.sqlite"),
             *_describe_types(
                 records=_StoredRecord,
-                fingerprints=NodeFingerprint,
                 changes=_StoredChanges,
-                findings=FindingKind,
                 reports=ReportOutput,
                 tracked=_TrackedNode,
                 rollouts=JournalEntry,
@@ -131,7 +129,7 @@ def _describe_database(database: Path) -> Iterator[str]:
             for _, name, column_type, is_required, *_ in connection.execute(f"PRAGMA table_info({table})").fetchall():
                 column = f"{table}.{name}"
                 yield f"{column}: {column_type}{' NOT NULL' if is_required else ''}"
-                if column not in _USER_DATA_COLUMNS:
+                if column not in _USER_DATA_COLUMNS | _CACHE_COLUMNS:
                     for (value,) in connection.execute(f'SELECT "{name}" FROM {table}'):
                         yield from _describe_value(_parse_json_container(value), column)
 

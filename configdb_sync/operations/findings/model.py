@@ -18,6 +18,7 @@ from configdb_sync.basics.common.names import format_names
 class FindingKind(StrEnum):
     """The kinds of problem that the watch or a sync reports."""
 
+    # The store skips the rows whose kind is not listed here, so a released value must never be renamed.
     PENDING = "pending"
     DRIFT = "drifted"
     EDIT_UPLOADED = "edit-uploaded"

@@ -1,6 +1,9 @@
 """Storage for findings, and for each environment's last watch round (U29).
 
 The status page and the metrics read these. A finding keeps its ID, and so its history, when its text changes.
+
+A later release may have stored kinds that this one does not know. Their rows are neither read nor changed, so a new
+kind needs no migration, and they are as that release left them when it returns.
 """
 
 from __future__ import annotations
@@ -29,6 +32,7 @@ DELETED = "DELETED"
 FORGOTTEN = "FORGOTTEN"
 _RETENTION = timedelta(days=30)
 _BATCH_SIZE = 500
+_IS_KNOWN = FINDINGS.c.kind.in_([kind.value for kind in FindingKind])
 
 
 class _StoredChanges(msgspec.Struct):
@@ -93,7 +97,7 @@ class FindingStore:
                 if row.id not in findings_by_id and row.resolved_at is None and should_resolve(_row_to_finding(row))
             ]
             _update_findings(connection, resolved_ids, resolved_at=now)
-            is_expired = FINDINGS.c.resolved_at < now - _RETENTION.total_seconds()
+            is_expired = _IS_KNOWN & (FINDINGS.c.resolved_at < now - _RETENTION.total_seconds())
             connection.execute(sa.delete(FINDINGS).where(in_environment, is_expired, FINDINGS.c.notification.is_(None)))
             _save_changes(connection, findings_by_id)
 
@@ -124,7 +128,7 @@ class FindingStore:
         """Return the number of open findings and the sum of their ``count``, by environment and kind."""
         query = (
             sa.select(FINDINGS.c.environment, FINDINGS.c.kind, sa.func.count(), sa.func.sum(FINDINGS.c.count))
-            .where(FINDINGS.c.resolved_at.is_(None))
+            .where(_IS_KNOWN, FINDINGS.c.resolved_at.is_(None))
             .group_by(FINDINGS.c.environment, FINDINGS.c.kind)
         )
         counts: dict[int, dict[FindingKind, FindingCounts]] = {}
@@ -148,6 +152,7 @@ class FindingStore:
         query = (
             sa.select(FINDINGS.c.notification)
             .where(FINDINGS.c.environment == environment_id, FINDINGS.c.notification.is_not(None), ~has_open_finding)
+            .where(_IS_KNOWN)
             .distinct()
         )
         return sorted(self.database.read(lambda connection: connection.execute(query).scalars().all()))
@@ -203,8 +208,10 @@ class FindingStore:
         return sorted(map(_row_to_finding, rows), key=_finding_sort_key)
 
 
-_SELECT_FINDINGS = sa.select(FINDINGS, FINDING_CHANGES.c.body).outerjoin(
-    FINDING_CHANGES, FINDINGS.c.id == FINDING_CHANGES.c.finding
+_SELECT_FINDINGS = (
+    sa.select(FINDINGS, FINDING_CHANGES.c.body)
+    .outerjoin(FINDING_CHANGES, FINDINGS.c.id == FINDING_CHANGES.c.finding)
+    .where(_IS_KNOWN)
 )
 _ROUND_STATUS_COLUMNS = ("started", "finished", "outcome", "text")
 _ROUND_TIME_COLUMNS = frozenset({"started", "finished", "last_completed"})
