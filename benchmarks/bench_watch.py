@@ -22,7 +22,7 @@ from benchmarks.trees import ENVIRONMENT_ID, LISTED_NODES_400_KB, choose_roles, 
 from configdb_sync.api import Environment, Workspace
 from configdb_sync.api.watch import Watcher
 from configdb_sync.api.wiring.sources import get_provider
-from configdb_sync.core.deploy.tracker import DeploymentTracker
+from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.fuel.mcollective.outcomes import Outcome, Reply, Rpc
 from configdb_sync.fuel.nodes.service_files import Daemon, OptionSource, ServiceFile
 from configdb_sync.fuel.nodes.services import NodeServices
@@ -90,7 +90,7 @@ def _deploy_options(env: Environment) -> None:
     env.sync()
     with closing(env.session.open_database()) as database:
         for batch in env.plan_rollout().batches:
-            DeploymentTracker(database, ENVIRONMENT_ID).record_options(batch, {})
+            DeploymentTracker(database, ENVIRONMENT_ID).record_options(batch.keys, {})
     env.sync()  # It stores the fingerprints with which an idle watch skips the nodes.
 
 

@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from configdb_sync.basics.common.stages import Stage
     from configdb_sync.core.deploy.execute.rollout import RolloutListener
     from configdb_sync.core.deploy.interruption import Interruption
-    from configdb_sync.core.deploy.prepare.plan import RolloutPlan
+    from configdb_sync.core.deploy.plan import RolloutPlan
     from configdb_sync.core.deploy.report import RolloutReport
     from configdb_sync.core.sync.plan import Plan
     from configdb_sync.core.sync.report import ProgressListener, Report
@@ -154,8 +154,8 @@ class Environment:
         ``PlanChangedError`` if the digest does not match. Once work on the nodes has begun, failures
         are reported instead of raised: check ``Report.exit_code``.
         """
-        from configdb_sync.api.tracking import find_running_batch
         from configdb_sync.api.wiring import runs
+        from configdb_sync.api.wiring.tracking import find_running_batch
 
         settings = runs.limit_waits(self.session.settings, stage)
         session = replace(self.session, settings=settings, run_id=run_id or generate_run_id())
@@ -182,7 +182,7 @@ class Environment:
         runs or has left a batch open.
         Raises ``RolloutFailedError`` if a service stays down, and the errors of ``plan_rollout``.
         """
-        from configdb_sync.api import rollout
+        from configdb_sync.api.wiring import rollout
 
         return rollout.finish_new_nodes(self.session, self.id, self._get_source_or_last_used())
 
@@ -214,7 +214,7 @@ class Environment:
         Raises ``SettingsError`` for invalid arguments, such as the former ``quick`` and ``task``, and another
         ``ConfigDBSyncError`` if ConfigDB or Nailgun fails.
         """
-        from configdb_sync.api import rollout
+        from configdb_sync.api.wiring import rollout
 
         reject_removed_arguments(removed)
         options = rollout.parse_options(batch=batch, noop=noop, together=together, redeploy=redeploy, retry=retry)
@@ -264,7 +264,7 @@ class Environment:
         ``UndeployedChangesError`` or ``DegradedClusterError``. Once anything has been done, failures are reported
         instead: check ``RolloutReport.exit_code``. An exception has a note for each thing that is still open.
         """
-        from configdb_sync.api import rollout
+        from configdb_sync.api.wiring import rollout
         from configdb_sync.core.deploy.execute.rollout import RolloutListener
         from configdb_sync.core.deploy.interruption import Interruption
 

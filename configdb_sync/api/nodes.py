@@ -7,7 +7,7 @@ from contextlib import closing, suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from configdb_sync.api.tracking import is_deleted_in_fuel
+from configdb_sync.api.wiring.deleted_environments import is_deleted_in_fuel
 from configdb_sync.api.wiring.override_access import open_editor, open_view
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.sources import find_last_source, get_provider, list_nailgun_nodes

@@ -10,10 +10,10 @@ from pathlib import Path
 from typing import TypedDict, Unpack
 
 from configdb_sync.api.arguments import Key
-from configdb_sync.api.option_check import OptionChecker, ResultT
-from configdb_sync.api.tracking import refresh_deployments
+from configdb_sync.api.wiring.option_check import OptionChecker, ResultT
 from configdb_sync.api.wiring.override_access import open_editor, open_view
 from configdb_sync.api.wiring.session import Session
+from configdb_sync.api.wiring.tracking import refresh_deployments
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json
 from configdb_sync.basics.common.names import CONFIGURATION_KEY, LevelPath
 from configdb_sync.basics.hiera.keys import KeyPath

@@ -13,7 +13,7 @@ from configdb_sync.core.deploy.execute.rollout import RolloutListener
 from configdb_sync.core.deploy.execute.saved_changes import UndeployedChangesError
 from configdb_sync.core.deploy.interruption import Interruption, RolloutInterruptedError
 from configdb_sync.core.deploy.noop_changes import PropertyChange
-from configdb_sync.core.deploy.prepare.plan import Batch, ChangedKey, RolloutPlan
+from configdb_sync.core.deploy.plan import Batch, ChangedKey, RolloutPlan
 from configdb_sync.core.deploy.report import (
     DegradedClusterError,
     RolloutFailedError,

@@ -7,19 +7,16 @@ from contextlib import closing, suppress
 from dataclasses import replace
 
 from configdb_sync.api.service import ServiceApi
-from configdb_sync.api.tracking import (
-    check_interrupted_batch,
-    check_stages,
-    is_deleted_in_fuel,
-    log_tracking_errors,
-    refresh_deployments,
-)
+from configdb_sync.api.wiring.deleted_environments import is_deleted_in_fuel
 from configdb_sync.api.wiring.override_access import build_view
+from configdb_sync.api.wiring.rollout_findings import check_interrupted_batch, check_stages
 from configdb_sync.api.wiring.session import Session
-from configdb_sync.core.deploy.tracker import DeploymentTracker
+from configdb_sync.api.wiring.tracking import refresh_deployments
 from configdb_sync.core.overrides.tracking.count_stamp import CountStamp
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary, KeyProgress
+from configdb_sync.core.overrides.tracking.recorders import log_tracking_errors
 from configdb_sync.core.overrides.tracking.states import DeploymentState, State
+from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.errors import ConfigDBError, ConfigDBSyncError
 from configdb_sync.infrastructure.http.session import NO_RETRIES
 from configdb_sync.infrastructure.store.runs import RunStore

@@ -12,22 +12,19 @@ from functools import partial
 from pathlib import Path
 
 from configdb_sync.api.environment import Environment
-from configdb_sync.api.option_edits import check_option_edits
-from configdb_sync.api.tracking import (
-    check_interrupted_batch,
-    check_stages,
-    is_deleted_in_fuel,
-    log_tracking_errors,
-    refresh_deployments,
-)
+from configdb_sync.api.wiring.deleted_environments import is_deleted_in_fuel
+from configdb_sync.api.wiring.option_edits import check_option_edits
 from configdb_sync.api.wiring.override_access import open_view
+from configdb_sync.api.wiring.rollout_findings import check_interrupted_batch, check_stages
 from configdb_sync.api.wiring.runs import build_run_options, open_run
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.sources import MCOLLECTIVE, find_last_source, get_provider, read_environment_ids
+from configdb_sync.api.wiring.tracking import refresh_deployments
 from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.core.deploy.journal import RolloutJournal
-from configdb_sync.core.deploy.tracker import DeploymentTracker
 from configdb_sync.core.deploy.verify.health import HealthMonitor
+from configdb_sync.core.overrides.tracking.recorders import log_tracking_errors
+from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.core.sync.report import ProgressListener, Report
 from configdb_sync.core.sync.run import Run

@@ -40,8 +40,8 @@ from configdb_sync.cli.output import (
 )
 from configdb_sync.core.deploy.execute.rollout import RolloutListener
 from configdb_sync.core.deploy.interruption import Interruption
+from configdb_sync.core.deploy.plan import Batch, PlannedValue, RolloutPlan, ValueKind
 from configdb_sync.core.deploy.prepare.old_and_new_values import group_values
-from configdb_sync.core.deploy.prepare.plan import Batch, PlannedValue, RolloutPlan, ValueKind
 from configdb_sync.core.deploy.report import RolloutReport, TransactionResult
 from configdb_sync.core.deploy.show.plan_text import format_batch, render_rollout_plan
 from configdb_sync.core.deploy.show.report_text import (

@@ -20,7 +20,7 @@ from configdb_sync.api.wiring import session
 from configdb_sync.api.wiring.override_access import open_editor
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.core.deploy.journal import JournalEntry, OpenBatch, RolloutJournal
-from configdb_sync.core.deploy.prepare.plan import Batch, ChangedKey
+from configdb_sync.core.deploy.plan import Batch, ChangedKey
 from configdb_sync.core.overrides.editor import ChangeRequest
 from configdb_sync.core.overrides.failures import FAILURE_ACTION
 from configdb_sync.core.overrides.rules import ALL_NODES, Failure, Rule

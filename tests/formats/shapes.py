@@ -26,11 +26,11 @@ from configdb_sync.basics.hiera.hierarchy import Hierarchy
 from configdb_sync.configdb.client.dump import DumpEntry, Manifest
 from configdb_sync.configdb.server.schema import SCHEMA
 from configdb_sync.core.deploy.journal import JournalEntry
-from configdb_sync.core.deploy.tracker import _TrackedNode
 from configdb_sync.core.inventory.storage import _Index
 from configdb_sync.core.overrides.file import FileContent
 from configdb_sync.core.overrides.ledger import Ledger
 from configdb_sync.core.overrides.rules import RuleSet
+from configdb_sync.core.overrides.tracking.states import TrackedNode
 from configdb_sync.core.sync.digest_records import DigestRecord
 from configdb_sync.core.sync.render.outputs import ReportOutput
 from configdb_sync.infrastructure.store import keyring
@@ -91,7 +91,7 @@ def describe_formats(generation: Path, scratch: Path) -> dict[str, Description]:
                 records=_StoredRecord,
                 changes=_StoredChanges,
                 reports=ReportOutput,
-                tracked=_TrackedNode,
+                tracked=TrackedNode,
                 rollouts=JournalEntry,
             ),
         ],

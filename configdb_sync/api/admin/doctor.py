@@ -6,9 +6,9 @@ from collections.abc import Iterator, Mapping
 from contextlib import closing
 
 from configdb_sync.api.admin.services import ServiceDefinition, check_services
-from configdb_sync.api.tracking import find_interrupted_batch
 from configdb_sync.api.wiring import sources
 from configdb_sync.api.wiring.readers import load_reader_map
+from configdb_sync.api.wiring.rollout_findings import find_interrupted_batch
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.workspace import Workspace
 from configdb_sync.basics.common.hints import add_environment

@@ -8,14 +8,15 @@ from contextlib import ExitStack, closing, contextmanager
 from functools import cache, partial
 from typing import TypeVar
 
-from configdb_sync.api.tracking import load_checks, load_shown_deployments, track_changes
 from configdb_sync.api.wiring.readers import load_reader_map
 from configdb_sync.api.wiring.session import Session
+from configdb_sync.api.wiring.tracking import open_tracker, track_changes
 from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.core.overrides.editor import OverrideEditor
 from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.overrides.tracking.states import TrackedNode
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.infrastructure.store.lease import lock_environment
@@ -70,10 +71,14 @@ def _build(create: Callable[..., _ViewT], session: Session, storage: OverrideSto
         session.load_inventory(storage.client, environment_id),
         session.masker,
         session.clock.now(),
-        load_deployments=partial(load_shown_deployments, session, environment_id),
-        load_checks=partial(load_checks, session, environment_id),
+        load_tracked=partial(_load_tracked, session, environment_id),
         load_edited_keys=cache(partial(_load_edited_keys, session, environment_id)),
     )
+
+
+def _load_tracked(session: Session, environment_id: int) -> dict[str, TrackedNode]:
+    with open_tracker(session, environment_id) as tracker:
+        return tracker.load()
 
 
 def _load_edited_keys(session: Session, environment_id: int, node_id: str) -> set[KeyPath]:

@@ -146,7 +146,7 @@ def _ask_nodes(
 ) -> LookupResult:
     """Add what the nodes have for a service option, if its file is known (U38)."""
     # Deferred: other queries read only ConfigDB.
-    from configdb_sync.api.option_check import OptionChecker
+    from configdb_sync.api.wiring.option_check import OptionChecker
     from configdb_sync.core.overrides.option_check import list_questions
     from configdb_sync.core.queries.option_lookup import add_option_facts
 

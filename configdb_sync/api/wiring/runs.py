@@ -8,28 +8,23 @@ import socket
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import closing, contextmanager, suppress
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 
-from configdb_sync.api.tracking import (
-    SyncTracker,
-    check_stages,
-    find_running_deployment,
-    log_tracking_errors,
-    notify_fuel,
-    refresh_deployments,
-    summarize_deployments,
-)
 from configdb_sync.api.wiring.node_selection import select_node_ids
+from configdb_sync.api.wiring.rollout_findings import check_stages, notify_fuel
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.sources import can_forget_nodes, get_provider, open_source
+from configdb_sync.api.wiring.tracking import find_running_deployment, open_tracker, refresh_deployments
 from configdb_sync.basics.common.masking import is_secret_path
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.settings.loader import Settings
-from configdb_sync.core.deploy.tracker import DeploymentTracker
 from configdb_sync.core.inventory.selection import Selection
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary
+from configdb_sync.core.overrides.tracking.recorders import SyncTracker, log_tracking_errors
+from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.sync.decision import Accept
 from configdb_sync.core.sync.limits import Deadline, get_stage_limit
 from configdb_sync.core.sync.plan import Plan
@@ -154,7 +149,13 @@ def open_run(
             source=node_source.source,
             load_nailgun_data=node_source.load_nailgun_data,
             can_forget_nodes=can_forget_nodes(session, options.environment, source),
-            tracker=SyncTracker(session, DeploymentTracker(database, options.environment), options.stage, client),
+            tracker=SyncTracker(
+                DeploymentTracker(database, options.environment),
+                client,
+                session.run_id,
+                options.stage,
+                partial(session.connect_nailgun, fail_fast=True),
+            ),
         )
 
 
@@ -243,7 +244,8 @@ class SyncJob:
             if self.deadline.remaining_seconds >= _REFRESH_SECONDS:
                 summary = refresh_deployments(self._session, environment_id)
             else:
-                summary = summarize_deployments(self._session, environment_id, "there was no time left to ask Nailgun")
+                with open_tracker(self._session, environment_id) as tracker:
+                    summary = tracker.summarize("there was no time left to ask Nailgun")
         return summary
 
     def report_missed_stages(self) -> None:

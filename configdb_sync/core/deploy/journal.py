@@ -9,7 +9,7 @@ from typing import Any
 import msgspec
 import sqlalchemy as sa
 
-from configdb_sync.core.deploy.prepare.plan import Batch
+from configdb_sync.core.deploy.plan import Batch
 from configdb_sync.core.overrides.service_options import ServiceOption
 from configdb_sync.errors import DamagedStateError
 from configdb_sync.infrastructure.store.database import Database
@@ -111,6 +111,11 @@ class RolloutJournal:
     def load(self) -> JournalEntry:
         """Return the entry. Raises ``DamagedStateError``."""
         return self.database.read(lambda connection: self._decode(connection.scalar(self._query)))
+
+    def find_own_transaction(self) -> tuple[int, list[str]] | None:
+        """Return what the tracker must know about an open batch in Fuel. See ``FindOwnTransaction``."""
+        request = self.load().open_transaction
+        return (request.previous_id, request.batch.node_ids) if request else None
 
     def save(self, entry: JournalEntry) -> None:
         """Replace the entry."""

@@ -16,14 +16,12 @@ from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
 from configdb_sync.core.deploy.prepare.changed_keys import ChangeFinder
 from configdb_sync.core.deploy.prepare.file_checks import NodeFacts
-from configdb_sync.core.deploy.tracker import Deployments
-from configdb_sync.core.deploy.tracking import NodeKeys
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.option_check import is_ignored
 from configdb_sync.core.overrides.option_values import WantedOption, list_wanted_options
 from configdb_sync.core.overrides.rendering import Rendering, render
 from configdb_sync.core.overrides.service_options import ServiceOption, is_known_option, is_same_option
-from configdb_sync.core.overrides.tracking.states import KeyDeployment
+from configdb_sync.core.overrides.tracking.states import Deployments, KeyDeployment, NodeKeys
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.errors import NodeError
 from configdb_sync.fuel.nodes.option_survey import OptionFacts, OptionSurveyor

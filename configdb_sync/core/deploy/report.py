@@ -14,7 +14,7 @@ from configdb_sync.basics.common.stages import STAGE_TASKS, Stage
 from configdb_sync.basics.common.wording import format_count, format_node_ids
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.deploy.noop_changes import PropertyChange, extract_changes
-from configdb_sync.core.deploy.prepare.plan import Batch, RolloutPlan
+from configdb_sync.core.deploy.plan import Batch, RolloutPlan
 from configdb_sync.core.overrides.derived_values import GLOBALS_TASK
 from configdb_sync.core.overrides.rules import Failure
 from configdb_sync.core.sync.report import Report

@@ -26,7 +26,7 @@ from configdb_sync.core.deploy.execute.shared_steps import (
 )
 from configdb_sync.core.deploy.execute.task_batches import finish_transaction
 from configdb_sync.core.deploy.journal import JournalEntry, OpenBatch
-from configdb_sync.core.deploy.prepare.plan import Batch, ChangedKey, RolloutPlan
+from configdb_sync.core.deploy.plan import Batch, ChangedKey, RolloutPlan
 from configdb_sync.core.deploy.report import (
     RETRY_HINT,
     DegradedClusterError,
@@ -107,7 +107,7 @@ def _record_settled_keys(rollout: Rollout, synced_ids: Collection[str]) -> None:
     plan = rollout.report.plan
     settled = plan.settled.select(synced_ids)
     if settled.keys:
-        rollout.tracker.record_settled(settled)
+        rollout.tracker.record_settled(settled.keys)
         rollout.target.refresh()
         finished = settled.select(settled.keys.keys() - plan.keys.keys() - plan.left_out.keys())
         rollout.set_outcome(finished, {}, deployed_ids=finished.keys)
@@ -253,7 +253,7 @@ def _start(rollout: Rollout, batch: Batch, *, noop: bool) -> OpenBatch:
         # A resumed batch must not take its own lines for the old ones, so they are kept before it is opened.
         rollout.services.save_options(batch, rollout.tracker.list_keys())
         request = OpenBatch(batch, expected, is_noop=False, previous_id=rollout.transactions.find_last_id())
-        rollout.tracker.record_lines(batch, OriginalLines.PRESERVED)
+        rollout.tracker.record_lines(batch.keys, OriginalLines.PRESERVED)
         rollout.transactions.save(request)
         return request
     if any(key.dropped_options for keys in batch.keys.values() for key in keys):

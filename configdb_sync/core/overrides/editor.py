@@ -96,15 +96,12 @@ class WriteAccess(NamedTuple):
     Attributes:
         check_writable: Raises ``ConfigDBSyncError`` if the given data source must not be written now, because the lock
             was lost or the tenant registry forbids it.
-        record_pending: Receives the pending keys of each rendered node, and the top-level keys that were rendered,
-            or None for all.
-        on_untracked_change: Is called if a change may have done more to the keys' states than ``record_pending`` shows.
+        record_pending: See ``ChangeTracker.record``.
         record_failures: Receives the failed values that are in force, and the top-level keys that were examined.
     """
 
     check_writable: Callable[[str], None]
-    record_pending: Callable[[Mapping[str, frozenset[KeyPath]], Collection[str] | None], None]
-    on_untracked_change: Callable[[], None]
+    record_pending: Callable[[Mapping[str, frozenset[KeyPath]], Collection[str] | None, bool], None]
     record_failures: Callable[[Sequence[Failure], Collection[str]], None]
 
 
@@ -430,6 +427,7 @@ class OverrideEditor(OverrideView):
         access = self._require_access()
         conflicts: list[ConfigDBSyncError] = []
         pending_by_node: dict[str, frozenset[KeyPath]] = {}
+        is_complete = True
         try:
             for _ in range(_MAX_ATTEMPTS):
                 conflicts, nodes = [], []
@@ -448,17 +446,14 @@ class OverrideEditor(OverrideView):
                         conflicts.append(error.with_context(node=data.node.id))
                     if data.node.id not in self._missing_ids:
                         pending_by_node[data.node.id] = pending = list_pending_keys(rendering)
-                        if not is_tracked(rendering, self._deployments.get(data.node.id, ()), pending):
-                            access.on_untracked_change()
+                        is_complete &= is_tracked(rendering, self._deployments.get(data.node.id, ()), pending)
                 latest_rule_set = self.storage.read_rules()
                 if latest_rule_set.revision == rule_set.revision and not conflicts:
                     break
                 node_data, rule_set = self.read_nodes(nodes, keys), latest_rule_set
         except ConfigDBSyncError as error:
             conflicts.append(error)
-        if conflicts:
-            access.on_untracked_change()
-        access.record_pending(pending_by_node, keys)
+        access.record_pending(pending_by_node, keys, is_complete and not conflicts)
         return tuple(conflicts)
 
 

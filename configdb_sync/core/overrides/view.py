@@ -26,20 +26,25 @@ from configdb_sync.core.overrides.rules import (
 )
 from configdb_sync.core.overrides.storage import OverrideStorage, check_rules_exist
 from configdb_sync.core.overrides.tracking.pending import compute_key_states, iter_key_states
-from configdb_sync.core.overrides.tracking.states import KeyCheck, KeyDeployment, KeyState, NodeState, State
+from configdb_sync.core.overrides.tracking.states import (
+    Deployments,
+    KeyState,
+    NodeState,
+    State,
+    TrackedNode,
+)
 
 
 @dataclass(frozen=True)
 class OverrideView:
     """Reads the overrides of one environment, which needs no lock. ``OverrideEditor`` changes them.
 
-    The three loaders read the state database. They are functions because many commands never need their results.
+    The loaders read the state database. They are functions because many commands never need their results.
 
     Attributes:
         base_masker: The masker that ``load_masker`` extends.
         now: The time that decides which rules have expired.
-        load_deployments: Returns the tracked keys by node ID. It is called once, and only if states are needed.
-        load_checks: Returns what the last sync or watch found, by node ID. It is called once.
+        load_tracked: Returns what the tracker has, by node ID. It is called once.
         load_edited_keys: Returns the keys of a node whose own values come from an edit.
     """
 
@@ -47,25 +52,24 @@ class OverrideView:
     inventory: Inventory
     base_masker: Masker
     now: datetime
-    load_deployments: Callable[[], Mapping[str, Sequence[KeyDeployment]]]
-    load_checks: Callable[[], Mapping[str, KeyCheck]]
+    load_tracked: Callable[[], Mapping[str, TrackedNode]]
     load_edited_keys: Callable[[str], Collection[KeyPath]]
 
     @cached_property
-    def _checks(self) -> Mapping[str, KeyCheck]:
-        return self.load_checks()
+    def _tracked(self) -> Mapping[str, TrackedNode]:
+        return self.load_tracked()
 
     @cached_property
     def _removed_ids(self) -> set[str]:
-        return {node_id for node_id, check in self._checks.items() if check.is_removed}
+        return {node_id for node_id, node in self._tracked.items() if node.check.is_removed}
 
     @cached_property
     def _missing_ids(self) -> set[str]:
         return self._removed_ids.union(self.inventory.missing_ids)
 
     @cached_property
-    def _deployments(self) -> Mapping[str, Sequence[KeyDeployment]]:
-        return self.load_deployments()
+    def _deployments(self) -> Deployments:
+        return {node_id: keys for node_id, node in self._tracked.items() if (keys := node.listed_keys)}
 
     def read_rules(self) -> RuleSet:
         """Return the rules. Raises ``DamagedRulesError`` if they are unreadable or have been lost."""
@@ -83,7 +87,7 @@ class OverrideView:
     def read_nodes(self, nodes: Iterable[Node], keys: Collection[str] | None = None) -> Iterator[NodeData]:
         """Yield the stored data of nodes, restricted to the top-level ``keys`` if given."""
         for data in self.storage.read_nodes(nodes, LayerBuilder(self.inventory.data_sources), keys):
-            seen = self._checks.get(data.node.id, KeyCheck()).seen
+            seen = self._tracked.get(data.node.id, TrackedNode()).check.seen
             if seen is None:
                 yield data
                 continue

@@ -6,7 +6,7 @@ As in ``model``, responses are untrusted, and the parsers raise ``ValueError`` w
 from __future__ import annotations
 
 import itertools
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
 
@@ -271,3 +271,16 @@ def _parse_summary(body: Json) -> TaskSummary | None:
         return None
     messages = tuple(PuppetMessage(line.source, line.message) for line in summary.raw_report or ())
     return TaskSummary(summary.resources.out_of_sync, summary.resources.failed, messages)
+
+
+def get_next_id(transactions: Sequence[Transaction]) -> int:
+    """Return the lowest ID that a new transaction can get."""
+    return max((transaction.id for transaction in transactions), default=0) + 1
+
+
+def find_running_id(transactions: Sequence[Transaction]) -> int:
+    """Return the transaction whose tasks are running now, or 0."""
+    running = [entry.id for entry in transactions if entry.has_history and entry.is_running]
+    # The later graphs of a transaction wait as "pending". Fuel 9.0 may also call the one that runs so.
+    started = [entry.id for entry in transactions if entry.id in running and entry.status == "running"]
+    return started[-1] if started else next(iter(running), 0)

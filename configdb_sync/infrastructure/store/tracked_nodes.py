@@ -1,4 +1,4 @@
-"""Storage for ``core.deploy.tracking``: one row per node that has or had overrides (U34)."""
+"""Storage for ``core.overrides.tracking``: one row per node that has or had overrides (U34)."""
 
 from __future__ import annotations
 

@@ -17,7 +17,7 @@ from configdb_sync.basics.common.package import __version__
 from configdb_sync.basics.common.private_files import sync_directory
 from configdb_sync.basics.common.staging import create_staging_directory, remove_abandoned_directories
 from configdb_sync.basics.settings.state_directory import StateDirectory, read_secret
-from configdb_sync.core.deploy.tracker import DeploymentTracker
+from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.errors import StateError
 from configdb_sync.infrastructure.store.conversion import convert_database
 from configdb_sync.infrastructure.store.damage import DamagedDatabaseError, build_damage_error

@@ -16,9 +16,9 @@ from typing import Any
 
 from configdb_sync.basics.common.clock import Clock
 from configdb_sync.basics.common.exit_codes import ExitCode
-from configdb_sync.core.deploy.tracker import DeploymentTracker
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary
 from configdb_sync.core.overrides.tracking.states import KeyCheck, KeyState
+from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.core.sync.plan import Plan
 from configdb_sync.core.sync.run import Run

@@ -27,14 +27,13 @@ from configdb_sync.core.deploy.execute.rollout import Rollout, RolloutListener
 from configdb_sync.core.deploy.execute.service_restarts import ServiceSupervisor
 from configdb_sync.core.deploy.interruption import Interruption
 from configdb_sync.core.deploy.journal import JournalEntry, RolloutJournal
+from configdb_sync.core.deploy.plan import Batch, BatchSize, NodeChanges, PlanOptions, RolloutPlan
 from configdb_sync.core.deploy.prepare.batching import build_plan
 from configdb_sync.core.deploy.prepare.changed_keys import ChangeFinder
 from configdb_sync.core.deploy.prepare.option_check import PlanOptionCheck
-from configdb_sync.core.deploy.prepare.plan import Batch, BatchSize, NodeChanges, PlanOptions, RolloutPlan
 from configdb_sync.core.deploy.report import RolloutReport
 from configdb_sync.core.deploy.runner import run_rollout
 from configdb_sync.core.deploy.show.way_back import find_causes
-from configdb_sync.core.deploy.tracker import DeploymentTracker, find_first_usable_id
 from configdb_sync.core.deploy.verify.health import MAX_WAIT_SECONDS, HealthMonitor
 from configdb_sync.core.deploy.verify.probe import CommandProbe
 from configdb_sync.core.inventory.keys import parse_key
@@ -46,8 +45,10 @@ from configdb_sync.core.overrides.node_data import NodeData
 from configdb_sync.core.overrides.node_services import find_missing_types
 from configdb_sync.core.overrides.rendering import render
 from configdb_sync.core.overrides.rules import NO_RULES, Change, Rule, RuleSet, Scope
+from configdb_sync.core.overrides.tracking.fuel_history import find_first_usable_id
 from configdb_sync.core.overrides.tracking.observations import NodeObservation, observe_keys
 from configdb_sync.core.overrides.tracking.pending import digest_files
+from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.core.sync.plan import EnvironmentChange, NodePlan
 from configdb_sync.core.sync.report import NodeReport, Report
@@ -306,7 +307,7 @@ class MemoryCloud:
         return editor.select_in_force(self._view.failures)
 
     def refresh(self) -> None:
-        self.tracker.refresh(self.client)
+        self.tracker.refresh(self.client, self.transactions.journal.find_own_transaction)
 
     def _build_failure_editor(self, before: RuleSet, keys: Collection[str]) -> FailureEditor:
         view = self._view

@@ -9,10 +9,10 @@ import pytest
 
 from configdb_sync.core.deploy.execute.service_restarts import ServiceSupervisor
 from configdb_sync.core.deploy.option_edits import OptionEditFinder, list_deployed_options
+from configdb_sync.core.deploy.plan import NodeCondition
 from configdb_sync.core.deploy.prepare.batching import build_plan
 from configdb_sync.core.deploy.prepare.direct_or_tasks import find_data_obstacle, find_release_obstacle
 from configdb_sync.core.deploy.prepare.option_check import PlanOptionCheck
-from configdb_sync.core.deploy.prepare.plan import Batch, NodeCondition
 from configdb_sync.fuel.nodes.option_descriptions import OptionDescription
 from configdb_sync.fuel.nodes.option_survey import OptionFacts, OptionQuestions, Survey
 from configdb_sync.fuel.nodes.service_files import Daemon, OptionSource, ServiceFile
@@ -136,7 +136,7 @@ class TestOptionEdits:
         """A cloud in which someone has edited a deployed option on node 2."""
         computes.override(OPTION, 9, "12")
         computes.sync("12")
-        computes.tracker.record_options(Batch(computes.plan().keys), {})
+        computes.tracker.record_options(computes.plan().keys, {})
         computes.nodes["1"].write_options({TITLE: 9})
         computes.nodes["2"].write_options({TITLE: 5})
         return computes

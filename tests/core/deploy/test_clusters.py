@@ -7,8 +7,7 @@ from dataclasses import replace
 import pytest
 
 from configdb_sync.core.deploy.clusters import find_weak_items, list_peers, parse_clusters
-from configdb_sync.core.deploy.prepare.batching import build_plan
-from configdb_sync.core.deploy.prepare.plan import (
+from configdb_sync.core.deploy.plan import (
     BatchSize,
     ChangedKey,
     NodeChanges,
@@ -17,6 +16,7 @@ from configdb_sync.core.deploy.prepare.plan import (
     RolloutPlan,
     SecretDigests,
 )
+from configdb_sync.core.deploy.prepare.batching import build_plan
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.errors import SettingsError
 from configdb_sync.fuel.nodes.health import HealthSample

@@ -11,9 +11,9 @@ from configdb_sync.api import ExitCode, RolloutListener
 from configdb_sync.core.deploy.execute.service_restarts import ServiceSupervisor
 from configdb_sync.core.deploy.journal import JournalEntry
 from configdb_sync.core.deploy.report import DegradedClusterError, RolloutFailedError, ServiceStoppedError
-from configdb_sync.core.deploy.tracker import DeploymentTracker
 from configdb_sync.core.deploy.verify.health import HealthMonitor
 from configdb_sync.core.deploy.verify.probe import PROBE_ITEM
+from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.errors import BusyError, UnsafeError
 from tests.core.deploy.memory_cloud import BAD, OPTION, SERVICE, TITLE, MemoryCloud
 

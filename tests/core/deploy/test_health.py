@@ -9,7 +9,7 @@ import pytest
 
 from configdb_sync.core.deploy.interruption import RolloutInterruptedError
 from configdb_sync.core.deploy.journal import JournalEntry
-from configdb_sync.core.deploy.prepare.plan import Batch, ChangedKey, NodeCondition
+from configdb_sync.core.deploy.plan import Batch, ChangedKey, NodeCondition
 from configdb_sync.core.deploy.report import DegradedClusterError
 from configdb_sync.core.deploy.verify.health import MAX_WAIT_SECONDS, PAUSE_SECONDS, HealthMonitor
 from configdb_sync.core.deploy.verify.stability import SETTLE_SECONDS

@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from configdb_sync.basics.common.stages import Stage
+from configdb_sync.core.deploy.plan import Batch, ChangedKey, NodeChanges, PlannedValue, RolloutPlan, ShownValue
 from configdb_sync.core.deploy.prepare.old_and_new_values import add_option_facts
-from configdb_sync.core.deploy.prepare.plan import Batch, ChangedKey, NodeChanges, PlannedValue, RolloutPlan, ShownValue
 from configdb_sync.core.deploy.show.plan_text import render_rollout_plan
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.option_check import collect_warnings

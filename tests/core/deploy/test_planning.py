@@ -14,8 +14,7 @@ from hypothesis import strategies as st
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.core.deploy.clusters import CONTROL_PLANE
 from configdb_sync.core.deploy.noop_changes import extract_changes
-from configdb_sync.core.deploy.prepare.batching import build_plan
-from configdb_sync.core.deploy.prepare.plan import (
+from configdb_sync.core.deploy.plan import (
     Batch,
     BatchSize,
     ChangedKey,
@@ -24,6 +23,7 @@ from configdb_sync.core.deploy.prepare.plan import (
     PlanOptions,
     RolloutPlan,
 )
+from configdb_sync.core.deploy.prepare.batching import build_plan
 from configdb_sync.core.deploy.show.plan_text import render_rollout_plan
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.option_values import WantedOption

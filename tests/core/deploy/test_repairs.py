@@ -14,8 +14,8 @@ from configdb_sync.cli.deploy import deploy as deploy_command
 from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
 from configdb_sync.core.deploy.execute.saved_changes import UndeployedChangesError
 from configdb_sync.core.deploy.report import RolloutReport
-from configdb_sync.core.deploy.tracking import reset_key
 from configdb_sync.core.deploy.verify.health import HealthMonitor
+from configdb_sync.core.overrides.tracking.transitions import reset_key
 from configdb_sync.errors import NailgunError
 from tests.core.deploy.conftest import NOVA, FuelCloud, on_all_releases
 from tests.core.deploy.memory_cloud import BAD, OPTION, SERVICE, MemoryCloud

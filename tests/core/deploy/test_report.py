@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from configdb_sync.basics.common.masking import Masker
-from configdb_sync.core.deploy.prepare.plan import Batch
+from configdb_sync.core.deploy.plan import Batch
 from configdb_sync.core.deploy.report import TransactionResult, build_task_results, mask_message
 from configdb_sync.fuel.nailgun.transactions import TaskRun, TaskSummary
 

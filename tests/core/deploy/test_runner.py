@@ -10,7 +10,7 @@ import pytest
 from configdb_sync.api import ExitCode
 from configdb_sync.core.deploy.execute.saved_changes import UndeployedChangesError
 from configdb_sync.core.deploy.journal import JournalEntry
-from configdb_sync.core.deploy.prepare.plan import RolloutPlan
+from configdb_sync.core.deploy.plan import RolloutPlan
 from configdb_sync.core.deploy.report import DegradedClusterError, RolloutFailedError, ServiceStoppedError
 from configdb_sync.core.deploy.verify.probe import PROBE_ITEM, CommandProbe
 from configdb_sync.core.sync.plan import NodePlan

@@ -8,8 +8,8 @@ import pytest
 
 from configdb_sync.api import ExitCode
 from configdb_sync.core.deploy.show.plan_text import render_rollout_plan
-from configdb_sync.core.deploy.tracker import DeploymentTracker
 from configdb_sync.core.deploy.verify.health import HealthMonitor
+from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.errors import UnsafeError
 from tests.core.deploy.memory_cloud import BAD, OPTION, SERVICE, TITLE, BeforeBatch, MemoryCloud
 

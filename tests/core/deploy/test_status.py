@@ -11,7 +11,7 @@ from prometheus_client.parser import text_string_to_metric_families
 from werkzeug.wrappers import Response
 
 from configdb_sync.basics.common.exit_codes import ExitCode
-from configdb_sync.core.deploy.tracker import DeploymentTracker
+from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.sync.stages import StageResult, format_stage_log
 from configdb_sync.infrastructure.store.tracked_nodes import TrackedNodeStore
 from configdb_sync.operations.status.gauges import render_gauges

@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from configdb_sync.core.deploy.execute.service_restarts import ServiceSupervisor
-from configdb_sync.core.deploy.prepare.plan import Batch, ChangedKey, NodeChanges
+from configdb_sync.core.deploy.plan import Batch, ChangedKey, NodeChanges
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.option_values import WantedOption
 from configdb_sync.core.overrides.service_options import ServiceOption

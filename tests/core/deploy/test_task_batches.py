@@ -11,10 +11,10 @@ import pytest
 from configdb_sync.api import ExitCode, RolloutListener, TransactionResult
 from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
 from configdb_sync.core.deploy.journal import OpenBatch, RolloutJournal
-from configdb_sync.core.deploy.prepare.plan import Batch
+from configdb_sync.core.deploy.plan import Batch
 from configdb_sync.core.deploy.report import RolloutFailedError, ServiceStoppedError
-from configdb_sync.core.deploy.tracker import DeploymentTracker
 from configdb_sync.core.deploy.verify.health import HealthMonitor
+from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.errors import RunOutcomeUnknownError, RunRefusedError, StateError
 from configdb_sync.fuel.nailgun.client import NailgunClient
 from tests.core.deploy.memory_cloud import BAD, MASKER, OPTION, SECRET, SERVICE, TITLE, MemoryCloud

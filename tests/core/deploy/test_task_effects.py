@@ -8,7 +8,7 @@ from unittest import mock
 
 import pytest
 
-from configdb_sync.core.deploy.prepare.plan import RolloutPlan
+from configdb_sync.core.deploy.plan import RolloutPlan
 from configdb_sync.core.deploy.prepare.service_starts import STARTED_DAEMONS, announce_starts
 from configdb_sync.core.deploy.prepare.warnings import list_interruptions
 from configdb_sync.core.overrides.tracking.task_effects import AGENT_TASKS

@@ -8,7 +8,7 @@ from unittest import mock
 import pytest
 
 from configdb_sync.basics.common.stages import Stage
-from configdb_sync.core.deploy.tracker import find_first_usable_id
+from configdb_sync.core.overrides.tracking.fuel_history import find_first_usable_id
 from configdb_sync.core.overrides.tracking.states import DeploymentState
 from tests.core.deploy.memory_cloud import MemoryCloud
 from tests.support.transactions import STAGE_TASKS

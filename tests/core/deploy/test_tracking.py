@@ -12,18 +12,19 @@ from hypothesis import strategies as st
 from msgspec.structs import replace
 
 from configdb_sync.basics.common.stages import Stage
-from configdb_sync.core.deploy import tracking
-from configdb_sync.core.deploy.prepare.plan import ChangedKey
-from configdb_sync.core.deploy.tracking import NodeHistory, NodeKeys
+from configdb_sync.core.deploy.plan import ChangedKey
 from configdb_sync.core.overrides.service_options import ServiceOption
+from configdb_sync.core.overrides.tracking import transitions
 from configdb_sync.core.overrides.tracking.observations import KeyObservation, NodeObservation
 from configdb_sync.core.overrides.tracking.states import (
     NO_OVERRIDE,
     NOT_WRITTEN,
     DeploymentState,
     KeyDeployment,
+    NodeKeys,
     OriginalLines,
 )
+from configdb_sync.core.overrides.tracking.transitions import NodeHistory
 
 KEY, OWN_VALUE = ("debug",), 0
 GRAPH = ("upload", "pre", "globals", "main", "service", "post")
@@ -61,7 +62,7 @@ class World:
             fuel_digest = "own" if self.value == OWN_VALUE and not changed_sources else None
             observed = KeyObservation(KEY, self.digest, self.override is None, changed_sources, fuel_digest=fuel_digest)
             since = self.last_id + (stage is not Stage.PRE) if has_nailgun else None
-            self.keys = tracking.add_sync(self.keys, NodeObservation("1", (observed,)), stage, since)
+            self.keys = transitions.add_sync(self.keys, NodeObservation("1", (observed,)), stage, since)
 
     def run(self, outcomes: dict[str, str]) -> None:
         """Run a transaction of Fuel. Nailgun does not know if a stage ``missed`` the node or was ``offline``."""
@@ -78,12 +79,12 @@ class World:
         self._run_tasks(ALL if has_succeeded else ALL | {"service": "skipped"})
         self.sync()
         changes = [ChangedKey(KEY, KEY, self.digest)] if has_succeeded else []
-        self.keys = tracking.apply_batch(self.keys, self.last_id, changes, ())
+        self.keys = transitions.apply_batch(self.keys, self.last_id, changes, ())
 
     def refresh(self, _: object = None) -> None:
         next_id = self.last_id + 1
-        self.keys = tracking.apply_readiness(self.keys, is_ready=True)
-        self.keys = tracking.apply_history(self.keys, NodeHistory(next_id, next_id, self.completed_id))
+        self.keys = transitions.apply_readiness(self.keys, is_ready=True)
+        self.keys = transitions.apply_history(self.keys, NodeHistory(next_id, next_id, self.completed_id))
 
     @property
     def is_deployed(self) -> bool:
@@ -168,7 +169,7 @@ WAITING = KeyDeployment(KEY, "1", state=DeploymentState.WAITING, since=5)
 
 def sync_key(old: KeyDeployment | None, observed: KeyObservation, *, is_new: bool = False) -> KeyDeployment:
     """Return a key after a sync that precedes the transaction 9."""
-    (entry,) = tracking.add_sync((old,) if old else (), NodeObservation("1", (observed,), is_new), None, 9)
+    (entry,) = transitions.add_sync((old,) if old else (), NodeObservation("1", (observed,), is_new), None, 9)
     return entry
 
 
@@ -204,7 +205,7 @@ def test_option_remains_to_be_removed_however_often_its_key_changes() -> None:
 def test_removal_that_a_stage_had_to_write_does_not_count_from_before() -> None:
     old = replace(WAITING, digest=NOT_WRITTEN, is_removed=True)
     removal = KeyObservation(KEY, NO_OVERRIDE, is_removed=True, changed_sources=frozenset({"astute"}))
-    (entry,) = tracking.add_sync((old,), NodeObservation("1", (removal,)), Stage.PRE, 9)
+    (entry,) = transitions.add_sync((old,), NodeObservation("1", (removal,)), Stage.PRE, 9)
     assert entry.since == 9
 
 
@@ -237,11 +238,11 @@ def test_original_lines_are_known_only_from_the_first_write_of_an_option(
     ids=["not written", "option", "rolled back before a task"],
 )
 def test_key_that_fuel_cannot_have_deployed_keeps_waiting(entry: KeyDeployment) -> None:
-    (result,) = tracking.apply_history((entry,), NodeHistory(7, 7, completed_id=5, task_ids={"nova": 6}))
+    (result,) = transitions.apply_history((entry,), NodeHistory(7, 7, completed_id=5, task_ids={"nova": 6}))
     assert result.state is DeploymentState.WAITING
 
 
 @pytest.mark.parametrize("since", [None, 6])
 def test_batch_does_not_count_for_a_key_that_was_synced_after_its_start(since: int | None) -> None:
     keys = (replace(WAITING, since=since),)
-    assert tracking.apply_batch(keys, 5, [ChangedKey(KEY, KEY, "1")], ()) == keys
+    assert transitions.apply_batch(keys, 5, [ChangedKey(KEY, KEY, "1")], ()) == keys

@@ -10,8 +10,8 @@ from typing import Any
 
 from prometheus_client.parser import text_string_to_metric_families
 
-from configdb_sync.api.tracking import refresh_deployments
 from configdb_sync.api.wiring.override_access import open_view
+from configdb_sync.api.wiring.tracking import refresh_deployments
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.core.overrides.tracking.states import KeyState, State
 from configdb_sync.operations.status.gauges import render_gauges

@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
-from configdb_sync.api.tracking import SyncTracker
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.stages import Stage
+from configdb_sync.core.overrides.tracking.recorders import SyncTracker
 from configdb_sync.core.overrides.tracking.states import State
 from configdb_sync.core.sync.stages import StageResult, format_stage_log
 from configdb_sync.errors import NodeFileError

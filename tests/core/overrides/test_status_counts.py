@@ -6,8 +6,8 @@ from collections.abc import Callable
 
 import pytest
 
-from configdb_sync.api.tracking import SyncTracker
 from configdb_sync.basics.common.stages import Stage
+from configdb_sync.core.overrides.tracking.recorders import SyncTracker
 from tests.support.cloud import Cloud
 from tests.support.overview import assert_overview_is_sum_of_nodes
 

@@ -17,8 +17,9 @@ from msgspec import structs
 from configdb_sync.api.service import ServiceApi
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.settings.loader import read_settings
-from configdb_sync.core.deploy.tracker import DeploymentTracker, _decode_nodes, _encode_node
+from configdb_sync.core.overrides.tracking.rows import decode_nodes, encode_node
 from configdb_sync.core.overrides.tracking.states import DeploymentState, KeyState, State
+from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.errors import ConfigDBError
 from configdb_sync.infrastructure.store.tracked_nodes import TrackedRow
 from configdb_sync.operations.status import file_states
@@ -123,11 +124,11 @@ def test_file_is_current_once_its_node_is_deployed(cloud: WatchedCloud) -> None:
     assert cloud.list_unfinished_files() == {"2/globals": "synced", "3/globals": "synced"}
 
     def store_verdicts(bodies: Mapping[str, bytes]) -> dict[str, TrackedRow | None]:
-        nodes = _decode_nodes(bodies)
+        nodes = decode_nodes(bodies)
         rows = {}
         for node_id, state in (("2", DeploymentState.DEPLOYED), ("3", DeploymentState.WAITING)):
             verdict = structs.replace(nodes[node_id].keys[0], state=state, since=1)
-            rows[node_id] = _encode_node(structs.replace(nodes[node_id], keys=(verdict,)))
+            rows[node_id] = encode_node(structs.replace(nodes[node_id], keys=(verdict,)))
         return rows
 
     tracker = DeploymentTracker(cloud.reader.history.database, 1)

@@ -32,7 +32,7 @@ from configdb_sync.core.deploy.execute.shared_steps import (
 )
 from configdb_sync.core.deploy.interruption import RolloutInterruptedError
 from configdb_sync.core.deploy.journal import OpenBatch
-from configdb_sync.core.deploy.prepare.plan import Batch
+from configdb_sync.core.deploy.plan import Batch
 from configdb_sync.core.deploy.report import (
     RolloutFailedError,
     build_node_error,
@@ -68,8 +68,8 @@ def finish_direct(rollout: Rollout, request: OpenBatch) -> None:
         peer_ids = request.services.keys() - batch.keys.keys()
         rollback = replace(request.select(failed_ids | peer_ids), is_rolling_back=True)
 
-    rollout.tracker.record_written(batch.select(passed_ids))
-    rollout.tracker.record_options(batch.select(passed_ids), verdict.unread)
+    rollout.tracker.record_written(batch.select(passed_ids).keys)
+    rollout.tracker.record_options(batch.select(passed_ids).keys, verdict.unread)
     stop_values(rollout, batch, verdict.failed)
     close_batch(rollout, batch, verdict.down, rollback)
     if rollback:
@@ -177,7 +177,7 @@ def _roll_back(rollout: Rollout, request: OpenBatch) -> None:
         recovered_ids = set()
     journal = rollout.transactions.journal
     journal.save(journal.load().close_rollback(request, down, failures))
-    rollout.tracker.record_lines(request.batch.select(recovered_ids), OriginalLines.RESTORED)
+    rollout.tracker.record_lines(request.batch.select(recovered_ids).keys, OriginalLines.RESTORED)
     rolled_back_ids = sorted({*rollout.report.rolled_back_ids, *recovered_ids}, key=natural_sort_key)
     rollout.set_outcome(request.batch.select(recovered_ids), {})
     rollout.report = replace(rollout.report, rolled_back_ids=tuple(rolled_back_ids))

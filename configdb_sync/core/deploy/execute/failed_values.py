@@ -14,7 +14,7 @@ from dataclasses import replace
 from configdb_sync.basics.common.names import format_names
 from configdb_sync.basics.common.wording import format_count, format_node_ids
 from configdb_sync.core.deploy.execute.rollout import Rollout
-from configdb_sync.core.deploy.prepare.plan import Batch
+from configdb_sync.core.deploy.plan import Batch
 from configdb_sync.core.deploy.report import RolloutFailedError
 from configdb_sync.core.deploy.verify.probe import MISSING_PROBE_HINT, PROBE_ITEM
 from configdb_sync.core.overrides.editor import ChangeRequest

@@ -15,7 +15,7 @@ from configdb_sync.basics.common.stages import STAGE_TASKS
 from configdb_sync.basics.common.wording import format_node_ids
 from configdb_sync.core.deploy.execute.saved_changes import SavedChanges
 from configdb_sync.core.deploy.journal import OpenBatch, RolloutJournal
-from configdb_sync.core.deploy.prepare.plan import Batch, NodeCondition, RolloutPlan
+from configdb_sync.core.deploy.plan import Batch, NodeCondition, RolloutPlan
 from configdb_sync.core.deploy.report import (
     RETRY_HINT,
     RolloutFailedError,
@@ -23,7 +23,6 @@ from configdb_sync.core.deploy.report import (
     build_task_results,
     mask_message,
 )
-from configdb_sync.core.deploy.tracker import get_next_id
 from configdb_sync.errors import (
     AccessError,
     BusyError,
@@ -37,7 +36,7 @@ from configdb_sync.errors import (
 from configdb_sync.fuel.nailgun.client import NailgunClient
 from configdb_sync.fuel.nailgun.model import MASTER_UID, NailgunNode
 from configdb_sync.fuel.nailgun.roster import FAILED_STATUSES, READY, get_skip_reason
-from configdb_sync.fuel.nailgun.transactions import PARENT_NAME, TaskStatus, Transaction, was_stopped
+from configdb_sync.fuel.nailgun.transactions import PARENT_NAME, TaskStatus, Transaction, get_next_id, was_stopped
 
 PENDING_SECONDS = 900.0
 """How long a transaction may wait for its start. Nailgun needs some minutes to prepare one for a large cloud."""

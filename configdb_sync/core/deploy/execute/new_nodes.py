@@ -16,12 +16,12 @@ from configdb_sync.core.deploy.clusters import CONTROL_PLANE
 from configdb_sync.core.deploy.execute.failed_values import build_failure_request
 from configdb_sync.core.deploy.execute.service_restarts import ServiceSupervisor
 from configdb_sync.core.deploy.journal import RolloutJournal
+from configdb_sync.core.deploy.plan import Batch, NodeChanges
 from configdb_sync.core.deploy.prepare.direct_or_tasks import find_key_obstacle
-from configdb_sync.core.deploy.prepare.plan import Batch, NodeChanges
 from configdb_sync.core.deploy.report import RolloutFailedError
-from configdb_sync.core.deploy.tracker import DeploymentTracker
 from configdb_sync.core.deploy.verify.health import HealthMonitor
 from configdb_sync.core.overrides.editor import ChangeRequest
+from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 
 _LOG = logging.getLogger(__name__)
 
@@ -65,7 +65,7 @@ class NewNodeFinisher:
         down = {node_id: items for node_id, items in stopped.items() if isinstance(items, frozenset)}
         self.journal.replace_stopped(entry, {**entry.stopped_services, **down})
         if not errors:
-            self.tracker.record_options(batch.select(batch.keys.keys() - stopped.keys()), unread)
+            self.tracker.record_options(batch.select(batch.keys.keys() - stopped.keys()).keys, unread)
         if request := build_failure_request(batch, down):
             self.change_failures(request)
         if errors := [*self.health.describe_stopped(stopped), *errors]:

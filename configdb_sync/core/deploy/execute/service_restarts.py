@@ -13,17 +13,15 @@ from itertools import chain
 
 from configdb_sync.basics.common.names import format_names
 from configdb_sync.basics.hiera.option_files import KNOWN_PROGRAMS, OPTION_FILES
+from configdb_sync.core.deploy.plan import Batch, NodeChanges
 from configdb_sync.core.deploy.prepare.file_checks import (
     NodeFacts,
     find_file_errors,
     list_deciding_readers,
     list_outdated_readers,
 )
-from configdb_sync.core.deploy.prepare.plan import Batch, NodeChanges
 from configdb_sync.core.deploy.prepare.traffic_hazards import ROUTING_AGENTS
 from configdb_sync.core.deploy.report import RETRY_HINT, RolloutFailedError, build_node_error, unwrap_results
-from configdb_sync.core.deploy.tracker import Deployments
-from configdb_sync.core.deploy.tracking import list_kept_options, list_untouched_options
 from configdb_sync.core.overrides.option_check import describe_unreached_readers, is_ignored
 from configdb_sync.core.overrides.service_options import (
     OptionTexts,
@@ -32,6 +30,7 @@ from configdb_sync.core.overrides.service_options import (
     is_known_option,
     is_same_option,
 )
+from configdb_sync.core.overrides.tracking.states import Deployments, list_kept_options, list_untouched_options
 from configdb_sync.errors import NodeError, SettingsError, UnsafeError
 from configdb_sync.fuel.nodes.health import QUORUM_ITEM, HealthSample, get_program, is_daemon
 from configdb_sync.fuel.nodes.option_descriptions import OptionQuestion

@@ -17,7 +17,7 @@ from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.deploy.clusters import CONTROL_PLANE
 from configdb_sync.core.deploy.execute.rollout import Rollout
 from configdb_sync.core.deploy.journal import OpenBatch
-from configdb_sync.core.deploy.prepare.plan import Batch, NodeChanges
+from configdb_sync.core.deploy.plan import Batch, NodeChanges
 from configdb_sync.core.deploy.report import (
     RETRY_HINT,
     RolloutFailedError,

@@ -17,7 +17,7 @@ from configdb_sync.core.deploy.execute.shared_steps import (
     report_outcome,
 )
 from configdb_sync.core.deploy.journal import OpenBatch
-from configdb_sync.core.deploy.prepare.plan import Batch
+from configdb_sync.core.deploy.plan import Batch
 from configdb_sync.core.deploy.report import (
     RETRY_HINT,
     RolloutFailedError,
@@ -63,7 +63,7 @@ def finish_transaction(rollout: Rollout, request: OpenBatch, *, is_resumed: bool
     if result is not None:
         history_id = rollout.transactions.find_history_id(result.id)
         # The tracker orders syncs and tasks by Nailgun's IDs, which it can no longer do once one is deleted.
-        covered = rollout.tracker.select_covered(remaining.batch, history_id)
+        covered = rollout.tracker.select_covered(remaining.batch.keys, history_id)
         _keep_saved_changes(rollout, request, history_id)
     unread = None
     if has_succeeded:
@@ -75,7 +75,8 @@ def finish_transaction(rollout: Rollout, request: OpenBatch, *, is_resumed: bool
             unread = activate_options(rollout, remaining)
     verdict = inspect_batch(rollout, remaining, unread, unsynced_ids)
     if result is not None:
-        rollout.tracker.record_batch(covered, history_id, verdict.healthy_ids, verdict.unread)
+        deployed = {node_id: keys if node_id in verdict.healthy_ids else () for node_id, keys in covered.items()}
+        rollout.tracker.record_batch(deployed, history_id, verdict.unread)
     stop_values(rollout, remaining.batch, verdict.failed)
     leftover_ids = rollout.transactions.journal.load().unrestored.keys() & remaining.batch.keys.keys()
     close_batch(rollout, request.batch, verdict.down)

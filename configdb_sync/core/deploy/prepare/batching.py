@@ -11,7 +11,7 @@ from typing import NamedTuple
 from configdb_sync.basics.common.names import format_names, natural_sort_key
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.deploy.clusters import CLUSTERS, CONTROL_PLANE, ClusterKind, list_clustered_roles
-from configdb_sync.core.deploy.prepare.plan import (
+from configdb_sync.core.deploy.plan import (
     Batch,
     BatchSize,
     ChangedKey,

@@ -10,17 +10,10 @@ from configdb_sync.basics.common.jsonvalues import ABSENT, Json, find_changed_pa
 from configdb_sync.basics.common.masking import Masker, contains_mask
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
+from configdb_sync.core.deploy.journal import RolloutJournal
+from configdb_sync.core.deploy.plan import ChangedKey, NodeChanges, NodeCondition, SecretDigests
 from configdb_sync.core.deploy.prepare import direct_or_tasks
 from configdb_sync.core.deploy.prepare.old_and_new_values import ValueFinder
-from configdb_sync.core.deploy.prepare.plan import ChangedKey, NodeChanges, NodeCondition, SecretDigests
-from configdb_sync.core.deploy.tracker import DeploymentTracker
-from configdb_sync.core.deploy.tracking import (
-    NodeKeys,
-    add_sync,
-    can_be_reset,
-    list_kept_options,
-    list_untouched_options,
-)
 from configdb_sync.core.inventory.keys import get_value, is_overlapping
 from configdb_sync.core.inventory.nodes import Inventory, Node
 from configdb_sync.core.overrides.derived_values import GLOBALS
@@ -37,9 +30,15 @@ from configdb_sync.core.overrides.service_options import (
     is_known_option,
     list_options,
 )
-from configdb_sync.core.overrides.tracking.observations import NodeObservation, observe_keys
 from configdb_sync.core.overrides.tracking.pending import list_pending_keys
-from configdb_sync.core.overrides.tracking.states import KeyDeployment
+from configdb_sync.core.overrides.tracking.states import (
+    Deployments,
+    KeyDeployment,
+    NodeKeys,
+    list_kept_options,
+    list_untouched_options,
+)
+from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker, predict_sync
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.core.overrides.warnings import find_state_warnings
 from configdb_sync.core.readers.model import ReaderMap
@@ -84,7 +83,7 @@ class ChangeFinder:
         nodes = [node for node in view.inventory.nodes if node.id in conditions]
         rule_set = view.read_rules()
         masker = view.load_masker(rule_set)
-        tracked = self.tracker.fetch_current_keys(self.nailgun) if self.nailgun else self.tracker.list_keys()
+        tracked = self._fetch_tracked_keys()
 
         # A node without values has no rendering, and so keeps this entry.
         changes = {node.id: NodeChanges(node, (), condition=conditions[node.id], is_pending=True) for node in nodes}
@@ -96,8 +95,9 @@ class ChangeFinder:
             rendering = render(present.data, wanted_rules, view.now) if is_retry and present.failures else present
             pending_keys = list_pending_keys(rendering)
             synced_digests = {entry.key: entry.digest for entry in tracked.get(node.id, ())}
-            entries = _predict_sync(view, rendering, tracked.get(node.id, ()))
+            entries = predict_sync(tracked.get(node.id, ()), rendering, partial(view.load_edited_keys, node.id))
             due_entries = [entry for entry in entries if _is_due(entry, conditions[node.id])]
+            resettable_entries = [entry for entry in entries if entry.can_be_reset]
             keys = tuple(self._describe_keys(rendering, due_entries, synced_digests, masker))
             secret_keys.update(
                 path for path in {key.path for key in keys} - secret_keys if _holds_secret(rendering, path, masker)
@@ -105,7 +105,7 @@ class ChangeFinder:
             node_changes = replace(
                 changes[node.id],
                 keys=keys,
-                reset_keys=tuple(self._describe_keys(rendering, filter(can_be_reset, entries), synced_digests, masker)),
+                reset_keys=tuple(self._describe_keys(rendering, resettable_entries, synced_digests, masker)),
                 missing_types=rendering.data.missing_types,
                 awaits_agent_tasks=any(entry.awaits_agent_tasks for entry in entries),
                 condition=_refuse_unstoppable_values(conditions[node.id], rendering, keys),
@@ -132,6 +132,12 @@ class ChangeFinder:
 
         changes |= self._describe_unknown_nodes(view, rule_set, conditions)
         return list(changes.values())
+
+    def _fetch_tracked_keys(self) -> Deployments:
+        if self.nailgun is None:
+            return self.tracker.list_keys()
+        journal = RolloutJournal(self.tracker.database, self.tracker.environment_id)
+        return self.tracker.fetch_current_keys(self.nailgun, journal.find_own_transaction)
 
     def _describe_unknown_nodes(
         self, view: OverrideView, rule_set: RuleSet, conditions: Mapping[str, NodeCondition]
@@ -220,16 +226,6 @@ class ChangeFinder:
             for key in keys
             if self._list_readers(key, data.node.roles) != ()
         }
-
-
-def _predict_sync(view: OverrideView, rendering: Rendering, tracked: NodeKeys) -> NodeKeys:
-    """Return a node's tracked keys as they would be after a sync."""
-    node_id, effective = rendering.data.node.id, rendering.effective
-    keys = {entry.key for entry in tracked}
-    observed = observe_keys(
-        rendering, effective, effective, keys, list_edited_keys=partial(view.load_edited_keys, node_id)
-    )
-    return add_sync(tracked, NodeObservation(node_id, observed), stage=None, since=None)
 
 
 def _is_due(entry: KeyDeployment, condition: NodeCondition) -> bool:

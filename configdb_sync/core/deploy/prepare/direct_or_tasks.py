@@ -13,7 +13,7 @@ from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import CONFIGURATION_KEY, format_names
 from configdb_sync.basics.hiera.keys import OPTION_PARAMETERS, KeyPath, format_key
 from configdb_sync.basics.hiera.option_files import OPTION_FILES
-from configdb_sync.core.deploy.prepare.plan import ChangedKey
+from configdb_sync.core.deploy.plan import ChangedKey
 from configdb_sync.core.overrides.node_data import Documents
 from configdb_sync.core.overrides.option_values import WantedOption
 from configdb_sync.core.overrides.service_options import (
@@ -22,9 +22,7 @@ from configdb_sync.core.overrides.service_options import (
     iter_option_leaves,
     parse_option,
 )
-
-OPTIONS_TASK = "create_resources"
-"""The task that writes the options that no manifest declares."""
+from configdb_sync.core.overrides.tracking.task_effects import OPTIONS_TASK
 
 _FILTER_KEY = "configuration_options"
 _ORDINARY_PARAMETERS = frozenset({*OPTION_PARAMETERS, "notify", "subscribe", "require", "before", "tag"})

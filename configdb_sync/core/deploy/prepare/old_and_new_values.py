@@ -17,7 +17,7 @@ from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent, find_ch
 from configdb_sync.basics.common.masking import Masker, contains_mask
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import KeyPath
-from configdb_sync.core.deploy.prepare.plan import ChangedKey, NodeChanges, PlannedValue, RolloutPlan, ShownValue
+from configdb_sync.core.deploy.plan import ChangedKey, NodeChanges, PlannedValue, RolloutPlan, ShownValue
 from configdb_sync.core.inventory.keys import get_value, is_overlapping, is_prefix
 from configdb_sync.core.overrides.derived_values import GLOBALS
 from configdb_sync.core.overrides.ledger import compute_digest

@@ -15,6 +15,7 @@ from configdb_sync.basics.common.names import sanitize_line
 from configdb_sync.basics.common.wording import group_by_line
 from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.basics.hiera.option_files import OPTION_FILES
+from configdb_sync.core.deploy.plan import Batch, ChangedKey, NodeChanges, PlanOptions, RolloutPlan
 from configdb_sync.core.deploy.prepare.direct_or_tasks import find_key_obstacle
 from configdb_sync.core.deploy.prepare.file_checks import (
     NodeFacts,
@@ -23,7 +24,6 @@ from configdb_sync.core.deploy.prepare.file_checks import (
     list_outdated_readers,
 )
 from configdb_sync.core.deploy.prepare.old_and_new_values import add_option_facts
-from configdb_sync.core.deploy.prepare.plan import Batch, ChangedKey, NodeChanges, PlanOptions, RolloutPlan
 from configdb_sync.core.overrides.option_cache import update_name_problems
 from configdb_sync.core.overrides.option_check import (
     collect_warnings,

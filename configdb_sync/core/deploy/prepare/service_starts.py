@@ -7,7 +7,7 @@ from contextlib import suppress
 from dataclasses import replace
 
 from configdb_sync.basics.common.wording import group_by_line
-from configdb_sync.core.deploy.prepare.plan import NodeChanges, RolloutPlan
+from configdb_sync.core.deploy.plan import NodeChanges, RolloutPlan
 from configdb_sync.errors import BusError
 from configdb_sync.fuel.nodes.health import HealthSample, get_program
 from configdb_sync.fuel.nodes.services import NodeServices

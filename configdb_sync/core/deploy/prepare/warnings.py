@@ -10,7 +10,7 @@ from configdb_sync.basics.common.wording import describe_outage, format_node_ids
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.basics.hiera.option_files import OPTION_FILES
 from configdb_sync.core.deploy.clusters import list_peers
-from configdb_sync.core.deploy.prepare.plan import (
+from configdb_sync.core.deploy.plan import (
     Batch,
     NodeChanges,
     RolloutPlan,

@@ -13,7 +13,7 @@ from configdb_sync.basics.common.wording import (
     group_by_line,
 )
 from configdb_sync.basics.hiera.keys import format_key
-from configdb_sync.core.deploy.prepare.plan import ChangedKey, RolloutPlan
+from configdb_sync.core.deploy.plan import ChangedKey, RolloutPlan
 from configdb_sync.core.deploy.report import RolloutReport, TaskResult, TransactionResult
 from configdb_sync.core.deploy.show.plan_text import render_omissions, render_rollout_plan, render_stopped_values
 from configdb_sync.core.overrides.service_options import is_file_option

@@ -21,7 +21,7 @@ from configdb_sync.basics.common.wording import format_node_ids, group_by_line
 from configdb_sync.core.deploy.clusters import CONTROL_PLANE, find_weak_items, list_peers
 from configdb_sync.core.deploy.interruption import POLL_SECONDS, RolloutInterruptedError
 from configdb_sync.core.deploy.journal import RolloutJournal
-from configdb_sync.core.deploy.prepare.plan import Batch, NodeCondition
+from configdb_sync.core.deploy.plan import Batch, NodeCondition
 from configdb_sync.core.deploy.report import (
     DegradedClusterError,
     RolloutFailedError,

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections import Counter
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
-from typing import NamedTuple
+from typing import NamedTuple, Protocol, TypeAlias
 
 import msgspec
 
@@ -13,7 +14,8 @@ from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.overrides.ledger import KeyDigest
 from configdb_sync.core.overrides.node_data import RawAddress
 from configdb_sync.core.overrides.rules import Rule
-from configdb_sync.core.overrides.service_options import ServiceOption
+from configdb_sync.core.overrides.service_options import ServiceOption, is_known_option
+from configdb_sync.core.overrides.tracking.task_effects import find_resetting_tasks
 
 NO_OVERRIDE = ""
 """The digest of a key whose override is gone from the files."""
@@ -70,7 +72,7 @@ class OriginalLines(StrEnum):
 
 
 class KeyDeployment(msgspec.Struct, frozen=True, omit_defaults=True):
-    """Whether one key is deployed on one node, as ``core.deploy.tracking`` has found.
+    """Whether one key is deployed on one node, as ``transitions`` has decided.
 
     Attributes:
         digest: What the last sync left in the files: one of ``Rendering.digests``, ``NO_OVERRIDE`` or ``NOT_WRITTEN``.
@@ -126,9 +128,45 @@ class KeyDeployment(msgspec.Struct, frozen=True, omit_defaults=True):
         return self.fuel_digest is not None
 
     @property
+    def can_be_reset(self) -> bool:
+        """Whether it is deployed, but only until one of the ``RESETTING_TASKS`` runs."""
+        return not self.state.is_outstanding and bool(find_resetting_tasks(self.options))
+
+    @property
     def is_listed(self) -> bool:
         """False for a removal about which Nailgun has never been asked. Without Nailgun, it would never end."""
         return not self.is_removed or self.since is not None
+
+
+NodeKeys: TypeAlias = tuple[KeyDeployment, ...]
+"""The tracked keys of one node."""
+
+Deployments: TypeAlias = Mapping[str, NodeKeys]
+"""The tracked keys by node ID."""
+
+
+class KeyChange(Protocol):
+    """A key that a batch of ``deploy`` brings to a node."""
+
+    @property
+    def path(self) -> KeyPath:
+        """The key."""
+
+    @property
+    def digest(self) -> str:
+        """Its override, as in ``KeyDeployment``."""
+
+    @property
+    def options(self) -> frozenset[ServiceOption]:
+        """The service options under it."""
+
+    @property
+    def released_options(self) -> frozenset[ServiceOption]:
+        """The service options that it no longer overrides."""
+
+    @property
+    def option_types(self) -> frozenset[str]:
+        """The resource types of the options in configuration files that change with it."""
 
 
 @dataclass(frozen=True)
@@ -201,3 +239,40 @@ class KeyCheck(msgspec.Struct, frozen=True, omit_defaults=True):
     seen: frozenset[KeyDigest] | None = None
     is_missing: bool = False
     is_removed: bool = False
+
+
+def list_untouched_options(keys: NodeKeys) -> frozenset[ServiceOption]:
+    """Return the overridden options that a node's files still have on their original lines (U40)."""
+    counts = Counter(option for entry in keys for option in entry.options | entry.dropped_options)
+    # The lines of an option under two keys may be those of the other one.
+    return frozenset(
+        option
+        for entry in keys
+        for option in (entry.options | entry.dropped_options if entry.original_lines else ())
+        if counts[option] == 1 and is_known_option(option)
+    )
+
+
+def list_kept_options(keys: NodeKeys) -> frozenset[ServiceOption]:
+    """Return the options whose original lines a node has in a copy, and may go back to (U40)."""
+    return frozenset(option for entry in keys for option in entry.kept_options)
+
+
+class TrackedNode(msgspec.Struct, frozen=True):
+    """A node's row. ``is_restored`` means that it comes from a backup, and lacks the syncs since."""
+
+    keys: NodeKeys = ()
+    is_restored: bool = False
+    check: KeyCheck = KeyCheck()
+
+    @property
+    def listed_keys(self) -> NodeKeys:
+        """The keys that lists and the status page show."""
+        return tuple(entry for entry in self.keys if entry.is_listed)
+
+    @property
+    def synced_keys(self) -> NodeKeys:
+        """The listed keys whose tracked value is the one that the files should have."""
+        outdated_keys = self.check.pending | self.check.untracked
+        keys = () if self.check.is_missing or self.check.is_removed else self.listed_keys
+        return tuple(entry for entry in keys if entry.key not in outdated_keys)

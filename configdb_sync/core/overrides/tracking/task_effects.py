@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from configdb_sync.core.overrides.service_options import ServiceOption
+from configdb_sync.core.overrides.service_options import (
+    ServiceOption,
+)
 
 AGENT_TASKS = ("openstack-network-agents-l3", "primary-openstack-network-agents-l3")
 """From Fuel 9.2 on, the agents' tasks restart them if ``neutron.conf`` has changed since those tasks last ran."""
@@ -44,3 +46,7 @@ def find_resetting_tasks(options: Iterable[ServiceOption]) -> set[str]:
 def is_watched_by_agent_tasks(options: Iterable[ServiceOption]) -> bool:
     """Return whether writing these options makes the next run of the ``AGENT_TASKS`` restart the agents."""
     return any(option.resource_type == "neutron_config" for option in options)
+
+
+OPTIONS_TASK = "create_resources"
+"""The task that writes the options that no manifest declares."""

@@ -11,11 +11,11 @@ from datetime import timedelta
 from functools import partial
 from pathlib import Path
 
-from configdb_sync.api.option_check import OptionChecker
-from configdb_sync.api.option_edits import check_option_edits
-from configdb_sync.api.tracking import check_interrupted_batch, check_stages, notify_fuel
+from configdb_sync.api.wiring.option_check import OptionChecker
+from configdb_sync.api.wiring.option_edits import check_option_edits
 from configdb_sync.api.wiring.override_access import open_editor, open_view
 from configdb_sync.api.wiring.readers import load_reader_map
+from configdb_sync.api.wiring.rollout_findings import check_interrupted_batch, check_stages, notify_fuel
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.sources import get_provider
 from configdb_sync.basics.common.clock import generate_run_id
@@ -28,15 +28,14 @@ from configdb_sync.core.deploy.execute.rollout import Rollout, RolloutListener
 from configdb_sync.core.deploy.execute.service_restarts import ServiceSupervisor
 from configdb_sync.core.deploy.interruption import Interruption
 from configdb_sync.core.deploy.journal import RolloutJournal
+from configdb_sync.core.deploy.plan import BatchSize, NodeChanges, NodeCondition, PlanOptions, RolloutPlan
 from configdb_sync.core.deploy.prepare.batching import build_plan
 from configdb_sync.core.deploy.prepare.changed_keys import ChangeFinder
 from configdb_sync.core.deploy.prepare.option_check import PlanOptionCheck
-from configdb_sync.core.deploy.prepare.plan import BatchSize, NodeChanges, NodeCondition, PlanOptions, RolloutPlan
 from configdb_sync.core.deploy.prepare.service_starts import announce_starts
 from configdb_sync.core.deploy.report import RolloutReport
 from configdb_sync.core.deploy.runner import run_rollout
 from configdb_sync.core.deploy.show.way_back import find_causes
-from configdb_sync.core.deploy.tracker import DeploymentTracker
 from configdb_sync.core.deploy.verify.health import MAX_WAIT_SECONDS, HealthMonitor
 from configdb_sync.core.deploy.verify.probe import CommandProbe
 from configdb_sync.core.inventory.nodes import select_nodes
@@ -44,6 +43,7 @@ from configdb_sync.core.inventory.selection import Names, Selection, parse_names
 from configdb_sync.core.overrides.editor import ChangeRequest
 from configdb_sync.core.overrides.expiry import parse_duration
 from configdb_sync.core.overrides.rules import Change, Failure
+from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.sync.report import Report
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.fuel.nailgun.roster import FAILED_STATUSES
@@ -276,8 +276,9 @@ class _Target:
         tracker, nailgun = self.finder.tracker, self.finder.nailgun
         assert nailgun is not None
         store = FindingStore(tracker.database, self.session.clock)
-        record_outages(store, RolloutJournal(tracker.database, tracker.environment_id))
-        tracker.refresh(nailgun)
+        journal = RolloutJournal(tracker.database, tracker.environment_id)
+        record_outages(store, journal)
+        tracker.refresh(nailgun, journal.find_own_transaction)
         record_deployments(store, tracker.environment_id, tracker.summarize())
 
 

@@ -10,7 +10,7 @@ from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
 from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.deploy.option_edits import OptionEditFinder, list_deployed_options
 from configdb_sync.core.deploy.prepare.changed_keys import ChangeFinder
-from configdb_sync.core.deploy.tracker import DeploymentTracker
+from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.fuel.nodes.services import NodeServices
 from configdb_sync.operations.findings.lifecycle import record_option_edits
 from configdb_sync.operations.findings.store import FindingStore

@@ -1,4 +1,4 @@
-"""The plan of a rollout, and what it is made from (U34, U37). ``batching`` builds it."""
+"""The plan of a rollout, and what it is made from (U34, U37). ``prepare`` builds it."""
 
 from __future__ import annotations
 

@@ -1,13 +1,11 @@
-"""Decide whether an overridden key is deployed on a node (U34). This module does no I/O.
+"""The arrows of the package's diagram: what each event does to a node's keys (U34). This module does no I/O.
 
-A key is deployed once a complete deployment of the node, or a successful ``deploy``, has followed its sync. The order
-comes from Nailgun's transaction IDs, never from a clock. An override that only repeats the value that a node runs needs
-no deployment, and neither does its removal (U40). ``tracker`` does the I/O.
+``add_sync`` is a sync, ``apply_history`` is what Fuel has run since, and ``apply_batch`` and ``apply_options`` are the
+two kinds of batch of ``deploy``. Every way back from deployed leads through ``reset_key``.
 """
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from types import MappingProxyType
 from typing import NamedTuple
@@ -17,21 +15,24 @@ from msgspec.structs import replace
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.layers import BASE_SOURCES
-from configdb_sync.core.deploy.prepare.direct_or_tasks import OPTIONS_TASK
-from configdb_sync.core.deploy.prepare.plan import ChangedKey
 from configdb_sync.core.inventory.keys import is_overlapping
-from configdb_sync.core.overrides.service_options import ServiceOption, is_known_option
 from configdb_sync.core.overrides.tracking.observations import KeyObservation, NodeObservation
-from configdb_sync.core.overrides.tracking.states import NOT_WRITTEN, DeploymentState, KeyDeployment, OriginalLines
+from configdb_sync.core.overrides.tracking.states import (
+    NOT_WRITTEN,
+    DeploymentState,
+    KeyChange,
+    KeyDeployment,
+    NodeKeys,
+    OriginalLines,
+    list_untouched_options,
+)
 from configdb_sync.core.overrides.tracking.task_effects import (
     AGENT_TASKS,
+    OPTIONS_TASK,
     RESETTING_TASKS,
     find_resetting_tasks,
     is_watched_by_agent_tasks,
 )
-
-NodeKeys = tuple[KeyDeployment, ...]
-"""The tracked keys of one node."""
 
 NOTED_TASKS = (OPTIONS_TASK, *AGENT_TASKS, *sorted(set(RESETTING_TASKS.values())))
 """The tasks that ``NodeHistory.task_ids`` never omits. Nearly every deployment runs the first on every node."""
@@ -61,12 +62,7 @@ class NodeHistory(NamedTuple):
 
 def depends_on_tasks(entry: KeyDeployment) -> bool:
     """Return whether a single task on the node may change what is known about a key."""
-    return bool(entry.original_lines or entry.kept_options or entry.awaits_agent_tasks) or can_be_reset(entry)
-
-
-def can_be_reset(entry: KeyDeployment) -> bool:
-    """Return whether a key is deployed, but only until one of the ``RESETTING_TASKS`` runs."""
-    return not entry.state.is_outstanding and bool(find_resetting_tasks(entry.options))
+    return bool(entry.original_lines or entry.kept_options or entry.awaits_agent_tasks) or entry.can_be_reset
 
 
 def add_sync(keys: NodeKeys, observation: NodeObservation, stage: Stage | None, since: int | None) -> NodeKeys:
@@ -163,24 +159,7 @@ def _follow_original_lines(old: KeyDeployment | None, entry: KeyDeployment, obse
     return entry
 
 
-def list_untouched_options(keys: NodeKeys) -> frozenset[ServiceOption]:
-    """Return the overridden options that a node's files still have on their original lines (U40)."""
-    counts = Counter(option for entry in keys for option in entry.options | entry.dropped_options)
-    # The lines of an option under two keys may be those of the other one.
-    return frozenset(
-        option
-        for entry in keys
-        for option in (entry.options | entry.dropped_options if entry.original_lines else ())
-        if counts[option] == 1 and is_known_option(option)
-    )
-
-
-def list_kept_options(keys: NodeKeys) -> frozenset[ServiceOption]:
-    """Return the options whose original lines a node has in a copy, and may go back to (U40)."""
-    return frozenset(option for entry in keys for option in entry.kept_options)
-
-
-def note_written(keys: NodeKeys, changes: Collection[ChangedKey]) -> NodeKeys:
+def note_written(keys: NodeKeys, changes: Collection[KeyChange]) -> NodeKeys:
     """Return a node's keys once a direct batch has written the options of ``changes`` for good."""
     untouched, changes_by_path = list_untouched_options(keys), {change.path: change for change in changes}
     new_keys = []
@@ -191,6 +170,15 @@ def note_written(keys: NodeKeys, changes: Collection[ChangedKey]) -> NodeKeys:
         else:
             new_keys.append(entry)
     return tuple(new_keys)
+
+
+def move_original_lines(keys: NodeKeys, changes: Collection[KeyChange], location: OriginalLines) -> NodeKeys:
+    """Return a node's keys with the original lines of ``changes`` at ``location``, as far as they were known."""
+    paths = {change.path for change in changes}
+    return tuple(
+        replace(entry, original_lines=location) if entry.original_lines and entry.key in paths else entry
+        for entry in keys
+    )
 
 
 def _forget_original_lines(entry: KeyDeployment) -> KeyDeployment:
@@ -235,7 +223,7 @@ def _apply_history_to_key(entry: KeyDeployment, history: NodeHistory) -> KeyDepl
     # A restored master has lost transactions, and uses their IDs again.
     since = min(entry.since or history.next_id, history.next_id)
     new_tasks = {task for task, transaction_id in history.task_ids.items() if transaction_id >= since}
-    if can_be_reset(entry) and new_tasks & find_resetting_tasks(entry.options):
+    if entry.can_be_reset and new_tasks & find_resetting_tasks(entry.options):
         entry = reset_key(entry, since)
     if new_tasks.intersection(AGENT_TASKS):
         entry = replace(entry, awaits_agent_tasks=False)
@@ -253,7 +241,7 @@ def _apply_history_to_key(entry: KeyDeployment, history: NodeHistory) -> KeyDepl
 
 
 def apply_batch(
-    keys: NodeKeys, transaction_id: int, changes: Collection[ChangedKey], unread: Collection[str]
+    keys: NodeKeys, transaction_id: int, changes: Collection[KeyChange], unread: Collection[str]
 ) -> NodeKeys:
     """Return a node's keys after a transaction of ``deploy``, which has succeeded for ``changes``.
 
@@ -268,7 +256,7 @@ def apply_batch(
             continue
         change = changes_by_key.get((entry.key, entry.digest))
         new_entry = replace(_forget_original_lines(entry), since=transaction_id + 1)
-        if can_be_reset(entry):
+        if entry.can_be_reset:
             new_entry = reset_key(new_entry, new_entry.since)
         if changes:
             # All tasks have run, but an option that no manifest declares was written after those of the agents.
@@ -283,13 +271,13 @@ def apply_batch(
     return _drop_finished_removals(new_keys)
 
 
-def apply_options(keys: NodeKeys, changes: Collection[ChangedKey], unread: Collection[str]) -> NodeKeys:
+def apply_options(keys: NodeKeys, changes: Collection[KeyChange], unread: Collection[str]) -> NodeKeys:
     """Return a node's keys once its services have read the options of ``changes``, apart from the ``unread`` types."""
     read_changes = [change for change in changes if change.option_types.isdisjoint(unread)]
     return mark_deployed(_note_agent_options(keys, changes), read_changes)
 
 
-def mark_deployed(keys: NodeKeys, changes: Collection[ChangedKey]) -> NodeKeys:
+def mark_deployed(keys: NodeKeys, changes: Collection[KeyChange]) -> NodeKeys:
     """Return a node's keys with ``changes`` deployed, unless their overrides have changed again."""
     deployed = {(change.path, change.digest) for change in changes}
     return _drop_finished_removals(
@@ -300,7 +288,7 @@ def mark_deployed(keys: NodeKeys, changes: Collection[ChangedKey]) -> NodeKeys:
     )
 
 
-def _note_agent_options(keys: NodeKeys, written: Collection[ChangedKey]) -> NodeKeys:
+def _note_agent_options(keys: NodeKeys, written: Collection[KeyChange]) -> NodeKeys:
     paths = {change.path for change in written if is_watched_by_agent_tasks(change.options)}
     return tuple(replace(entry, awaits_agent_tasks=True) if entry.key in paths else entry for entry in keys)
 

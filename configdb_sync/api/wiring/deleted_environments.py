@@ -1,0 +1,32 @@
+"""Find out whether Fuel has deleted an environment (U29)."""
+
+from __future__ import annotations
+
+from contextlib import closing, suppress
+
+from configdb_sync.api.wiring.session import Session
+from configdb_sync.errors import ConfigDBSyncError
+from configdb_sync.operations.findings.lifecycle import (
+    record_deletion,
+    record_existence,
+)
+from configdb_sync.operations.findings.store import FindingStore
+
+
+def is_deleted_in_fuel(session: Session, environment_id: int) -> bool:
+    """Ask Nailgun whether an environment was deleted, and store that. Raises ``StateError``.
+
+    Without a clear reply, the last one stands (R8).
+    """
+    with closing(session.open_database()) as database:
+        store = FindingStore(database, session.clock)
+        is_deleted = was_deleted = environment_id in store.list_deleted()
+        with suppress(ConfigDBSyncError):
+            if nailgun := session.for_environment(environment_id, offline=True).connect_nailgun(fail_fast=True):
+                with nailgun:
+                    is_deleted = nailgun.is_cluster_deleted(environment_id)
+        if is_deleted and not was_deleted:
+            record_deletion(store, environment_id)
+        elif was_deleted and not is_deleted:
+            record_existence(store, environment_id)
+        return is_deleted

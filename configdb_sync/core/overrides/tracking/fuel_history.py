@@ -1,0 +1,173 @@
+"""Read from Nailgun's history what Fuel has run on each node, and which deployments were complete (U34)."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, TypeAlias
+
+from configdb_sync.basics.common.stages import STAGE_TASKS, Stage
+from configdb_sync.core.overrides.tracking import transitions
+from configdb_sync.core.overrides.tracking.stage_runs import StageRuns
+from configdb_sync.core.overrides.tracking.states import (
+    Deployments,
+    KeyDeployment,
+    NodeKeys,
+    TrackedNode,
+)
+from configdb_sync.core.overrides.tracking.transitions import NodeHistory
+from configdb_sync.fuel.nailgun.model import MASTER_UID
+from configdb_sync.fuel.nailgun.roster import UNDEPLOYED_STATUSES
+from configdb_sync.fuel.nailgun.transactions import TaskStatus, Transaction, find_running_id, get_next_id
+from configdb_sync.infrastructure.store.database import Database
+
+if TYPE_CHECKING:
+    from configdb_sync.fuel.nailgun.client import NailgunClient
+
+FindOwnTransaction: TypeAlias = Callable[[], tuple[int, Collection[str]] | None]
+"""If ``deploy`` has a batch open in Fuel, returns the newest transaction before its request, and the batch's nodes."""
+
+_READY = "ready"
+_FIRST_TASK, _LAST_TASK = "pre_hiera_config", "update_hosts"
+"""The two ends of every node's graph. Fuel runs the first only if it runs everything: on a new or a forced node."""
+
+
+@dataclass(frozen=True)
+class FuelHistory:
+    """The transactions of one environment. Methods raise ``StateError`` and the errors of Nailgun's client."""
+
+    nailgun: NailgunClient
+    database: Database
+    environment_id: int
+    find_own: FindOwnTransaction
+
+    def apply(self, stored_nodes: Mapping[str, TrackedNode]) -> Deployments:
+        """Return the keys after the transactions that have not been examined, without the nodes that Fuel has lost."""
+        if not stored_nodes:
+            return {}
+        transactions = self.nailgun.list_transactions(self.environment_id)
+        next_id = get_next_id(transactions)
+        deployment_ids = [transaction.id for transaction in transactions if transaction.is_real_deployment]
+        nodes = {node_id: node.keys for node_id, node in stored_nodes.items()}
+        for node_id, node in stored_nodes.items():
+            if node.is_restored:
+                nodes[node_id] = transitions.discard_after_restore(node.keys, deployment_ids, next_id)
+        # The list of nodes is large, and no node is removed or reinstalled without a transaction.
+        entries = (entry for node in stored_nodes.values() for entry in node.keys)
+        if any(entry.since != next_id or transitions.awaits_readiness(entry) for entry in entries):
+            statuses = {node.uid: node.status for node in self.nailgun.list_nodes(self.environment_id)}
+            nodes = _apply_node_statuses(nodes, statuses, next_id)
+        histories = self._fetch_histories(transactions, nodes)
+        return {node_id: transitions.apply_history(keys, histories[node_id]) for node_id, keys in nodes.items()}
+
+    def _fetch_histories(self, transactions: Sequence[Transaction], nodes: Deployments) -> dict[str, NodeHistory]:
+        """Return what Fuel's transactions have done on each node since its keys were synced, by node ID.
+
+        Reading a transaction's tasks is slow, so it is done only for nodes with a key that the transaction could have
+        deployed. Suppose that node 4 has a key that was synced between the transactions 11 and 12:
+
+        ===========  =======================================  ==================================
+        transaction  what it is                               in node 4's history
+        ===========  =======================================  ==================================
+        11           anything                                 nothing, and it is not read
+        12           a successful ``fuel2 env redeploy``      ``completed_id``
+        13           Deploy Changes, which skips most tasks   nothing
+        14           a running batch of ``deploy`` on node 4  ``batch_id`` and ``unsettled_id``
+        ===========  =======================================  ==================================
+        """
+        next_id = get_next_id(transactions)
+        deployments = [transaction for transaction in transactions if transaction.is_real_deployment]
+        own, own_node_ids = self._find_own_transaction(deployments)
+        # Even once our own transaction has ended, it is `deploy` that decides, after a look at the services.
+        unsettled_ids = [transaction.id for transaction in deployments if transaction.is_running or transaction is own]
+        histories = dict.fromkeys(nodes, NodeHistory(next_id, min(unsettled_ids, default=next_id)))
+        for node_id, task_ids in _fetch_task_ids(self.nailgun, deployments, nodes, next_id).items():
+            histories[node_id] = histories[node_id]._replace(task_ids=task_ids)
+
+        first_ids = _find_first_unexamined_ids(nodes, next_id, lambda entry: entry.state.is_outstanding)
+        stage_runs = StageRuns.load(self.database, self.environment_id) if first_ids else StageRuns(())
+        for transaction in deployments:
+            node_ids = {node_id for node_id, first_id in first_ids.items() if first_id <= transaction.id}
+            if not node_ids or (transaction is own and not transaction.is_running):
+                continue
+            if transaction is own:
+                for node_id in node_ids.intersection(own_node_ids):
+                    histories[node_id] = histories[node_id]._replace(batch_id=transaction.id)
+            elif transaction.is_running:
+                for node_id in _find_completely_deployed(self.nailgun, transaction, node_ids):
+                    histories[node_id] = histories[node_id]._replace(running_id=transaction.id)
+            elif transaction.has_succeeded and set(stage_runs.list_absent(transaction.id)) <= {Stage.POST}:
+                for node_id in _find_completely_deployed(self.nailgun, transaction, node_ids):
+                    histories[node_id] = histories[node_id]._replace(completed_id=transaction.id)
+        return histories
+
+    def _find_own_transaction(self, deployments: Sequence[Transaction]) -> tuple[Transaction | None, Collection[str]]:
+        """Return the transaction of the open batch of ``deploy``, if there is one, and that batch's nodes."""
+        if (request := self.find_own()) is None:
+            return None, ()
+        # The journal's own ID will not do. It may be missing, and from Fuel 9.1 on it is that of a parent.
+        previous_id, node_ids = request
+        return next((transaction for transaction in deployments if transaction.id > previous_id), None), node_ids
+
+
+def find_first_usable_id(transactions: Sequence[Transaction], stage: Stage | None) -> int:
+    """Return the first transaction whose tasks all run after a sync that has just ended.
+
+    Only the stage ``pre`` precedes ``globals``, so only it can count for the transaction that runs it.
+    """
+    running_id = find_running_id(transactions) if stage is Stage.PRE else 0
+    return running_id or get_next_id(transactions)
+
+
+def _find_first_unexamined_ids(
+    nodes: Deployments, next_id: int, is_open: Callable[[KeyDeployment], bool]
+) -> dict[str, int]:
+    """Return the first transaction that could change a key that ``is_open``, by ID of the nodes that have one."""
+    first_ids = {}
+    for node_id, keys in nodes.items():
+        if open_keys := list(filter(is_open, keys)):
+            first_ids[node_id] = min(entry.since or next_id for entry in open_keys)
+    return first_ids
+
+
+def _fetch_task_ids(
+    nailgun: NailgunClient, deployments: Sequence[Transaction], nodes: Deployments, next_id: int
+) -> dict[str, dict[str, int]]:
+    """Return ``NodeHistory.task_ids`` by node ID."""
+    first_ids = _find_first_unexamined_ids(nodes, next_id, transitions.depends_on_tasks)
+    task_ids: dict[str, dict[str, int]] = defaultdict(dict)
+    for transaction in deployments:
+        node_ids = {node_id for node_id, first_id in first_ids.items() if first_id <= transaction.id}
+        # A node's whole history has some hundred rows, and a few of them usually give the answer.
+        for tasks in (transitions.NOTED_TASKS, None):
+            for run in nailgun.get_task_runs(transaction, node_ids, tasks) if node_ids else ():
+                if run.status != TaskStatus.SKIPPED:
+                    task_ids[run.node][run.task] = transaction.id
+                    node_ids.discard(run.node)
+    return task_ids
+
+
+def _apply_node_statuses(nodes: Deployments, statuses: Mapping[str, str], next_id: int) -> dict[str, NodeKeys]:
+    """Drop the nodes that Nailgun no longer has. On one that is being installed again, no key is deployed."""
+    remaining = {
+        node_id: transitions.apply_readiness(keys, is_ready=statuses[node_id] == _READY)
+        for node_id, keys in nodes.items()
+        if node_id in statuses
+    }
+    for node_id, keys in remaining.items():
+        if statuses[node_id] in UNDEPLOYED_STATUSES:
+            remaining[node_id] = tuple(
+                entry if entry.state.is_outstanding else transitions.reset_key(entry, next_id) for entry in keys
+            )
+    return remaining
+
+
+def _find_completely_deployed(nailgun: NailgunClient, transaction: Transaction, node_ids: set[str]) -> Iterator[str]:
+    """Yield the nodes on which a transaction has run all tasks with the overrides in place, or is about to."""
+    node_tasks = [_FIRST_TASK] if transaction.is_running else [_FIRST_TASK, _LAST_TASK]
+    stage_tasks = [] if transaction.is_running else [STAGE_TASKS[Stage.PRE], STAGE_TASKS[Stage.MAIN]]
+    runs = nailgun.get_task_runs(transaction, [*node_ids, MASTER_UID], [*node_tasks, *stage_tasks])
+    ready = {(run.node, run.task) for run in runs if run.status == TaskStatus.READY}
+    if all((MASTER_UID, task) in ready for task in stage_tasks):
+        yield from (node_id for node_id in node_ids if all((node_id, task) in ready for task in node_tasks))

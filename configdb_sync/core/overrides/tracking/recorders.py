@@ -1,0 +1,117 @@
+"""How a sync and a change of the overrides report to the tracker (U34).
+
+Neither fails because tracking does. The stamp then stays behind, so that readers compute the states themselves.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable, Collection, Iterator, Mapping
+from contextlib import contextmanager
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+from configdb_sync.basics.common.stages import Stage
+from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.core.overrides.tracking.count_stamp import CountStamp
+from configdb_sync.core.overrides.tracking.fuel_history import find_first_usable_id
+from configdb_sync.core.overrides.tracking.observations import NodeObservation
+from configdb_sync.core.overrides.tracking.states import Deployments, KeyCheck
+from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
+from configdb_sync.core.overrides.tracking.transitions import add_sync
+from configdb_sync.errors import ConfigDBSyncError
+
+if TYPE_CHECKING:
+    from configdb_sync.fuel.nailgun.client import NailgunClient
+
+_LOG = logging.getLogger(__name__)
+
+
+@contextmanager
+def log_tracking_errors() -> Iterator[None]:
+    """Log any error instead of raising it, because tracking must not fail a sync."""
+    try:
+        yield
+    except ConfigDBSyncError as error:
+        _LOG.warning("cannot track which keys are deployed: %s", error)
+    except Exception as error:
+        # A stage's log is world-readable, and the message of an unexpected error may contain a secret.
+        _LOG.warning("cannot track which keys are deployed: %s", type(error).__name__)
+
+
+@dataclass
+class ChangeTracker:
+    """Has the changes of one holder of the lock show in the counts at once."""
+
+    tracker: DeploymentTracker
+    is_complete: bool | None = None
+
+    def record(
+        self, pending_by_node: Mapping[str, frozenset[KeyPath]], keys: Collection[str] | None, is_complete: bool
+    ) -> None:
+        """See ``DeploymentTracker.record_pending``. ``is_complete`` means that the change has done nothing else."""
+        was_complete, self.is_complete = self.is_complete is not False, False
+        with log_tracking_errors():
+            self.tracker.record_pending(pending_by_node, keys)
+            self.is_complete = was_complete and is_complete
+
+    @contextmanager
+    def vouch_for_writes(self, client: ConfigDBClient, run_id: str) -> Iterator[None]:
+        """Advance the stamp at the end, if something was recorded and that is all. Raises ``ConfigDBSyncError``."""
+        stamp = CountStamp(self.tracker.store, client)
+        stamp.discard_if_behind()
+        yield
+        if self.is_complete:
+            with log_tracking_errors():
+                stamp.advance(run_id)
+
+
+@dataclass
+class SyncTracker:
+    """The ``KeyTracker`` of one sync. Its failures are only logged: the next sync finds the same differences again."""
+
+    tracker: DeploymentTracker
+    client: ConfigDBClient
+    run_id: str
+    stage: Stage | None
+    connect_nailgun: Callable[[], NailgunClient | None]
+
+    def load_digests(self) -> Mapping[str, Mapping[KeyPath, str]]:
+        """Return the digest that each tracked key should have, by node ID. A sync begins with this."""
+        nodes: Deployments = {}
+        with log_tracking_errors():
+            if self.stage is Stage.PRE:
+                # If an earlier deployment never reached its last stage, its new nodes may be in use by now.
+                self.tracker.pop_new_nodes()
+            nodes = self.tracker.list_keys()
+        return {node_id: {entry.key: entry.digest for entry in keys} for node_id, keys in nodes.items()}
+
+    def record(
+        self, observations: Collection[NodeObservation], checks: Mapping[str, KeyCheck], is_complete: bool
+    ) -> None:
+        """Store what is new. Nailgun is contacted only if an observation is."""
+        with log_tracking_errors():
+            self.tracker.record_checks(checks)
+            nodes = self.tracker.list_keys() if observations else {}
+            # No transaction has the ID 0, so every key that the sync affects comes out different.
+            changed = [
+                entry
+                for entry in observations
+                if add_sync(nodes.get(entry.node_id, ()), entry, self.stage, since=0) != nodes.get(entry.node_id, ())
+            ]
+            if changed:
+                self.tracker.record_sync(changed, self.stage, self._find_first_usable_id())
+            if is_complete:
+                CountStamp(self.tracker.store, self.client).advance(self.run_id)
+            else:
+                self.tracker.store.save_count_stamp(None)
+
+    def _find_first_usable_id(self) -> int | None:
+        try:
+            if nailgun := self.connect_nailgun():
+                with nailgun:
+                    return find_first_usable_id(nailgun.list_transactions(self.tracker.environment_id), self.stage)
+        except ConfigDBSyncError as error:
+            _LOG.info("cannot list Nailgun's transactions: %s", error)
+        return None

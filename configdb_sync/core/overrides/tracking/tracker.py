@@ -1,0 +1,237 @@
+"""The tracked keys of an environment: report an event to them, or ask about them (U34)."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Collection, Iterable, Mapping
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, TypeAlias
+
+from msgspec.structs import replace
+
+from configdb_sync.basics.common.stages import Stage
+from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.core.overrides.ledger import KeyDigest
+from configdb_sync.core.overrides.rendering import Rendering
+from configdb_sync.core.overrides.tracking import transitions
+from configdb_sync.core.overrides.tracking.fuel_history import FindOwnTransaction, FuelHistory
+from configdb_sync.core.overrides.tracking.observations import NodeObservation, observe_keys
+from configdb_sync.core.overrides.tracking.progress import DeploymentSummary, KeyProgress
+from configdb_sync.core.overrides.tracking.rows import decode_nodes, encode_node
+from configdb_sync.core.overrides.tracking.states import (
+    Deployments,
+    DeploymentState,
+    KeyChange,
+    KeyCheck,
+    KeyState,
+    NodeKeys,
+    OriginalLines,
+    State,
+    TrackedNode,
+)
+from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.tracked_nodes import TrackedNodeStore, TrackedRow
+
+if TYPE_CHECKING:
+    from configdb_sync.fuel.nailgun.client import NailgunClient
+
+
+BatchKeys: TypeAlias = Mapping[str, Collection[KeyChange]]
+"""The keys of a batch of ``deploy``, by node ID."""
+
+
+@dataclass(frozen=True)
+class DeploymentTracker:
+    """Tracks which of an environment's overridden keys are deployed.
+
+    Methods raise ``StateError``, and those with a ``nailgun`` argument also the errors of its client. None of them
+    needs the environment's lock.
+    """
+
+    database: Database
+    environment_id: int
+
+    @property
+    def store(self) -> TrackedNodeStore:
+        """The environment's rows."""
+        return TrackedNodeStore(self.database, self.environment_id)
+
+    def load(self) -> dict[str, TrackedNode]:
+        """Return the nodes by ID, as of the last refresh. A damaged row counts as missing, so a sync replaces it."""
+        return decode_nodes(self.store.load())
+
+    def list_keys(self) -> Deployments:
+        """Return all tracked keys as of the last refresh."""
+        return {node_id: node.keys for node_id, node in self.load().items() if node.keys}
+
+    def summarize(self, unknown_reason: str | None = None) -> DeploymentSummary:
+        """Return the synced keys as of the last refresh, and the numbers that the metrics have too."""
+        nodes, counts = self.load(), self.store.count_keys()
+        return DeploymentSummary(
+            {node_id: keys for node_id, node in nodes.items() if (keys := node.synced_keys)},
+            KeyProgress(counts.pending, counts.synced, None if unknown_reason or counts.unknown else counts.deployed),
+            unknown_reason,
+        )
+
+    def record_checks(self, checks: Mapping[str, KeyCheck]) -> None:
+        """Store what a sync or the watch has found on these nodes."""
+        self._update_checks(checks, lambda node_id, _: checks[node_id])
+
+    def record_seen(self, seen_by_node: Mapping[str, frozenset[KeyDigest] | None]) -> None:
+        """Store what the watch saw in the files of these nodes. See ``KeyCheck.seen``."""
+        self._update_checks(
+            seen_by_node, lambda node_id, node: replace(node.check, seen=seen_by_node[node_id], is_removed=False)
+        )
+
+    def record_pending(
+        self, pending_by_node: Mapping[str, frozenset[KeyPath]], top_level_keys: Collection[str] | None
+    ) -> None:
+        """Store the pending keys after a change of the overrides, which affected only ``top_level_keys`` if given."""
+
+        def build_check(node_id: str, node: TrackedNode) -> KeyCheck:
+            old, pending = node.check, pending_by_node[node_id]
+            unaffected = {key for key in old.pending if top_level_keys is not None and key[0] not in top_level_keys}
+            return replace(old, pending=pending | unaffected, untracked=old.untracked - pending)
+
+        self._update_checks(pending_by_node, build_check)
+
+    def record_states(self, states: Iterable[KeyState], missing_ids: Collection[str]) -> None:
+        """Store which keys are pending or untracked. ``states`` must include all such keys of the environment."""
+        states_by_node = defaultdict(list)
+        for entry in states:
+            states_by_node[entry.node].append(entry)
+
+        def build_check(node_id: str, node: TrackedNode) -> KeyCheck:
+            entries = states_by_node[node_id]
+            pending = frozenset(entry.key for entry in entries if entry.state is State.PENDING)
+            unknown = frozenset(entry.key for entry in entries if entry.deployment is DeploymentState.UNKNOWN)
+            # These already count as synced, with their deployment unknown.
+            counted = {entry.key for entry in node.listed_keys if entry.state is DeploymentState.UNKNOWN}
+            return replace(node.check, pending=pending, untracked=unknown - counted, is_missing=node_id in missing_ids)
+
+        self._update_checks({*states_by_node, *self.store.load()}, build_check)
+
+    def record_sync(self, observations: Collection[NodeObservation], stage: Stage | None, since: int | None) -> None:
+        """Store what a sync has left in the files. See ``transitions.add_sync`` for ``since``."""
+        by_node = {observation.node_id: observation for observation in observations}
+        self._update(by_node, lambda node_id, keys: transitions.add_sync(keys, by_node[node_id], stage, since))
+
+    def select_covered(self, changes: BatchKeys, transaction_id: int) -> BatchKeys:
+        """Return a batch's keys without those that were synced again after its transaction had begun."""
+        tracked, covered = self.list_keys(), {}
+        for node_id, keys in changes.items():
+            late_paths = {entry.key for entry in tracked.get(node_id, ()) if (entry.since or 0) > transaction_id}
+            covered[node_id] = [key for key in keys if key.path not in late_paths]
+        return covered
+
+    def record_batch(self, changes: BatchKeys, transaction_id: int, unread: Mapping[str, Collection[str]]) -> None:
+        """Store a transaction of ``deploy``, which has succeeded for ``changes``. A node that has failed has none.
+
+        ``unread`` has, by node ID, the resource types whose options a service has yet to read.
+        """
+        self._update(
+            changes,
+            lambda node_id, keys: transitions.apply_batch(
+                keys, transaction_id, changes[node_id], unread.get(node_id, ())
+            ),
+        )
+
+    def record_options(self, changes: BatchKeys, unread: Mapping[str, Collection[str]]) -> None:
+        """Store that a batch's options were seen in the files of healthy nodes. See ``record_batch``."""
+        self._update(
+            changes, lambda node_id, keys: transitions.apply_options(keys, changes[node_id], unread.get(node_id, ()))
+        )
+
+    def record_settled(self, changes: BatchKeys) -> None:
+        """Store that the daemons were seen to run with a batch's options, although nothing was written."""
+        self._update(changes, lambda node_id, keys: transitions.mark_deployed(keys, changes[node_id]))
+
+    def record_written(self, changes: BatchKeys) -> None:
+        """Store that a direct batch will not be rolled back, so that its original lines are now only in copies."""
+        self._update(changes, lambda node_id, keys: transitions.note_written(keys, changes[node_id]))
+
+    def record_lines(self, changes: BatchKeys, location: OriginalLines) -> None:
+        """Store where the original lines of a batch's keys are now, for the keys of which that was known."""
+        self._update(changes, lambda node_id, keys: transitions.move_original_lines(keys, changes[node_id], location))
+
+    def pop_new_nodes(self) -> list[str]:
+        """Return the nodes with options that were synced for their first deployment, and note that it is over."""
+        node_ids = [node_id for node_id, keys in self.list_keys().items() if any(entry.is_initial for entry in keys)]
+        self._update(node_ids, lambda _, keys: tuple(replace(entry, is_initial=False) for entry in keys))
+        return node_ids
+
+    def mark_undeployed(self, lost: Collection[tuple[str, KeyPath, str]]) -> None:
+        """Note that nodes no longer use some overrides, each given as node ID, key and ``KeyDeployment.digest``."""
+        self._update(
+            {node_id for node_id, _, _ in lost},
+            lambda node_id, keys: tuple(
+                transitions.reset_key(entry, entry.since) if (node_id, entry.key, entry.digest) in lost else entry
+                for entry in keys
+            ),
+        )
+
+    def mark_unknown(self) -> None:
+        """Note that a refresh was impossible, so that Fuel may have deployed any key that was waiting."""
+        self._update(
+            self.list_keys(),
+            lambda _, keys: tuple(
+                replace(entry, state=DeploymentState.UNKNOWN) if entry.state.is_outstanding else entry for entry in keys
+            ),
+        )
+
+    def mark_restored(self) -> None:
+        """Note that the rows come from a backup."""
+        self.store.save_count_stamp(None)
+        self._update_nodes(self.store.load(), _mark_restored)
+
+    def refresh(self, nailgun: NailgunClient, find_own: FindOwnTransaction) -> None:
+        """Apply Fuel's new transactions, and store the keys."""
+        bodies = self.store.load()
+        stored = decode_nodes(bodies)
+        current_keys = FuelHistory(nailgun, self.database, self.environment_id, find_own).apply(stored)
+        rows: dict[str, TrackedRow | None] = dict.fromkeys(bodies)
+        for node_id, node in stored.items():
+            if node_id in current_keys:
+                rows[node_id] = encode_node(replace(node, keys=current_keys[node_id], is_restored=False))
+            else:
+                rows[node_id] = encode_node(TrackedNode(check=KeyCheck(is_removed=True)))
+        if any(row is None or row.body != bodies[node_id] for node_id, row in rows.items()):
+            # A row that a sync has changed meanwhile is left to the next refresh.
+            self.store.update(
+                lambda current: {
+                    node_id: row for node_id, row in rows.items() if current.get(node_id) == bodies[node_id]
+                }
+            )
+
+    def fetch_current_keys(self, nailgun: NailgunClient, find_own: FindOwnTransaction) -> Deployments:
+        """Like ``refresh``, but return the keys instead."""
+        return FuelHistory(nailgun, self.database, self.environment_id, find_own).apply(self.load())
+
+    def _update_checks(self, node_ids: Collection[str], build: Callable[[str, TrackedNode], KeyCheck]) -> None:
+        # Most calls change nothing, and need not wait for the database's other writers.
+        nodes = defaultdict(TrackedNode, self.load())
+        changed_ids = [node_id for node_id in node_ids if build(node_id, nodes[node_id]) != nodes[node_id].check]
+        self._update_nodes(changed_ids, lambda node_id, node: replace(node, check=build(node_id, node)))
+
+    def _update(self, node_ids: Collection[str], update: Callable[[str, NodeKeys], NodeKeys]) -> None:
+        self._update_nodes(node_ids, lambda node_id, node: replace(node, keys=update(node_id, node.keys)))
+
+    def _update_nodes(self, node_ids: Collection[str], update: Callable[[str, TrackedNode], TrackedNode]) -> None:
+        def update_rows(bodies: Mapping[str, bytes]) -> dict[str, TrackedRow | None]:
+            stored = decode_nodes({node_id: bodies[node_id] for node_id in node_ids if node_id in bodies})
+            return {node_id: encode_node(update(node_id, stored.get(node_id, TrackedNode()))) for node_id in node_ids}
+
+        if node_ids:
+            self.store.update(update_rows)
+
+
+def predict_sync(keys: NodeKeys, rendering: Rendering, list_edited_keys: Callable[[], Collection[KeyPath]]) -> NodeKeys:
+    """Return a node's keys as they would be after a sync. See ``observe_keys`` for ``list_edited_keys``."""
+    paths, effective = {entry.key for entry in keys}, rendering.effective
+    observed = observe_keys(rendering, effective, effective, paths, list_edited_keys=list_edited_keys)
+    return transitions.add_sync(keys, NodeObservation(rendering.data.node.id, observed), stage=None, since=None)
+
+
+def _mark_restored(_node_id: str, node: TrackedNode) -> TrackedNode:
+    """Return a row from a backup. An override that repeated Fuel's value then may have had another one since."""
+    return TrackedNode(tuple(replace(entry, fuel_digest=None) for entry in node.keys), is_restored=True)
