@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
@@ -80,6 +80,35 @@ def test_fuels_deployment_without_a_stage_deploys_no_key_and_is_reported(fuel: F
     assert "Fuel reports success for the stage" in fuel.cloud.cli("status").err
     fuel.deploy()
     assert "stage-missed" not in fuel.cloud.cli("watch", "--last").out
+
+
+def deploy_without_stages(fuel: FuelCloud) -> None:
+    with lose_stages(fuel, *Stage):
+        fuel.engine.deploy_changes(force=True)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("event", "remaining"),
+    [
+        pytest.param(deploy_without_stages, ["2"], id="a deployment without stages"),
+        pytest.param(lambda fuel: fuel.run_by_hand("2", "upload_configuration"), ["2"], id="a rewrite by hand"),
+        pytest.param(lambda fuel: fuel.run_by_hand("3", "upload_configuration"), [], id="a rewrite of another node"),
+        pytest.param(lambda fuel: fuel.run_by_hand("2", "logging", force=True), [], id="a task that rewrites nothing"),
+        pytest.param(lambda fuel: fuel.engine.deploy_changes(), [], id="a deployment with stages"),
+    ],
+)
+def test_stage_does_not_hide_that_an_earlier_transaction_has_wiped_a_key(
+    fuel: FuelCloud, event: Callable[[FuelCloud], object], remaining: list[str]
+) -> None:
+    fuel.env.overrides.set("workers", 9, node=2)
+    fuel.deploy()
+    event(fuel)
+    fuel.cloud.cli("status")
+    fuel.engine.deploy_changes()
+    assert fuel.list_remaining() == remaining
+    fuel.engine.deploy_changes(force=True)
+    assert fuel.list_remaining() == []
 
 
 @pytest.mark.slow

@@ -9,7 +9,9 @@ import pytest
 
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.core.overrides.tracking.fuel_history import find_first_usable_id
-from configdb_sync.core.overrides.tracking.states import DeploymentState
+from configdb_sync.core.overrides.tracking.observations import KeyObservation, NodeObservation
+from configdb_sync.core.overrides.tracking.recorders import SyncTracker
+from configdb_sync.core.overrides.tracking.states import DeploymentState, KeyCheck
 from tests.core.deploy.memory_cloud import MemoryCloud
 from tests.support.transactions import STAGE_TASKS
 
@@ -54,6 +56,28 @@ def test_deployment_counts_for_a_sync_only_if_that_is_its_first_stage(
     cloud.engine.deploy_changes(force=True)
     transactions = cloud.client.list_transactions(cloud.nailgun.env)
     assert (find_first_usable_id(transactions, stage) <= transactions[-1].id) is counts
+
+
+@pytest.mark.parametrize(
+    ("has_earlier_deployment", "has_nailgun", "state"),
+    [(False, True, DEPLOYED), (True, True, WAITING), (False, False, WAITING)],
+    ids=["its own", "an earlier one's too", "unknown"],
+)
+def test_first_stage_excuses_only_the_rewrite_of_its_own_deployment(
+    cloud: MemoryCloud, has_earlier_deployment: bool, has_nailgun: bool, state: DeploymentState
+) -> None:
+    cloud.deploy()
+    cloud.sync("1")
+    if has_earlier_deployment:
+        cloud.engine.deploy_changes()
+    assert refresh_state(cloud) is DEPLOYED
+    (entry,) = cloud.tracker.list_keys()["1"]
+    restored = KeyObservation(entry.key, entry.digest, changed_sources=frozenset({"astute"}))
+    cloud.engine.hold_at = "globals"
+    cloud.engine.deploy_changes()
+    stage = SyncTracker(cloud.tracker, mock.Mock(), "run", Stage.PRE, lambda: cloud.client if has_nailgun else None)
+    stage.record([NodeObservation("1", (restored,))], {"1": KeyCheck()}, is_complete=False)
+    assert cloud.tracker.list_keys()["1"][0].state.is_outstanding is state.is_outstanding
 
 
 def test_key_is_no_longer_deployed_once_its_node_is_reinstalled(cloud: MemoryCloud) -> None:

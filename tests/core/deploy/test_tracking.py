@@ -33,14 +33,17 @@ Step = tuple[str, object]
 
 @dataclass
 class World:
-    """One key in ``astute``. The service's task reads a value that ``globals`` derives from it."""
+    """One key in ``astute``. The service's task reads a value that ``globals`` derives from it.
+
+    ``rewrite_ids`` are the transactions that have rewritten the file since the last sync, as Nailgun's history shows.
+    """
 
     override: int | None = None
     astute: int = OWN_VALUE
     derived: int = OWN_VALUE
     service: int = OWN_VALUE
     keys: NodeKeys = ()
-    is_wiped: bool = False
+    rewrite_ids: tuple[int, ...] = ()
     last_id: int = 0
     completed_id: int = 0
 
@@ -57,18 +60,20 @@ class World:
 
     def sync(self, has_nailgun: bool = True, stage: Stage | None = None) -> None:
         changed_sources = frozenset({"astute"} if self.astute != self.value else ())
-        self.astute, self.is_wiped = self.value, False
+        was_wiped = stage is Stage.PRE and (
+            not has_nailgun or min(self.rewrite_ids, default=self.last_id) < self.last_id
+        )
+        self.astute, self.rewrite_ids = self.value, ()
         if self.override is not None or self.keys or changed_sources:
             fuel_digest = "own" if self.value == OWN_VALUE and not changed_sources else None
             observed = KeyObservation(KEY, self.digest, self.override is None, changed_sources, fuel_digest=fuel_digest)
             since = self.last_id + (stage is not Stage.PRE) if has_nailgun else None
-            self.keys = transitions.add_sync(self.keys, NodeObservation("1", (observed,)), stage, since)
+            self.keys = transitions.add_sync(
+                self.keys, NodeObservation("1", (observed,), was_wiped=was_wiped), stage, since
+            )
 
     def run(self, outcomes: dict[str, str]) -> None:
         """Run a transaction of Fuel. Nailgun does not know if a stage ``missed`` the node or was ``offline``."""
-        if self.is_wiped:
-            # The stage `pre` expects a rewritten file, so only a sync can tell that the last deployment had no stage.
-            self.sync()
         self._run_tasks(outcomes)
         if all(outcomes.get(task, "skipped") != "skipped" for task in GRAPH):
             self.completed_id = self.last_id
@@ -94,7 +99,7 @@ class World:
         self.last_id += 1
         for task in (task for task in GRAPH if outcomes.get(task, "skipped") not in {"skipped", "missed"}):
             if task == "upload":
-                self.astute, self.is_wiped = OWN_VALUE, self.is_wiped or self.astute != OWN_VALUE
+                self.astute, self.rewrite_ids = OWN_VALUE, (*self.rewrite_ids, self.last_id)
             elif task == "globals":
                 self.derived = self.astute
             elif task == "service":
@@ -113,6 +118,7 @@ def play(steps: Sequence[Step]) -> World:
 
 
 ALL = dict.fromkeys(GRAPH, "ready")
+NO_STAGES = ALL | dict.fromkeys(("pre", "main", "post"), "missed")
 SYNCED: list[Step] = [("set", 1), ("sync", True)]
 DEPLOYED: list[Step] = [*SYNCED, ("run", ALL), ("refresh", None)]
 CASES: dict[str, tuple[bool, list[Step]]] = {
@@ -125,7 +131,9 @@ CASES: dict[str, tuple[bool, list[Step]]] = {
     "deploy has failed": (False, [*SYNCED, ("deploy", False)]),
     "wiped and restored": (True, [*DEPLOYED, ("run", ALL | {"service": "skipped"})]),
     "wiped, and the stages missed it": (False, [*DEPLOYED, ("run", ALL | {"pre": "missed", "main": "missed"})]),
-    "wiped with no stage at all": (False, [*DEPLOYED, ("run", ALL | dict.fromkeys(("pre", "main", "post"), "missed"))]),
+    "wiped with no stage at all": (False, [*DEPLOYED, ("run", NO_STAGES)]),
+    "wiped, then restored by a stage": (False, [*DEPLOYED, ("run", NO_STAGES), ("run", ALL | {"service": "skipped"})]),
+    "wiped, then deployed completely": (True, [*DEPLOYED, ("run", NO_STAGES), ("run", ALL)]),
     "changed and changed back": (False, [*DEPLOYED, ("set", 2), ("sync", True), *SYNCED]),
     "removed": (False, [*DEPLOYED, ("set", None)]),
     "removal deployed": (True, [*DEPLOYED, ("set", None), ("run", ALL)]),

@@ -23,10 +23,11 @@ value yet. This is computed from the rules, in ``pending``. The other two states
   or were found to run with it already.
 - Nothing was needed: the override only repeats Fuel's value on a node that is ready (U40).
 
-A deployed key is only synced again if a sync has to put it back into a file, apart from the rewrites that precede a
-deployment's own stages. The same goes if the node is installed again, a task resets the option, its line is edited, or
-the state is restored from a backup that is older than Fuel's last deployment. A removed override takes the same way as
-a new one, and is forgotten once it is deployed. In any doubt, a key is not deployed.
+A deployed key goes back to synced if a sync has to put it back into a file. The rewrite that precedes a deployment's
+own stages is excused, unless an earlier deployment has rewritten the files without them. A key also goes back if the
+node is installed again, a task resets the option, its line is edited, or the state is restored from a backup that is
+older than Fuel's last deployment. A removed override takes the same way as a new one, and is forgotten once it is
+deployed. In any doubt, a key is not deployed.
 
 Other packages use these modules:
 
@@ -39,7 +40,7 @@ Other packages use these modules:
 ``progress``      the states as numbers and as text
 ``count_stamp``   whether what is stored still describes ConfigDB
 ``stage_runs``    whether the stages have really run in a deployment
-``task_effects``  the tasks that take a deployed option back
+``task_effects``  the tasks that take a deployed key back
 ================  ==================================================================================
 
 Behind the tracker, ``transitions`` decides every arrow to and from deployed, ``fuel_history`` reads Nailgun's history

@@ -16,6 +16,7 @@ from configdb_sync.core.overrides.tracking.states import (
     NodeKeys,
     TrackedNode,
 )
+from configdb_sync.core.overrides.tracking.task_effects import REWRITING_TASKS
 from configdb_sync.core.overrides.tracking.transitions import NodeHistory
 from configdb_sync.fuel.nailgun.model import MASTER_UID
 from configdb_sync.fuel.nailgun.roster import UNDEPLOYED_STATUSES
@@ -118,6 +119,20 @@ def find_first_usable_id(transactions: Sequence[Transaction], stage: Stage | Non
     """
     running_id = find_running_id(transactions) if stage is Stage.PRE else 0
     return running_id or get_next_id(transactions)
+
+
+def find_wiped_nodes(
+    nailgun: NailgunClient, transactions: Sequence[Transaction], nodes: Mapping[str, TrackedNode]
+) -> set[str]:
+    """Return the nodes whose files a transaction that has ended has rewritten since a sync last saw them."""
+    first_ids = {node_id: first_id for node_id, node in nodes.items() if (first_id := node.first_unwatched_id)}
+    wiped_ids: set[str] = set()
+    for transaction in transactions:
+        if transaction.is_real_deployment and not transaction.is_running:
+            node_ids = {node_id for node_id, first_id in first_ids.items() if first_id <= transaction.id} - wiped_ids
+            runs = nailgun.get_task_runs(transaction, node_ids, REWRITING_TASKS) if node_ids else ()
+            wiped_ids.update(run.node for run in runs if run.status != TaskStatus.SKIPPED)
+    return wiped_ids
 
 
 def _find_first_unexamined_ids(

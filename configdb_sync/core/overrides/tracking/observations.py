@@ -40,11 +40,17 @@ class KeyObservation(NamedTuple):
 
 
 class NodeObservation(NamedTuple):
-    """The keys of one node. ``is_new`` means that it has just been installed, so no task has read anything."""
+    """The keys of one node.
+
+    Attributes:
+        is_new: It has just been installed, so no task has read anything.
+        was_wiped: An earlier deployment may have rewritten its files, and no sync has followed. The tracker adds this.
+    """
 
     node_id: str
     keys: tuple[KeyObservation, ...]
     is_new: bool = False
+    was_wiped: bool = False
 
 
 class KeyTracker(Protocol):

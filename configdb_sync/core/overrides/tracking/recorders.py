@@ -15,9 +15,9 @@ from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.core.overrides.tracking.count_stamp import CountStamp
-from configdb_sync.core.overrides.tracking.fuel_history import find_first_usable_id
+from configdb_sync.core.overrides.tracking.fuel_history import find_first_usable_id, find_wiped_nodes
 from configdb_sync.core.overrides.tracking.observations import NodeObservation
-from configdb_sync.core.overrides.tracking.states import Deployments, KeyCheck
+from configdb_sync.core.overrides.tracking.states import Deployments, KeyCheck, TrackedNode
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.overrides.tracking.transitions import add_sync
 from configdb_sync.errors import ConfigDBSyncError
@@ -90,28 +90,38 @@ class SyncTracker:
     def record(
         self, observations: Collection[NodeObservation], checks: Mapping[str, KeyCheck], is_complete: bool
     ) -> None:
-        """Store what is new. Nailgun is contacted only if an observation is."""
+        """Store what is new. Nailgun is contacted only if an observation is, or by the stage ``pre``."""
         with log_tracking_errors():
             self.tracker.record_checks(checks)
-            nodes = self.tracker.list_keys() if observations else {}
-            # No transaction has the ID 0, so every key that the sync affects comes out different.
-            changed = [
-                entry
-                for entry in observations
-                if add_sync(nodes.get(entry.node_id, ()), entry, self.stage, since=0) != nodes.get(entry.node_id, ())
-            ]
-            if changed:
-                self.tracker.record_sync(changed, self.stage, self._find_first_usable_id())
+            self._record_keys(observations, {node_id for node_id, check in checks.items() if check.is_present})
             if is_complete:
                 CountStamp(self.tracker.store, self.client).advance(self.run_id)
             else:
                 self.tracker.store.save_count_stamp(None)
 
-    def _find_first_usable_id(self) -> int | None:
+    def _record_keys(self, observations: Collection[NodeObservation], seen_ids: Collection[str]) -> None:
+        is_first_stage = self.stage is Stage.PRE
+        nodes = self.tracker.load() if observations or is_first_stage else {}
+        watched = {node_id: node for node_id, node in nodes.items() if is_first_stage and node_id in seen_ids}
+        changed = [entry for entry in observations if entry.node_id in watched or self._is_news(entry, nodes)]
+        if changed or watched:
+            since, wiped_ids = self._ask_nailgun(watched)
+            changed = [entry._replace(was_wiped=entry.node_id in wiped_ids) for entry in changed]
+            self.tracker.record_sync(changed, self.stage, since, watched)
+
+    def _is_news(self, observation: NodeObservation, nodes: Mapping[str, TrackedNode]) -> bool:
+        keys = nodes.get(observation.node_id, TrackedNode()).keys
+        # No transaction has the ID 0, so every key that the sync affects comes out different.
+        return add_sync(keys, observation, self.stage, since=0) != keys
+
+    def _ask_nailgun(self, nodes: Mapping[str, TrackedNode]) -> tuple[int | None, Collection[str]]:
+        """Return the first transaction that can deploy what the sync wrote, and which of ``nodes`` may be wiped."""
         try:
             if nailgun := self.connect_nailgun():
                 with nailgun:
-                    return find_first_usable_id(nailgun.list_transactions(self.tracker.environment_id), self.stage)
+                    transactions = nailgun.list_transactions(self.tracker.environment_id)
+                    wiped_ids = find_wiped_nodes(nailgun, transactions, nodes)
+                return find_first_usable_id(transactions, self.stage), wiped_ids
         except ConfigDBSyncError as error:
             _LOG.info("cannot list Nailgun's transactions: %s", error)
-        return None
+        return None, nodes

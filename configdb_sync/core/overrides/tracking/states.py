@@ -240,6 +240,11 @@ class KeyCheck(msgspec.Struct, frozen=True, omit_defaults=True):
     is_missing: bool = False
     is_removed: bool = False
 
+    @property
+    def is_present(self) -> bool:
+        """Whether the node is neither missing nor removed."""
+        return not (self.is_missing or self.is_removed)
+
 
 def list_untouched_options(keys: NodeKeys) -> frozenset[ServiceOption]:
     """Return the overridden options that a node's files still have on their original lines (U40)."""
@@ -259,11 +264,22 @@ def list_kept_options(keys: NodeKeys) -> frozenset[ServiceOption]:
 
 
 class TrackedNode(msgspec.Struct, frozen=True):
-    """A node's row. ``is_restored`` means that it comes from a backup, and lacks the syncs since."""
+    """What is remembered about a node.
+
+    Attributes:
+        is_restored: It comes from a backup, and lacks the syncs since.
+        unwatched_id: The first transaction after which no sync is known to have seen the node's files.
+    """
 
     keys: NodeKeys = ()
     is_restored: bool = False
     check: KeyCheck = KeyCheck()
+    unwatched_id: int | None = None
+
+    @property
+    def first_unwatched_id(self) -> int | None:
+        """``unwatched_id``, or the best substitute after a sync without Nailgun or by an earlier release."""
+        return self.unwatched_id or min((entry.since for entry in self.keys if entry.since), default=None)
 
     @property
     def listed_keys(self) -> NodeKeys:
@@ -274,5 +290,5 @@ class TrackedNode(msgspec.Struct, frozen=True):
     def synced_keys(self) -> NodeKeys:
         """The listed keys whose tracked value is the one that the files should have."""
         outdated_keys = self.check.pending | self.check.untracked
-        keys = () if self.check.is_missing or self.check.is_removed else self.listed_keys
+        keys = self.listed_keys if self.check.is_present else ()
         return tuple(entry for entry in keys if entry.key not in outdated_keys)

@@ -1,4 +1,4 @@
-"""What some of Fuel's tasks do because of a service option that is already deployed (U34, U37). No I/O."""
+"""What some of Fuel's tasks do to a key or a service option that is already deployed (U34, U37). No I/O."""
 
 from __future__ import annotations
 
@@ -10,6 +10,12 @@ from configdb_sync.core.overrides.service_options import (
 
 AGENT_TASKS = ("openstack-network-agents-l3", "primary-openstack-network-agents-l3")
 """From Fuel 9.2 on, the agents' tasks restart them if ``neutron.conf`` has changed since those tasks last ran."""
+
+REWRITING_TASKS = (
+    *("upload_configuration", "upload_node_configuration", "copy_cluster_configuration"),
+    *("override_configuration", "globals"),
+)
+"""The tasks that replace a node's Hiera files, and so wipe its overrides until the next sync."""
 
 _RESET_TITLES: Mapping[str, tuple[str, ...]] = {
     "murano": (

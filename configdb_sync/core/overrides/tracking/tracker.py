@@ -111,10 +111,26 @@ class DeploymentTracker:
 
         self._update_checks({*states_by_node, *self.store.load()}, build_check)
 
-    def record_sync(self, observations: Collection[NodeObservation], stage: Stage | None, since: int | None) -> None:
-        """Store what a sync has left in the files. See ``transitions.add_sync`` for ``since``."""
+    def record_sync(
+        self,
+        observations: Collection[NodeObservation],
+        stage: Stage | None,
+        since: int | None,
+        unchanged_ids: Collection[str] = (),
+    ) -> None:
+        """Store what a sync has left in the files. See ``transitions.add_sync`` for ``since``.
+
+        ``unchanged_ids`` are the nodes whose files it has found as the last sync left them.
+        """
         by_node = {observation.node_id: observation for observation in observations}
-        self._update(by_node, lambda node_id, keys: transitions.add_sync(keys, by_node[node_id], stage, since))
+        # The stage `pre` follows the rewrite of its own transaction.
+        unwatched_id = since and since + (stage is Stage.PRE)
+
+        def add_sync(node_id: str, node: TrackedNode) -> TrackedNode:
+            keys = transitions.add_sync(node.keys, by_node[node_id], stage, since) if node_id in by_node else node.keys
+            return replace(node, keys=keys, unwatched_id=unwatched_id or node.first_unwatched_id)
+
+        self._update_nodes({*by_node, *unchanged_ids}, add_sync)
 
     def select_covered(self, changes: BatchKeys, transaction_id: int) -> BatchKeys:
         """Return a batch's keys without those that were synced again after its transaction had begun."""
@@ -192,7 +208,8 @@ class DeploymentTracker:
         rows: dict[str, TrackedRow | None] = dict.fromkeys(bodies)
         for node_id, node in stored.items():
             if node_id in current_keys:
-                rows[node_id] = encode_node(replace(node, keys=current_keys[node_id], is_restored=False))
+                keys, unwatched_id = current_keys[node_id], node.first_unwatched_id
+                rows[node_id] = encode_node(replace(node, keys=keys, is_restored=False, unwatched_id=unwatched_id))
             else:
                 rows[node_id] = encode_node(TrackedNode(check=KeyCheck(is_removed=True)))
         if any(row is None or row.body != bodies[node_id] for node_id, row in rows.items()):

@@ -73,7 +73,8 @@ def add_sync(keys: NodeKeys, observation: NodeObservation, stage: Stage | None, 
         old = old_keys.get(observed.key)
         if old is not None and _was_removed_by_task(old, observed):
             old = replace(old, digest=observed.digest)
-        if old is None or old.digest != observed.digest or observation.is_new or _was_lost(observed, stage):
+        is_lost = _was_lost(observed, None if observation.was_wiped else stage)
+        if old is None or old.digest != observed.digest or observation.is_new or is_lost:
             entry = reset_key(_build_entry(old, observed, is_new_node=observation.is_new), since)
             new_keys.append(entry if stage else _follow_original_lines(old, entry, observed))
         elif stage is Stage.PRE and since is not None and old.state.is_outstanding:
@@ -197,6 +198,7 @@ def _was_lost(observed: KeyObservation, stage: Stage | None) -> bool:
     """Return whether tasks may have read the files while they lacked the override.
 
     Every deployment rewrites the base files just before the stage ``pre``, and the others just before ``main``.
+    ``stage`` is None if no such rewrite explains the loss.
     """
     if stage is Stage.MAIN:
         return not observed.changed_sources.isdisjoint(BASE_SOURCES)
