@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import TypedDict, Unpack
 
 from configdb_sync.api.arguments import Key
-from configdb_sync.api.wiring.option_check import OptionChecker, ResultT
+from configdb_sync.api.wiring.option_check import OptionChecker
 from configdb_sync.api.wiring.override_access import open_editor, open_view
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.tracking import refresh_deployments
@@ -29,6 +29,7 @@ from configdb_sync.core.overrides.export import export_overrides_file
 from configdb_sync.core.overrides.file import OverridesFile
 from configdb_sync.core.overrides.file_apply import ApplyOptions, apply_overrides_file, read_overrides_file
 from configdb_sync.core.overrides.node_data import RawOverride
+from configdb_sync.core.overrides.option_trial import ResultT, add_last_warnings
 from configdb_sync.core.overrides.raw_documents import RawDocuments
 from configdb_sync.core.overrides.results import ApplyResult, ChangeResult, ExportResult, OverrideStatus
 from configdb_sync.core.overrides.rules import Rule
@@ -255,7 +256,7 @@ class Overrides:
             expiry_cutoff = _compute_expiry(None, expiring, view.now)
             nodes = view.inventory.select(names, roles) if names or roles else None
             statuses = view.list_overrides(nodes, include_removed=include_removed)
-            statuses = self._build_option_checker().add_last_warnings(statuses)
+            statuses = add_last_warnings(statuses, self.session.state.get_option_cache_file(self.environment_id))
             if expiry_cutoff is None:
                 return _add_last_write_to_raw_overrides(statuses, RawDocuments(view))
         return [

@@ -25,10 +25,8 @@ def check_option_edits(
     """
     if services is None:
         return
-    tracked = {
-        node_id: keys for node_id, keys in tracker.list_keys().items() if node_ids is None or node_id in node_ids
-    }
-    options = list_deployed_options(tracked)
+    tracked = tracker.list_keys()
+    options = list_deployed_options(tracked, node_ids)
     if not options or not (nailgun := session.connect_nailgun(fail_fast=True)):
         return
     environment_id, database = tracker.environment_id, tracker.database
@@ -36,7 +34,6 @@ def check_option_edits(
         journal = RolloutJournal(database, environment_id)
         transactions = FuelTransactions(nailgun, environment_id, journal, session.clock)
         finder = OptionEditFinder(ChangeFinder(tracker, None, nailgun), view, transactions, services)
-        edits = finder.find(tracked, options)
+        edits = finder.mark_edits(tracked, options)
     if edits:
-        tracker.mark_undeployed({(edit.node_id, edit.entry.key, edit.entry.digest) for edit in edits})
         record_option_edits(FindingStore(database, session.clock), environment_id, edits)

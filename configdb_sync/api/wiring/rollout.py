@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import logging
 import socket
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import AbstractContextManager, closing, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
@@ -20,7 +20,6 @@ from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.sources import get_provider
 from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.basics.common.masking import Masker
-from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.deploy.clusters import parse_clusters
 from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
 from configdb_sync.core.deploy.execute.new_nodes import NewNodeFinisher
@@ -28,21 +27,19 @@ from configdb_sync.core.deploy.execute.rollout import Rollout, RolloutListener
 from configdb_sync.core.deploy.execute.service_restarts import ServiceSupervisor
 from configdb_sync.core.deploy.interruption import Interruption
 from configdb_sync.core.deploy.journal import RolloutJournal
-from configdb_sync.core.deploy.plan import BatchSize, NodeChanges, NodeCondition, PlanOptions, RolloutPlan
-from configdb_sync.core.deploy.prepare.batching import build_plan
+from configdb_sync.core.deploy.plan import BatchSize, NodeCondition, PlanOptions, RolloutPlan
 from configdb_sync.core.deploy.prepare.changed_keys import ChangeFinder
-from configdb_sync.core.deploy.prepare.option_check import PlanOptionCheck
-from configdb_sync.core.deploy.prepare.service_starts import announce_starts
+from configdb_sync.core.deploy.prepare.option_questions import PlanOptionCheck
 from configdb_sync.core.deploy.report import RolloutReport
 from configdb_sync.core.deploy.runner import run_rollout
-from configdb_sync.core.deploy.show.way_back import find_causes
+from configdb_sync.core.deploy.target import SelectedNodes
 from configdb_sync.core.deploy.verify.health import MAX_WAIT_SECONDS, HealthMonitor
 from configdb_sync.core.deploy.verify.probe import CommandProbe
 from configdb_sync.core.inventory.nodes import select_nodes
 from configdb_sync.core.inventory.selection import Names, Selection, parse_names
 from configdb_sync.core.overrides.editor import ChangeRequest
 from configdb_sync.core.overrides.expiry import parse_duration
-from configdb_sync.core.overrides.rules import Change, Failure
+from configdb_sync.core.overrides.rules import Failure
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.sync.report import Report
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
@@ -109,11 +106,9 @@ def parse_health_timeout(timeout: str | timedelta | None) -> float:
 
 def plan_rollout(session: Session, request: RolloutRequest, source: str | Path | None) -> RolloutPlan:
     """See ``Environment.plan_rollout``."""
-    with _open_target(session, request, source, dry_run=True) as target:
-        plan = target.plan()
-        if target.transactions is None:
-            return replace(plan, is_deployed_known=False)
-        return replace(plan, warnings=(*target.transactions.list_warnings(plan), *plan.warnings))
+    checker = OptionChecker(session, request.environment_id, source)
+    with _open_target(session, request, checker, dry_run=True) as target:
+        return target.preview()
 
 
 def deploy(
@@ -134,8 +129,9 @@ def deploy(
     provider = get_provider(source)
     if not provider.supports_writes:
         raise SettingsError(f"a sync from {source} cannot change files on nodes", hint="set `source` to mcollective")
+    checker = OptionChecker(session, request.environment_id, source, is_patient=True)
     with (
-        _open_target(session, request, source, dry_run=False) as target,
+        _open_target(session, request, checker, dry_run=False) as target,
         _record_findings_at_exit(session, target.finder.tracker.database, request.environment_id),
         _lock_rollout(session, target.finder.tracker.database, request.environment_id) as lease,
     ):
@@ -153,7 +149,7 @@ def deploy(
             target=target,
             transactions=target.transactions,
             tracker=target.finder.tracker,
-            services=ServiceSupervisor(node_services, safeguards.allow_agent_restart, target.checker.surveyor),
+            services=ServiceSupervisor(node_services, safeguards.allow_agent_restart, checker.surveyor),
             health=HealthMonitor(
                 node_services,
                 session.clock,
@@ -225,67 +221,10 @@ def _lock_rollout(session: Session, database: Database, environment_id: int) -> 
     return lock_rollout(database, session.state.path, environment_id, holder=holder, host=host, clock=session.clock)
 
 
-@dataclass(frozen=True)
-class _Target:
-    """The ``RolloutTarget`` of a request. ``transactions`` is None without Nailgun."""
-
-    session: Session
-    request: RolloutRequest
-    node_ids: Collection[str] | None
-    finder: ChangeFinder
-    transactions: FuelTransactions | None
-    option_check: PlanOptionCheck
-    checker: OptionChecker
-
-    def plan(self) -> RolloutPlan:
-        request = self.request
-        nodes = self._find_changes(None, is_retry=request.options.is_retry, with_values=True)
-        build = partial(build_plan, request.environment_id, selected_ids=self.node_ids, options=request.options)
-        plan = self.option_check.plan(list(nodes.values()), build, request.options)
-        return announce_starts(plan, nodes, self.checker.services)
-
-    def find_changes(self, node_ids: Collection[str]) -> Mapping[str, NodeChanges]:
-        nodes = self._find_changes(node_ids)
-        return {node_id: self.option_check.hide_skipped_keys(changes) for node_id, changes in nodes.items()}
-
-    def _find_changes(
-        self, node_ids: Collection[str] | None, *, is_retry: bool = False, with_values: bool = False
-    ) -> Mapping[str, NodeChanges]:
-        with open_view(self.session, self.request.environment_id) as view:
-            if self.transactions is None:
-                inventory = view.inventory
-                found_ids = [node.id for node in inventory.nodes if node.id not in inventory.missing_ids]
-                conditions = dict.fromkeys(found_ids, NodeCondition())
-            else:
-                conditions = self.transactions.find_conditions()
-            if node_ids is not None:
-                conditions = {node_id: conditions[node_id] for node_id in node_ids if node_id in conditions}
-            nodes = self.finder.find(view, conditions, is_retry=is_retry, with_values=with_values)
-            return {changes.node.id: changes for changes in nodes}
-
-    def find_causes(self, keys: Collection[tuple[str, KeyPath]]) -> list[Change]:
-        with open_view(self.session, self.request.environment_id) as view:
-            nodes = {node.id: node for node in view.inventory.nodes}
-            node_keys = [(nodes[node_id], key) for node_id, key in keys if node_id in nodes]
-            return find_causes(view.read_rules().history, node_keys, view.now)
-
-    def change_failures(self, request: ChangeRequest) -> Sequence[Failure]:
-        return _change_failures(self.session, self.request.environment_id, request)
-
-    def refresh(self) -> None:
-        tracker, nailgun = self.finder.tracker, self.finder.nailgun
-        assert nailgun is not None
-        store = FindingStore(tracker.database, self.session.clock)
-        journal = RolloutJournal(tracker.database, tracker.environment_id)
-        record_outages(store, journal)
-        tracker.refresh(nailgun, journal.find_own_transaction)
-        record_deployments(store, tracker.environment_id, tracker.summarize())
-
-
 @contextmanager
 def _open_target(
-    session: Session, request: RolloutRequest, source: str | Path | None, *, dry_run: bool
-) -> Iterator[_Target]:
+    session: Session, request: RolloutRequest, checker: OptionChecker, *, dry_run: bool
+) -> Iterator[SelectedNodes]:
     """Connect to what a plan needs. Raises ``SettingsError`` if the request cannot be carried out."""
     environment_id, nailgun = request.environment_id, session.connect_nailgun()
     with nailgun or nullcontext(), closing(session.open_database()) as database:
@@ -305,10 +244,26 @@ def _open_target(
             node_ids = [node.id for node in select_nodes(nodes, *request.selection)]
         journal = RolloutJournal(database, environment_id)
         transactions = FuelTransactions(nailgun, environment_id, journal, session.clock) if nailgun else None
-        checker = OptionChecker(session, environment_id, source, is_patient=not dry_run)
         load_masker = partial(_load_masker, session, environment_id)
         option_check = PlanOptionCheck(checker.survey, checker.services, load_masker, checker.cache_file, dry_run)
-        yield _Target(session, request, node_ids, finder, transactions, option_check, checker)
+        yield SelectedNodes(
+            node_ids,
+            request.options,
+            finder,
+            transactions,
+            option_check,
+            open_view=partial(open_view, session, environment_id),
+            change_failures=partial(_change_failures, session, environment_id),
+            refresh=partial(_refresh, session, finder, journal),
+        )
+
+
+def _refresh(session: Session, finder: ChangeFinder, journal: RolloutJournal) -> None:
+    assert finder.nailgun is not None
+    store = FindingStore(journal.database, session.clock)
+    record_outages(store, journal)
+    finder.tracker.refresh(finder.nailgun, journal.find_own_transaction)
+    record_deployments(store, journal.environment_id, finder.tracker.summarize())
 
 
 def _change_failures(session: Session, environment_id: int, request: ChangeRequest) -> Sequence[Failure]:

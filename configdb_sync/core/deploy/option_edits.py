@@ -38,11 +38,15 @@ class OptionEdit(NamedTuple):
     option: ServiceOption
 
 
-def list_deployed_options(tracked: Deployments) -> dict[str, set[ServiceOption]]:
-    """Return the options of known files under the deployed keys, by ID of the nodes that have any."""
+def list_deployed_options(tracked: Deployments, node_ids: Collection[str] | None) -> dict[str, set[ServiceOption]]:
+    """Return the options of known files under the deployed keys, by ID of the nodes that have any.
+
+    ``node_ids`` are the nodes to look at, or None for all.
+    """
     is_readable = cache(is_known_option)
     options_by_node = {}
-    for node_id, keys in tracked.items():
+    for node_id in tracked if node_ids is None else node_ids:
+        keys = tracked.get(node_id, ())
         options = (option for entry in keys if not entry.state.is_outstanding for option in entry.options)
         if readable_options := set(filter(is_readable, options)):
             options_by_node[node_id] = readable_options
@@ -51,17 +55,17 @@ def list_deployed_options(tracked: Deployments) -> dict[str, set[ServiceOption]]
 
 @dataclass(frozen=True)
 class OptionEditFinder:
-    """Compares the services' files with the overrides. It needs no lock, and changes nothing."""
+    """Compares the services' files with the overrides. It needs no lock, and changes no node."""
 
     finder: ChangeFinder
     view: OverrideView
     transactions: FuelTransactions
     services: NodeServices
 
-    def find(self, tracked: Deployments, options: Mapping[str, Collection[ServiceOption]]) -> list[OptionEdit]:
-        """Return the edits of ``options``, which are by node ID, with one request per node.
+    def mark_edits(self, tracked: Deployments, options: Mapping[str, Collection[ServiceOption]]) -> list[OptionEdit]:
+        """Return the edits of ``options``, which are by node ID, and mark their keys as undeployed.
 
-        Nodes that are offline or being deployed are skipped. Raises ``ConfigDBSyncError``.
+        It takes one request per node, and skips those that are offline or being deployed. Raises ``ConfigDBSyncError``.
         """
         idle_options = {node_id: options[node_id] for node_id in self._list_idle_ids() if node_id in options}
         files = {}
@@ -79,7 +83,9 @@ class OptionEditFinder:
         ]
         # A deployment may have begun while the files were read.
         idle_ids = self._list_idle_ids() if edits else ()
-        return [edit for edit in edits if edit.node_id in idle_ids]
+        edits = [edit for edit in edits if edit.node_id in idle_ids]
+        self.finder.tracker.mark_undeployed({(edit.node_id, edit.entry.key, edit.entry.digest) for edit in edits})
+        return edits
 
     def _list_idle_ids(self) -> list[str]:
         transactions = self.transactions

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent
@@ -148,9 +148,9 @@ def _has_odd_reference(text: str, *, is_secret: bool) -> bool:
     return False
 
 
-def list_planned_lines(questions: Iterable[OptionQuestion]) -> PlannedLines:
-    """Return what a node's files will have once the values of these questions are written."""
-    return {(OPTION_FILES[question.resource_type].path, question.title): question.texts for question in questions}
+def list_planned_lines(options: Mapping[ServiceOption, OptionTexts]) -> PlannedLines:
+    """Return what a node's files will have once these options are written."""
+    return {(OPTION_FILES[option.resource_type].path, option.title): texts for option, texts in options.items()}
 
 
 def find_unreached_readers(facts: OptionFacts, texts: OptionTexts, planned: PlannedLines) -> dict[Daemon, OptionLines]:
@@ -210,7 +210,8 @@ def collect_warnings(
     unchecked_files = _list_unchecked_files(survey, checked)
     node_ids: dict[OverrideWarning, list[str]] = defaultdict(list)
     for node_id, node_facts in survey.items():
-        warnings, planned = [], list_planned_lines(node_facts)
+        warnings = []
+        planned = list_planned_lines({ServiceOption(*question.name): question.texts for question in node_facts})
         for question, facts in node_facts.items():
             warnings += find_file_warnings(question, facts, planned)
             if not question.texts:

@@ -30,7 +30,7 @@ from configdb_sync.core.deploy.journal import JournalEntry, RolloutJournal
 from configdb_sync.core.deploy.plan import Batch, BatchSize, NodeChanges, PlanOptions, RolloutPlan
 from configdb_sync.core.deploy.prepare.batching import build_plan
 from configdb_sync.core.deploy.prepare.changed_keys import ChangeFinder
-from configdb_sync.core.deploy.prepare.option_check import PlanOptionCheck
+from configdb_sync.core.deploy.prepare.option_questions import PlanOptionCheck
 from configdb_sync.core.deploy.report import RolloutReport
 from configdb_sync.core.deploy.runner import run_rollout
 from configdb_sync.core.deploy.show.way_back import find_causes

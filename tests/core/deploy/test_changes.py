@@ -12,7 +12,7 @@ from configdb_sync.core.deploy.option_edits import OptionEditFinder, list_deploy
 from configdb_sync.core.deploy.plan import NodeCondition
 from configdb_sync.core.deploy.prepare.batching import build_plan
 from configdb_sync.core.deploy.prepare.direct_or_tasks import find_data_obstacle, find_release_obstacle
-from configdb_sync.core.deploy.prepare.option_check import PlanOptionCheck
+from configdb_sync.core.deploy.prepare.option_questions import PlanOptionCheck
 from configdb_sync.fuel.nodes.option_descriptions import OptionDescription
 from configdb_sync.fuel.nodes.option_survey import OptionFacts, OptionQuestions, Survey
 from configdb_sync.fuel.nodes.service_files import Daemon, OptionSource, ServiceFile
@@ -144,7 +144,7 @@ class TestOptionEdits:
     def list_edited(self, cloud: MemoryCloud) -> list[str]:
         tracked = cloud.tracker.list_keys()
         finder = OptionEditFinder(cloud.finder, cloud.view, cloud.transactions, cloud.bus.services)
-        return [edit.node_id for edit in finder.find(tracked, list_deployed_options(tracked))]
+        return [edit.node_id for edit in finder.mark_edits(tracked, list_deployed_options(tracked, None))]
 
     def test_edited_line_is_found(self, cloud: MemoryCloud) -> None:
         assert self.list_edited(cloud) == ["2"]

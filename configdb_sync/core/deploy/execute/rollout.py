@@ -58,7 +58,7 @@ class RolloutTarget(Protocol):
     def find_causes(self, keys: Collection[tuple[str, KeyPath]]) -> list[Change]:
         """Return the changes of the overrides behind some pairs of node ID and key. See ``way_back``."""
 
-    def change_failures(self, request: ChangeRequest) -> Sequence[Failure]:
+    def change_failures(self, request: ChangeRequest, /) -> Sequence[Failure]:
         """Change the records of failed values, and return ``ChangeResult.failures``."""
 
     def refresh(self) -> None:

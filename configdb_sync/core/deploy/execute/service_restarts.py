@@ -22,7 +22,7 @@ from configdb_sync.core.deploy.prepare.file_checks import (
 )
 from configdb_sync.core.deploy.prepare.traffic_hazards import ROUTING_AGENTS
 from configdb_sync.core.deploy.report import RETRY_HINT, RolloutFailedError, build_node_error, unwrap_results
-from configdb_sync.core.overrides.option_check import describe_unreached_readers, is_ignored
+from configdb_sync.core.overrides.option_check import describe_unreached_readers, is_ignored, list_planned_lines
 from configdb_sync.core.overrides.service_options import (
     OptionTexts,
     ServiceOption,
@@ -289,7 +289,7 @@ def _find_lost_readers(items: Collection[str], changed_types: Collection[str]) -
 def _plan_writes(facts: NodeFacts, changes: NodeChanges, *, is_direct: bool) -> dict[ServiceOption, OptionTexts | None]:
     """Return the lines that a node's files lack, with None for the original ones. Raises ``RolloutFailedError``."""
     wanted = {option: entry.texts for option, entry in changes.wanted_options.items() if option in facts}
-    planned = {(OPTION_FILES[option.resource_type].path, option.title): texts for option, texts in wanted.items()}
+    planned = list_planned_lines(wanted)
     for option, texts in wanted.items():
         if is_ignored(facts[option], texts, planned):
             message = next(describe_unreached_readers(OptionQuestion(*option, texts), facts[option], planned))

@@ -1,48 +1,46 @@
-"""Make a plan that fits the nodes' files, daemons and installed services, before anything restarts (U38, U40)."""
+"""Fit a plan to what the nodes have said about their files, daemons and services (U38, U40). No I/O."""
 
 from __future__ import annotations
 
 import re
-from collections import defaultdict
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from contextlib import suppress
-from dataclasses import dataclass, field, replace
-from pathlib import Path
-from typing import NamedTuple
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import replace
+from typing import NamedTuple, TypeAlias
 
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import sanitize_line
 from configdb_sync.basics.common.wording import group_by_line
 from configdb_sync.basics.hiera.keys import format_key
-from configdb_sync.basics.hiera.option_files import OPTION_FILES
 from configdb_sync.core.deploy.plan import Batch, ChangedKey, NodeChanges, PlanOptions, RolloutPlan
 from configdb_sync.core.deploy.prepare.direct_or_tasks import find_key_obstacle
 from configdb_sync.core.deploy.prepare.file_checks import (
     NodeFacts,
-    find_file_errors,
     list_deciding_readers,
     list_outdated_readers,
 )
-from configdb_sync.core.deploy.prepare.old_and_new_values import add_option_facts
-from configdb_sync.core.overrides.option_cache import update_name_problems
 from configdb_sync.core.overrides.option_check import (
     collect_warnings,
     describe_rejection,
     describe_repeated_sections,
     is_ignored,
+    list_planned_lines,
 )
 from configdb_sync.core.overrides.service_options import OptionTexts, ServiceOption, is_same_option
-from configdb_sync.errors import BusError, NodeError
+from configdb_sync.errors import NodeError
 from configdb_sync.fuel.nodes.option_descriptions import OptionQuestion
 from configdb_sync.fuel.nodes.option_survey import OptionFacts, OptionQuestions, Survey
-from configdb_sync.fuel.nodes.services import NodeServices
+from configdb_sync.fuel.nodes.service_files import ServiceFile
 
 _REJECTION_HINT = "correct or remove the override"
 _UNWRITABLE = re.compile(r"[\t\n\v\f\r]")
 """Puppet's types reject a tab, which fails Fuel's task, and would write a line break as it is."""
 
 
-class _Replies(NamedTuple):
+FileReplies: TypeAlias = Mapping[str, Mapping[str, ServiceFile] | NodeError]
+"""The services' files by node ID and resource type."""
+
+
+class Replies(NamedTuple):
     """What the nodes have said. ``file_errors`` are pairs of node ID and message."""
 
     questions: OptionQuestions
@@ -50,125 +48,73 @@ class _Replies(NamedTuple):
     file_errors: Sequence[tuple[str, str]] = ()
 
     def get_facts(self, node_id: str) -> NodeFacts:
+        """Return what one node has said."""
         return {ServiceOption(*question.name): facts for question, facts in self.survey.get(node_id, {}).items()}
 
 
-@dataclass
-class PlanOptionCheck:
-    """Makes the plans of one rollout. If the nodes cannot be asked, that is only a warning.
+def judge_changes(
+    changes: NodeChanges, facts: NodeFacts, options: PlanOptions
+) -> tuple[NodeChanges, tuple[ChangedKey, ...], tuple[ChangedKey, ...]]:
+    """Return the changes that a node's batch must make, the keys that need no batch, and those that have no effect."""
+    settled = _find_settled_keys(changes, facts) if options.allows_direct else ()
+    ignored = _find_ignored_keys(changes, facts)
+    return _add_facts(drop_keys(changes, settled + ignored), facts), settled, ignored
 
-    Attributes:
-        services: None if the nodes are directories.
-        skipped_keys: By node ID, the keys that the last plan has found to need no batch, or to have no effect.
-    """
 
-    survey: Callable[[OptionQuestions], Survey]
-    services: NodeServices | None
-    load_masker: Callable[[], Masker]
-    cache_file: Path
-    is_dry_run: bool
-    skipped_keys: dict[str, tuple[ChangedKey, ...]] = field(default_factory=dict, init=False)
-    _replies: _Replies = field(default_factory=lambda: _Replies({}, {}), init=False, repr=False)
-
-    def plan(
-        self, nodes: Sequence[NodeChanges], build: Callable[[Sequence[NodeChanges]], RolloutPlan], options: PlanOptions
-    ) -> RolloutPlan:
-        """Return what ``build`` makes of the nodes once those in its batches have been asked, with their objections."""
-        due_ids = build(nodes).keys.keys()
-        due = {changes.node.id: changes for changes in nodes if changes.node.id in due_ids}
-        replies = self._ask(due)
-        settled, ignored, planned = {}, {}, dict(due)
-        for node_id in replies.survey:
-            changes, facts = due[node_id], replies.get_facts(node_id)
-            settled[node_id] = _find_settled_keys(changes, facts) if options.allows_direct else ()
-            ignored[node_id] = _find_ignored_keys(changes, facts)
-            planned[node_id] = _add_facts(_drop_keys(changes, settled[node_id] + ignored[node_id]), facts)
-        self.skipped_keys = {node_id: settled[node_id] + ignored[node_id] for node_id in replies.survey}
-        plan = build([planned.get(changes.node.id, changes) for changes in nodes])
-        if replies.survey:
-            masker = self.load_masker()
-            plan = add_option_facts(self._add_objections(plan, due, masker), replies.survey, masker, planned)
-        return _add_skipped_keys(self._add_endangered_files(plan, due), settled, ignored)
-
-    def hide_skipped_keys(self, changes: NodeChanges) -> NodeChanges:
-        """Return a node's changes without the ``skipped_keys``, unless their overrides have changed again."""
-        effects = {key.effect for key in self.skipped_keys.get(changes.node.id, ())}
-        return _drop_keys(changes, [key for key in changes.keys if key.effect in effects])
-
-    def _ask(self, nodes: Mapping[str, NodeChanges]) -> _Replies:
-        questions = {node_id: group for node_id, changes in nodes.items() if (group := _list_questions(changes))}
-        # A rollout plans again after its first sync, usually with the same options.
-        if questions != self._replies.questions:
-            replies = _Replies(questions, self._judge_originals(self.survey(questions), nodes))
-            with suppress(BusError):
-                facts = {node_id: replies.get_facts(node_id) for node_id in replies.survey}
-                errors = list(find_file_errors(self.services, facts)) if self.services else []
-                replies = replies._replace(file_errors=errors)
-            self._replies = replies
-        return self._replies
-
-    def _judge_originals(self, survey: Survey, nodes: Mapping[str, NodeChanges]) -> Survey:
-        """Return a survey in which the services have also judged the original lines that would come back."""
-        trials: dict[str, list[OptionQuestion]] = defaultdict(list)
-        for node_id, node_facts in survey.items():
-            for question, facts in node_facts.items():
-                if question.name in nodes[node_id].kept_options and facts.original:
-                    trials[node_id].append(question._replace(texts=facts.original))
-        for node_id, node_facts in self.survey(trials).items():
-            survey[node_id] |= {question._replace(texts=()): facts for question, facts in node_facts.items()}
-        return survey
-
-    def _add_objections(self, plan: RolloutPlan, nodes: Mapping[str, NodeChanges], masker: Masker) -> RolloutPlan:
-        """Return a plan with what the services and their files have against its options."""
-        survey = {
-            node_id: {
-                question: facts
-                for question, facts in node_facts.items()
-                if question.name in nodes[node_id].wanted_options
-            }
-            for node_id, node_facts in self._replies.survey.items()
+def select_wanted(survey: Survey, nodes: Mapping[str, NodeChanges]) -> Survey:
+    """Return a survey without the options that are no longer overridden."""
+    return {
+        node_id: {
+            question: facts for question, facts in node_facts.items() if question.name in nodes[node_id].wanted_options
         }
-        name_problems = update_name_problems(self.cache_file, survey, dry_run=self.is_dry_run)
-        warnings = [
-            (node_id, warning.message)
-            for warning, node_ids in collect_warnings(survey, name_problems, masker).items()
-            for node_id in node_ids
-        ]
-        errors: list[tuple[str, str]] = []
-        planned_ids = plan.keys.keys()
-        for node_id, message in self._replies.file_errors:
-            # The tasks that repair a node may well be what corrects the line.
-            is_harmless = node_id not in planned_ids or nodes[node_id].condition.has_failed or plan.is_noop
-            (warnings if is_harmless else errors).append((node_id, message))
-        for node_id in filter(survey.__contains__, planned_ids):
-            for question, facts in survey[node_id].items():
-                objection = _describe_bad_value(nodes[node_id], question, facts, masker)
-                if objection and _may_be_way_back(nodes[node_id], question, facts):
-                    warnings.append((node_id, objection))
-                elif objection:
-                    errors.append((node_id, f"{objection}; {_REJECTION_HINT}"))
-        for node_id in plan.restarts:
-            warnings += (
-                (node_id, text)
-                for text in _describe_foreign_changes(self._replies.get_facts(node_id), plan.restarts[node_id])
-            )
-        return _add_messages(plan, warnings, errors)
+        for node_id, node_facts in survey.items()
+    }
 
-    def _add_endangered_files(self, plan: RolloutPlan, nodes: Mapping[str, NodeChanges]) -> RolloutPlan:
-        """Return a plan that names the files which its tasks would damage. It is refused if it changes one."""
-        task_ids = [node_id for batch in plan.batches if not batch.is_direct for node_id in batch.node_ids]
-        if self.services is None or plan.is_noop:
-            return plan
-        dangers: list[tuple[str, str]] = []
-        errors: list[tuple[str, str]] = []
-        with suppress(BusError):
-            replies = self.services.read_files(dict.fromkeys(task_ids, dict.fromkeys(OPTION_FILES, ())))
-            for node_id, files in replies.items():
-                changed_types = {name for key in nodes[node_id].keys for name in key.option_types}
-                for resource_type, file in () if isinstance(files, NodeError) else files.items():
-                    if message := describe_repeated_sections(file.own):
-                        (errors if resource_type in changed_types else dangers).append((node_id, message))
-        return replace(_add_messages(plan, (), errors), interruptions=(*plan.interruptions, *group_by_line(dangers)))
+
+def add_objections(
+    plan: RolloutPlan,
+    nodes: Mapping[str, NodeChanges],
+    replies: Replies,
+    name_problems: Mapping[str, Mapping[str, str]],
+    masker: Masker,
+) -> RolloutPlan:
+    """Return a plan with what the services and their files have against its options."""
+    survey = select_wanted(replies.survey, nodes)
+    warnings = [
+        (node_id, warning.message)
+        for warning, node_ids in collect_warnings(survey, name_problems, masker).items()
+        for node_id in node_ids
+    ]
+    errors: list[tuple[str, str]] = []
+    planned_ids = plan.keys.keys()
+    for node_id, message in replies.file_errors:
+        # The tasks that repair a node may well be what corrects the line.
+        is_harmless = node_id not in planned_ids or nodes[node_id].condition.has_failed or plan.is_noop
+        (warnings if is_harmless else errors).append((node_id, message))
+    for node_id in filter(survey.__contains__, planned_ids):
+        for question, facts in survey[node_id].items():
+            objection = _describe_bad_value(nodes[node_id], question, facts, masker)
+            if objection and _may_be_way_back(nodes[node_id], question, facts):
+                warnings.append((node_id, objection))
+            elif objection:
+                errors.append((node_id, f"{objection}; {_REJECTION_HINT}"))
+    for node_id in plan.restarts:
+        warnings += (
+            (node_id, text) for text in _describe_foreign_changes(replies.get_facts(node_id), plan.restarts[node_id])
+        )
+    return _add_messages(plan, warnings, errors)
+
+
+def add_endangered_files(plan: RolloutPlan, nodes: Mapping[str, NodeChanges], replies: FileReplies) -> RolloutPlan:
+    """Return a plan that names the files which its tasks would damage. It is refused if it changes one."""
+    dangers: list[tuple[str, str]] = []
+    errors: list[tuple[str, str]] = []
+    for node_id, files in replies.items():
+        changed_types = {name for key in nodes[node_id].keys for name in key.option_types}
+        for resource_type, file in () if isinstance(files, NodeError) else files.items():
+            if message := describe_repeated_sections(file.own):
+                (errors if resource_type in changed_types else dangers).append((node_id, message))
+    return replace(_add_messages(plan, (), errors), interruptions=(*plan.interruptions, *group_by_line(dangers)))
 
 
 def _add_messages(
@@ -179,9 +125,10 @@ def _add_messages(
     return replace(plan, warnings=tuple(all_warnings), errors=(*plan.errors, *group_by_line(errors)))
 
 
-def _add_skipped_keys(
+def add_skipped_keys(
     plan: RolloutPlan, settled: Mapping[str, tuple[ChangedKey, ...]], ignored: Mapping[str, tuple[ChangedKey, ...]]
 ) -> RolloutPlan:
+    """Return a plan that explains why it leaves these keys out. See ``judge_changes``."""
     settled = {node_id: keys for node_id, keys in settled.items() if keys}
     notes = [
         (node_id, f"{format_key(key.key)} needs no restart, because the service already runs with that value")
@@ -201,7 +148,8 @@ def _add_skipped_keys(
     )
 
 
-def _list_questions(changes: NodeChanges) -> list[OptionQuestion]:
+def list_questions(changes: NodeChanges) -> list[OptionQuestion]:
+    """Return what to ask a node about its changes."""
     options = {option for key in changes.keys for option in key.known_options}
     texts = {option: wanted.texts for option, wanted in changes.wanted_options.items()}
     return [OptionQuestion(*option, texts.get(option, ())) for option in sorted(options)]
@@ -248,7 +196,7 @@ def _find_ignored_keys(changes: NodeChanges, facts: NodeFacts) -> tuple[ChangedK
 
 def _find_ignored_options(changes: NodeChanges, facts: NodeFacts) -> set[ServiceOption]:
     texts = _find_new_texts(changes, facts)
-    planned = {(OPTION_FILES[option.resource_type].path, option.title): lines for option, lines in texts.items()}
+    planned = list_planned_lines(texts)
     return {
         option for option in changes.wanted_options.keys() & texts if is_ignored(facts[option], texts[option], planned)
     }
@@ -261,7 +209,7 @@ def _iter_option_keys(changes: NodeChanges) -> Iterator[ChangedKey]:
             yield key
 
 
-def _drop_keys(changes: NodeChanges, dropped: Collection[ChangedKey]) -> NodeChanges:
+def drop_keys(changes: NodeChanges, dropped: Collection[ChangedKey]) -> NodeChanges:
     """Return a node's changes as if some keys of ``_iter_option_keys`` had not changed."""
     if not dropped:
         return changes

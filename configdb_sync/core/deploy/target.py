@@ -1,0 +1,76 @@
+"""The nodes that a rollout was asked for, and the order of the steps that make their plan (U34)."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping, Sequence
+from contextlib import AbstractContextManager
+from dataclasses import dataclass, replace
+from functools import partial
+
+from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
+from configdb_sync.core.deploy.plan import NodeChanges, NodeCondition, PlanOptions, RolloutPlan
+from configdb_sync.core.deploy.prepare.batching import build_plan
+from configdb_sync.core.deploy.prepare.changed_keys import ChangeFinder
+from configdb_sync.core.deploy.prepare.option_questions import PlanOptionCheck
+from configdb_sync.core.deploy.prepare.service_starts import announce_starts
+from configdb_sync.core.deploy.show.way_back import find_causes
+from configdb_sync.core.overrides.editor import ChangeRequest
+from configdb_sync.core.overrides.rules import Change, Failure
+from configdb_sync.core.overrides.view import OverrideView
+
+
+@dataclass(frozen=True)
+class SelectedNodes:
+    """The ``RolloutTarget`` of a request. ``node_ids`` is None for all nodes, and ``transactions`` without Nailgun."""
+
+    node_ids: Collection[str] | None
+    options: PlanOptions
+    finder: ChangeFinder
+    transactions: FuelTransactions | None
+    option_check: PlanOptionCheck
+    open_view: Callable[[], AbstractContextManager[OverrideView]]
+    change_failures: Callable[[ChangeRequest], Sequence[Failure]]
+    refresh: Callable[[], None]
+
+    def preview(self) -> RolloutPlan:
+        """Return the plan of a dry run, with what would keep Fuel from running it now."""
+        plan = self.plan()
+        if self.transactions is None:
+            return replace(plan, is_deployed_known=False)
+        return replace(plan, warnings=(*self.transactions.list_warnings(plan), *plan.warnings))
+
+    def plan(self) -> RolloutPlan:
+        """Return what is left to deploy."""
+        nodes = self._find_changes(None, is_retry=self.options.is_retry, with_values=True)
+        environment_id = self.finder.tracker.environment_id
+        build = partial(build_plan, environment_id, selected_ids=self.node_ids, options=self.options)
+        plan = self.option_check.plan(list(nodes.values()), build, self.options)
+        return announce_starts(plan, nodes, self.option_check.services)
+
+    def find_changes(self, node_ids: Collection[str]) -> Mapping[str, NodeChanges]:
+        """Return what is left to deploy on some nodes, by node ID."""
+        nodes = self._find_changes(node_ids)
+        return {node_id: self.option_check.hide_skipped_keys(changes) for node_id, changes in nodes.items()}
+
+    def _find_changes(
+        self, node_ids: Collection[str] | None, *, is_retry: bool = False, with_values: bool = False
+    ) -> Mapping[str, NodeChanges]:
+        with self.open_view() as view:
+            if self.transactions is None:
+                inventory = view.inventory
+                found_ids = [node.id for node in inventory.nodes if node.id not in inventory.missing_ids]
+                conditions = dict.fromkeys(found_ids, NodeCondition())
+            else:
+                conditions = self.transactions.find_conditions()
+            if node_ids is not None:
+                conditions = {node_id: conditions[node_id] for node_id in node_ids if node_id in conditions}
+            nodes = self.finder.find(view, conditions, is_retry=is_retry, with_values=with_values)
+            return {changes.node.id: changes for changes in nodes}
+
+    def find_causes(self, keys: Collection[tuple[str, KeyPath]]) -> list[Change]:
+        """Return the changes of the overrides behind some pairs of node ID and key."""
+        with self.open_view() as view:
+            nodes = {node.id: node for node in view.inventory.nodes}
+            node_keys = [(nodes[node_id], key) for node_id, key in keys if node_id in nodes]
+            return find_causes(view.read_rules().history, node_keys, view.now)
