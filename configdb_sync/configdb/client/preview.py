@@ -23,7 +23,7 @@ class PreviewClient(ConfigDBClient):
         overrides: Mapping[DocumentAddress, dict[str, Json]],
         values: Mapping[DocumentAddress, dict[str, Json]] | None = None,
     ) -> None:
-        vars(self).update(vars(client))
+        self._connection, self._documents = client._connection, client._documents  # noqa: SLF001  # of the base class
         self._replacements = {
             (kind, address.env, address.levels, address.definition): document
             for kind, documents in ((OVERRIDES, overrides), (VALUES, values or {}))
