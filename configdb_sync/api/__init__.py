@@ -1,5 +1,9 @@
 """The public Python API. It wires the other packages together, returns values and never prints.
 
+The modules here are the facade, whose entry point is ``workspace``. ``wiring`` builds the clients, runs and editors
+that they use, and ``admin`` serves the commands that have no public class. The features themselves are in the layers
+below.
+
 The names in ``public`` are imported on first use, because every command loads this package but needs only a part of it.
 """
 
