@@ -25,8 +25,8 @@ from configdb_sync.infrastructure.store import tenant_schema
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry, open_registry
 from configdb_sync.tenants.rows import ChangeInfo
-from configdb_sync.tenants.urls import build_move_url
 from tests.peers import keystone, postgresql
+from tests.support.tenant_urls import build_move_url
 
 SMALL_TENANT_COUNT = 1000
 DATA_SOURCE_COUNTS = (10, 10_000)

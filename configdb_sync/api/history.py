@@ -65,14 +65,15 @@ class History:
             runs = run_store.list_recent(selected_environment_id, limit, since=start_time)
             # Include environments with successful syncs, because their plugin settings may name another ConfigDB.
             if selected_environment_id is None:
-                environment_ids = set(filter(run_store.get_last_sync_times, run_store.list_environments()))
+                environment_ids = run_store.list_synced_environments()
             else:
                 environment_ids = {selected_environment_id}
 
         change_lists, errors = [], []
         if selected_environment_id is None:
             try:
-                environment_ids |= self._fetch_environment_ids()
+                with self.session.open_client(policy=NO_RETRIES) as client:
+                    environment_ids |= client.list_fuel_environment_ids()
             except ConfigDBSyncError as error:
                 errors.append(error)
                 # Asking the same server about each environment would only repeat the error.
@@ -135,11 +136,6 @@ class History:
     def _uses_other_configdb(self, environment_id: int) -> bool:
         """Return whether an environment's plugin settings name a different ConfigDB than this session's."""
         return self.session.for_environment(environment_id).settings.configdb != self.session.settings.configdb
-
-    def _fetch_environment_ids(self) -> set[int]:
-        """Return the IDs of Fuel's environments in the default ConfigDB."""
-        with self.session.open_client(policy=NO_RETRIES) as client:
-            return {environment.id for environment in client.list_environments() if environment.id > 0}
 
     def _read_changes(self, environment_id: int) -> Sequence[ChangeEntry]:
         """Return an environment's changes with secrets masked, the newest first."""

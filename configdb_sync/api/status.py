@@ -48,7 +48,7 @@ def export_status(session: Session, environment_id: int | None, *, with_html: bo
         if not export.environments:
             deleted_ids = FindingStore(registry.database, session.clock).list_deleted().keys()
             with suppress(ConfigDBError):  # The status must be available without ConfigDB.
-                stored_ids = {environment.id for environment in client.list_environments() if environment.id > 0}
+                stored_ids = client.list_fuel_environment_ids()
                 return replace(export, unlisted_ids=tuple(sorted(stored_ids - deleted_ids)))
         progress = {
             synced_id: _count_keys(session, DeploymentTracker(registry.database, synced_id), summary)

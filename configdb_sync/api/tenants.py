@@ -175,10 +175,9 @@ class Tenants:
         if environment is None:
             environment = self._get_default_environment()
         with self._open_registry() as registry, self._session.open_client() as client:
-            unowned_sources = find_adoptable_definitions(
+            definition_ids = find_adoptable_definitions(
                 client, environment, registry.read_owned_definition_ids(environment)
             )
-            definition_ids = {candidate.name: candidate.definition for candidate in unowned_sources}
             if unknown_names := [name for name in data_sources if name not in definition_ids]:
                 raise SettingsError(
                     f"environment {environment} has no data source {unknown_names[0]!r} without an owner",

@@ -224,7 +224,7 @@ class Watcher:
         environment_ids = set(RunStore(database, self.session.clock).list_environments())
         try:
             with self.session.open_client() as client:
-                environment_ids |= {environment.id for environment in client.list_environments() if environment.id > 0}
+                environment_ids |= client.list_fuel_environment_ids()
         except ConfigDBSyncError:
             if not environment_ids:
                 raise

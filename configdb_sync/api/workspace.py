@@ -131,12 +131,10 @@ class Workspace:
     def list_environment_ids(self) -> list[int]:
         """Return the sorted IDs of the environments that are in ConfigDB or were synced. Raises ``ConfigDBError``."""
         with self.session.open_client() as client:
-            stored_ids = {environment.id for environment in client.list_environments() if environment.id > 0}
-        # An environment's plugin settings may name another ConfigDB, so past runs count too. Runs that synced no
-        # node do not: a mistyped ID must not become an environment.
+            stored_ids = client.list_fuel_environment_ids()
+        # An environment's plugin settings may name another ConfigDB, so past runs count too.
         with closing(self.session.open_database()) as database:
-            run_store = RunStore(database, self.session.clock)
-            return sorted(stored_ids.union(filter(run_store.get_last_sync_times, run_store.list_environments())))
+            return sorted(stored_ids | RunStore(database, self.session.clock).list_synced_environments())
 
     def select_bus_identities(
         self, environment_id: int | None, *, node: Names | None, role: Names | None

@@ -192,19 +192,10 @@ def _is_tenant_component(component: Component, expected_name: str, environment: 
     return component.name.endswith(f"/{environment.id}") or is_shortened_name
 
 
-@dataclass(frozen=True)
-class AdoptableDefinition:
-    """A definition without an owner, and the name of its component."""
-
-    definition: int
-    name: str
-    component: str
-
-
 def find_adoptable_definitions(
     client: ConfigDBClient, environment_id: int, owned_names: Collection[str]
-) -> list[AdoptableDefinition]:
-    """Return the environment's definitions that have no owner, such as those of an older plugin.
+) -> dict[str, int]:
+    """Return the IDs, by name, of the environment's definitions that have no owner, such as those of an older plugin.
 
     Raises ``UnknownNameError`` if ConfigDB does not have the environment. Raises ``SettingsError`` if a definition is
     shared with other environments, which would lose it to the tenant's component.
@@ -214,7 +205,7 @@ def find_adoptable_definitions(
     for remote_environment in client.list_environments():
         for component_id in remote_environment.components:
             environments_by_component.setdefault(component_id, []).append(remote_environment.id)
-    adoptable_definitions: list[AdoptableDefinition] = []
+    definition_ids: dict[str, int] = {}
     for component in client.list_components():
         if not environment.has_component(component):
             continue
@@ -231,7 +222,5 @@ def find_adoptable_definitions(
                 " so its data sources cannot be adopted",
                 hint="give each environment a separate component first",
             )
-        adoptable_definitions += [
-            AdoptableDefinition(definition.id, definition.name, component.name) for definition in definitions
-        ]
-    return adoptable_definitions
+        definition_ids |= {definition.name: definition.id for definition in definitions}
+    return definition_ids

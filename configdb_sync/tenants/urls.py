@@ -21,11 +21,6 @@ def build_url(path: ResourcePath) -> str:
     return tenant_url if path.environment is None else f"{tenant_url}/{quote_path(path.relative)}"
 
 
-def build_move_url(path: ResourcePath, destination_id: str) -> str:
-    """Return the URL of the action that moves a path to another tenant."""
-    return add_query(f"{build_url(path)}/action/move", {"dest": destination_id})
-
-
 def add_query(url: str, parameters: Mapping[str, object]) -> str:
     """Append the parameters that are not None to a URL without a query."""
     query = "&".join(f"{name}={percent_encode(str(value))}" for name, value in parameters.items() if value is not None)

@@ -26,8 +26,9 @@ from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry, open_registry
 from configdb_sync.tenants.rows import ChangeInfo
 from configdb_sync.tenants.status import Status
-from configdb_sync.tenants.urls import build_move_url, build_url
+from configdb_sync.tenants.urls import build_url
 from tests.peers import proxies
+from tests.support.tenant_urls import build_move_url
 from tests.tenants.support import (
     VALID_TENANT_IDS,
     Api,

@@ -11,7 +11,8 @@ import pytest
 
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.status import Status
-from configdb_sync.tenants.urls import build_move_url, build_url
+from configdb_sync.tenants.urls import build_url
+from tests.support.tenant_urls import build_move_url
 from tests.tenants.support import Service, create_change_info, install_drivers, run_service, url_for
 
 DRIVER_CODE = """

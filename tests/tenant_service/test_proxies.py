@@ -12,8 +12,9 @@ import pytest
 
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry
-from configdb_sync.tenants.urls import build_move_url, build_url
+from configdb_sync.tenants.urls import build_url
 from tests.peers import proxies
+from tests.support.tenant_urls import build_move_url
 from tests.tenants.support import (
     VALID_TENANT_IDS,
     Api,

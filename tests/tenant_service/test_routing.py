@@ -19,7 +19,8 @@ from configdb_sync.tenant_service.parameters import convert_query
 from configdb_sync.tenant_service.routes import ROUTES
 from configdb_sync.tenants.parameters import PageQuery
 from configdb_sync.tenants.paths import ResourcePath
-from configdb_sync.tenants.urls import build_move_url, build_url
+from configdb_sync.tenants.urls import build_url
+from tests.support.tenant_urls import build_move_url
 from tests.tenants.support import EXAMPLE_VARIABLES, VALID_TENANT_IDS, match_url
 
 SEGMENTS = st.text(st.characters(exclude_characters="/\0", exclude_categories=["Cs"]), min_size=1, max_size=40)

@@ -20,7 +20,8 @@ from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry
 from configdb_sync.tenants.rows import ChangeInfo
 from configdb_sync.tenants.status import Status, StatusCounts, count_one_data_source
-from configdb_sync.tenants.urls import build_move_url, build_url
+from configdb_sync.tenants.urls import build_url
+from tests.support.tenant_urls import build_move_url
 from tests.tenants.fixtures import truncate_tables
 from tests.tenants.support import Api, run_tenant_service, url_for
 

@@ -10,8 +10,8 @@ import pytest
 from configdb_sync.configdb.client.capabilities import TUNING_BOX_MASTER
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.tenants.paths import ResourcePath
-from configdb_sync.tenants.urls import build_move_url
 from tests.support import processes
+from tests.support.tenant_urls import build_move_url
 from tests.support.waiting import wait_until
 from tests.tenants.support import create_change_info, run_tenant_service, url_for
 from tests.tenants.synced_state import ENVIRONMENT_ID, SyncedState

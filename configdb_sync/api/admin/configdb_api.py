@@ -101,5 +101,4 @@ def _list_unserved_ids(session: Session) -> list[int]:
     with connect_embedded(session.configdb_database_url) as client:
         served_ids = {environment.id for environment in client.list_environments()}
     with closing(session.open_database()) as database:
-        run_store = RunStore(database, session.clock)
-        return sorted(set(filter(run_store.get_last_sync_times, run_store.list_environments())) - served_ids)
+        return sorted(RunStore(database, session.clock).list_synced_environments() - served_ids)

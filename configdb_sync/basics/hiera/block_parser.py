@@ -46,16 +46,6 @@ class BlockCache(Generic[T]):
         self._cache: LRUCache[Hashable, tuple[T, int]] = LRUCache(max_cost, getsizeof=itemgetter(1))
         self._lock = threading.Lock()
 
-    @property
-    def cost(self) -> float:
-        """The total cost of the cached values."""
-        return self._cache.currsize
-
-    @property
-    def max_cost(self) -> float:
-        """The limit on ``cost``."""
-        return self._cache.maxsize
-
     def get(self, key: Hashable) -> T | None:
         """Return the cached value, or None."""
         with self._lock:

@@ -214,6 +214,10 @@ class ConfigDBClient:
         """Return all environments."""
         return [body.to_environment() for body in self._connection.get("/environments", list[EnvironmentBody])]
 
+    def list_fuel_environment_ids(self) -> set[int]:
+        """Return the IDs of the environments that stand for one in Fuel, whose IDs start at 1."""
+        return {environment.id for environment in self.list_environments() if environment.id > 0}
+
     def get_environment(self, env_id: int) -> StoredEnvironment | None:
         """Return an environment, or None if it does not exist."""
         return self._connection.get_environment(env_id)

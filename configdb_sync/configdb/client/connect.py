@@ -44,8 +44,6 @@ def connect(
     insecure: bool = False,
     require_tls: bool = False,
     environ: Mapping[str, str] | None = None,
-    region: str | None = None,
-    interface: str | None = None,
     fallback: Callable[[], str | None] | None = None,
     get_default_trust: Callable[[str], Trust] = lambda _url: Trust(),
     policy: RetryPolicy | None = None,
@@ -86,7 +84,7 @@ def connect(
 
     if endpoint == CATALOG:
         login = load_login()
-        endpoint, catalog_error = _discover_endpoint(login, region, interface, fallback)
+        endpoint, catalog_error = _discover_endpoint(login, fallback)
         token_source, ca_file, insecure = login, ca_file or login.cloud.ca_file, login.insecure
     elif token is not None:
         token_source = tokens.FixedToken(token)
@@ -143,17 +141,14 @@ def open_client(
     )
 
 
-def _discover_endpoint(
-    login: Login, region: str | None, interface: str | None, fallback: Callable[[], str | None] | None
-) -> tuple[str, NotFoundError | None]:
+def _discover_endpoint(login: Login, fallback: Callable[[], str | None] | None) -> tuple[str, NotFoundError | None]:
     """Return ConfigDB's URL from the catalog, or else from ``fallback``.
 
     The second item is None for a URL from the catalog. For a fallback URL, it is the error to raise if that URL turns
     out not to serve ConfigDB.
     """
     login.get_token()
-    region = region or login.cloud.region
-    interface = interface or login.cloud.interface
+    region, interface = login.cloud.region, login.cloud.interface
     endpoint = login.find_endpoint(SERVICE_TYPE, interface, region)
     if endpoint is not None:
         return endpoint, None

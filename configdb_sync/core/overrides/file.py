@@ -206,27 +206,6 @@ def encode_value(value: Json | Reference) -> Json:
     return {"literal": value} if _is_reference(value) or _is_literal_wrapper(value) else value
 
 
-def build_schema() -> dict[str, Json]:
-    """Return the content of ``overrides.schema.json``, which is provided for editors."""
-
-    def required_property(name: str, constraint: Json) -> Json:
-        return {"required": [name], "properties": {name: constraint}}
-
-    schema = msgspec.json.schema(FileContent)
-    is_true, not_null = {"const": True}, {"not": {"type": "null"}}
-    schema["$defs"]["Entry"]["allOf"] = [
-        {
-            "oneOf": [
-                required_property("all", is_true),
-                required_property("role", not_null),
-                required_property("node", not_null),
-            ]
-        },
-        {"oneOf": [{"required": ["value"]}, required_property("remove", is_true)]},
-    ]
-    return {"$schema": "https://json-schema.org/draft/2020-12/schema", **schema}
-
-
 def _is_reference(value: Json) -> bool:
     return isinstance(value, dict) and value.keys() - {"type"} in ({"file"}, {"env"})
 

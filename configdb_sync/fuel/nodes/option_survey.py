@@ -83,9 +83,9 @@ class OptionFacts:
         """The running daemons that read the named file."""
         return self.file.readers if self.file else ()
 
-    def list_lines(self, reader: Daemon | None, planned: PlannedLines = _NO_CHANGES) -> list[OptionLines]:
+    def list_lines(self, reader: Daemon | None) -> list[OptionLines]:
         """Return the option's lines in a daemon's files, or for None in the named file. Those that win come first."""
-        return [lines for lines in self._iter_places(reader, planned) if lines.texts]
+        return [lines for lines in self._iter_places(reader, _NO_CHANGES) if lines.texts]
 
     def find_winner(self, reader: Daemon, planned: PlannedLines = _NO_CHANGES) -> OptionLines | None:
         """Return the lines that a daemon reads whatever the named file has under ``title``, if there are any."""

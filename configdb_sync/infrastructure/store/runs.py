@@ -377,6 +377,10 @@ class RunStore:
         query = sa.select(RUNS.c.environment).distinct().order_by(RUNS.c.environment)
         return [row.environment for row in self._fetch_rows(query)]
 
+    def list_synced_environments(self) -> set[int]:
+        """Return the environments in which a run has synced a node. A run with a mistyped ID has not."""
+        return set(filter(self.get_last_sync_times, self.list_environments()))
+
     def list_sources(self, environment_id: int) -> list[str]:
         """Return the sources from which at least one node was synced, most recently used first."""
         query = (

@@ -148,7 +148,7 @@ def compute_file_states(
     }
 
 
-def count_file_states(rows: Iterable[FileStates]) -> dict[str, int]:
-    """Return the number of files in each state, the most urgent first. A file counts for each of its states."""
-    counts = Counter(state for files in rows for states in files for state in states)
+def count_states(items: Iterable[Iterable[State]]) -> dict[str, int]:
+    """Return the number of files or nodes in each state, the most urgent first. Each counts for all of its states."""
+    counts = Counter(state for states in items for state in states)
     return {state.value: counts[state] for state in FILE_STATES}

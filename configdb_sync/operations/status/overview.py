@@ -6,7 +6,6 @@ or the watch found there.
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Iterable, Sequence
 from datetime import timedelta
 
@@ -16,7 +15,7 @@ from configdb_sync.core.overrides.tracking.states import State
 from configdb_sync.infrastructure.store.sync_states import NodeRow, SyncMatrix
 from configdb_sync.operations.findings.model import JOURNAL_KINDS, Finding, FindingKind, StoredFinding
 from configdb_sync.operations.findings.store import FindingStore
-from configdb_sync.operations.status.file_states import FILE_STATES, compute_file_states
+from configdb_sync.operations.status.file_states import compute_file_states
 from configdb_sync.operations.status.representations import FileStates, NodeSummary
 
 RECENT_PERIOD = timedelta(days=7)
@@ -34,12 +33,6 @@ def compute_node_states(row: NodeRow, files: FileStates) -> set[State]:
     if row.problems:  # A node that could never be read has no files.
         states.add(State.FAILED)
     return states or {State.CURRENT if any(files) else State.UNKNOWN}
-
-
-def count_node_states(node_states: Iterable[set[State]]) -> dict[str, int]:
-    """Return the number of nodes in each state, the most urgent first. A node counts for each of its states."""
-    counts = Counter(state for states in node_states for state in states)
-    return {state.value: counts[state] for state in FILE_STATES}
 
 
 def summarize_nodes(matrix: SyncMatrix, findings: Sequence[Finding], edits: Iterable[Finding] = ()) -> NodeSummary:

@@ -41,7 +41,7 @@ from configdb_sync.operations.status.file_states import (
     OverrideProgress,
     ProgressReader,
     compute_file_states,
-    count_file_states,
+    count_states,
 )
 from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.operations.status.node_changes import MAX_CHANGES, iter_document_changes, iter_rule_changes
@@ -517,9 +517,9 @@ class StatusReader:
                 {node.id: node.roles for node in nodes.values()},
                 environment_lists.find_overridden_ids(matrix.rows, progress.summaries, addresses),
                 representations.count_documents(matrix.rows),
-                count_file_states(states_by_node.values()),
+                count_states(states for files in states_by_node.values() for states in files),
                 node_states,
-                overview.count_node_states(node_states.values()),
+                count_states(node_states.values()),
                 progress.key_states,
                 stamp,
             )

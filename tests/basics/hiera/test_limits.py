@@ -225,10 +225,10 @@ def test_block_cache_evicts_least_recently_used() -> None:
         cache.put(number, number, cost=3)
         assert cache.get(0) == 0
     assert [cache.get(key) for key in (0, 1, 3)] == [0, None, 3]
-    assert cache.cost == 9
+    assert cache._cache.currsize == 9
     cache.put("large", 5, cost=11)
     assert cache.get("large") is None
-    assert cache.cost == 9
+    assert cache._cache.currsize == 9
 
 
 def test_block_cache_keeps_values_and_order_when_it_grows() -> None:
@@ -240,16 +240,16 @@ def test_block_cache_keeps_values_and_order_when_it_grows() -> None:
     cache.put("large", 5, cost=11)
     cache.put("large", 6, cost=12)
     assert [cache.get(key) for key in (0, 1, 2, "large")] == [0, None, 2, 6]
-    assert cache.cost == 18
+    assert cache._cache.currsize == 18
 
 
 def test_reader_caches_are_bounded() -> None:
     reader = HieraReader()
     for number in range(100):
         reader.read(f"a: {'x' * 30_000}{number}\nb:\n  c: {'y' * 30_000}{number}\n".encode())
-    assert reader._block_cache.cost <= reader._block_cache.max_cost
-    assert reader._parser.child_cache.cost <= reader._parser.child_cache.max_cost
-    assert reader._block_cache.max_cost < 5_000_000
+    assert reader._block_cache._cache.currsize <= reader._block_cache._cache.maxsize
+    assert reader._parser.child_cache._cache.currsize <= reader._parser.child_cache._cache.maxsize
+    assert reader._block_cache._cache.maxsize < 5_000_000
 
 
 def test_scalar_cache_is_bounded() -> None:

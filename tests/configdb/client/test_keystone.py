@@ -54,9 +54,9 @@ def test_expired_and_revoked_tokens_are_renewed(keystone: Keystone, tmp_path: Pa
         serve_configdb(tmp_path / "x.sqlite", keystone.is_valid) as (url, tokens),
     ):
         with pytest.raises(NotFoundError, match="no public endpoint of type config in region Outliving"):
-            connect("catalog", environ=short_lived_keystone.environ, region="Outliving")
+            connect("catalog", environ={**short_lived_keystone.environ, "OS_REGION_NAME": "Outliving"})
         keystone.add_endpoint(url, region="Outliving")
-        with connect("catalog", environ=short_lived_keystone.environ, region="Outliving") as client:
+        with connect("catalog", environ={**short_lived_keystone.environ, "OS_REGION_NAME": "Outliving"}) as client:
             assert client.base_url == url
             component = client.create_component("c", ["globals"])
             client.create_environment(5, [component.id], ["nodes"])
@@ -77,7 +77,7 @@ def test_expired_and_revoked_tokens_are_renewed(keystone: Keystone, tmp_path: Pa
 def test_rejected_token_is_renewed_only_once(keystone: Keystone, tmp_path: Path) -> None:
     with serve_configdb(tmp_path / "x.sqlite", lambda _: False) as (url, tokens):
         keystone.add_endpoint(url, region="Refusing")
-        with connect("catalog", environ=keystone.environ, region="Refusing") as client:
+        with connect("catalog", environ={**keystone.environ, "OS_REGION_NAME": "Refusing"}) as client:
             with pytest.raises(AccessError):
                 client.list_components()
             assert len(tokens) == 2
@@ -96,5 +96,5 @@ def test_auth_url_may_omit_the_version(keystone: Keystone, tmp_path: Path) -> No
     with serve_configdb(tmp_path / "x.sqlite", keystone.is_valid) as (url, _):
         keystone.add_endpoint(url, region="Bare")
         environ = {**keystone.environ, "OS_AUTH_URL": keystone.url.removesuffix("/v3")}
-        with connect("catalog", environ=environ, region="Bare") as client:
+        with connect("catalog", environ={**environ, "OS_REGION_NAME": "Bare"}) as client:
             assert client.list_components() == []

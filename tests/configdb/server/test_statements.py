@@ -7,7 +7,7 @@ from contextlib import closing
 from sqlalchemy import event
 
 from configdb_sync.configdb.client.connect import open_client
-from configdb_sync.configdb.server import create_app
+from configdb_sync.configdb.server.app import create_app
 from configdb_sync.infrastructure.http.transport import InProcessTransport
 from tests.peers import postgresql
 

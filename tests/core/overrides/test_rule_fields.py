@@ -20,10 +20,10 @@ from jsonschema import Draft202012Validator  # type: ignore[import-untyped]
 from configdb_sync.api.wiring.override_access import open_editor
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.core.overrides.editor import ChangeRequest
-from configdb_sync.core.overrides.file import build_schema
 from configdb_sync.core.overrides.rules import NO_RULES, Change, DamagedRulesError, Rule, RuleSet, Scope
 from tests.support.clocks import ManualClock
 from tests.support.cloud import Cloud
+from tests.support.overrides_schema import build_schema
 
 FILE_NAME = "site"
 SAMPLES_BY_NAME = {

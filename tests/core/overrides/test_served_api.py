@@ -11,7 +11,7 @@ import pytest
 
 from configdb_sync.api.wiring.override_access import open_editor
 from configdb_sync.api.wiring.server_hooks import SessionHooks
-from configdb_sync.configdb.server import create_app
+from configdb_sync.configdb.server.app import create_app
 from configdb_sync.core.history.entries import ChangeEntry
 from configdb_sync.core.overrides.rules import Change
 from configdb_sync.core.overrides.storage import OverrideStorage

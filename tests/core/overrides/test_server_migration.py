@@ -89,8 +89,10 @@ def test_tenant_adopts_a_data_source_after_an_upgrade(fuel: Fuel) -> None:
     upgrade_server(fuel.cloud)
     environment_id = fuel.cloud.environment_id
     with fuel.cloud.env.session.open_client() as client:
-        ids = {entry.name: entry.definition for entry in find_adoptable_definitions(client, environment_id, ())}
+        ids = find_adoptable_definitions(client, environment_id, ())
         reconcile_owners(client, DesiredOwners(environment_id, None, {"acme": {ids[COMPUTED]: COMPUTED}}))
-        components = {entry.name: entry.component for entry in find_adoptable_definitions(client, environment_id, ())}
-    assert components[COMPUTED] == f"acme/{environment_id}"
+        components = {
+            entry.id: component.name for component in client.list_components() for entry in component.definitions
+        }
+    assert components[ids[COMPUTED]] == f"acme/{environment_id}"
     assert fuel.cloud.read_effective(1, COMPUTED)["host"] == "raw"

@@ -115,7 +115,7 @@ def test_fallback_is_used_without_an_endpoint(mock_http: responses.RequestsMock)
     with connect("catalog", environ=ENVIRON, fallback=lambda: f"{CONFIGDB}/") as client:
         assert client.base_url == CONFIGDB
     with pytest.raises(NotFoundError, match="in region Mars"):
-        connect("catalog", environ=ENVIRON, region="Mars", fallback=lambda: None)
+        connect("catalog", environ={**ENVIRON, "OS_REGION_NAME": "Mars"}, fallback=lambda: None)
 
 
 @pytest.mark.parametrize("response", [{"status": 404, "json": {"message": "no"}}, {"status": 404, "body": "<html>"}])
