@@ -12,11 +12,12 @@ from configdb_sync.api.service import ServiceApi
 from configdb_sync.basics.common.clock import SystemClock
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
+from configdb_sync.infrastructure.http.listen_address import ListenAddress
 from configdb_sync.infrastructure.policy.enforcer import Policy
 from configdb_sync.infrastructure.policy.rules import build_default_rules
 from configdb_sync.infrastructure.store.database import close_all_databases
 from configdb_sync.infrastructure.web.access import Access, create_rate_limiter
-from configdb_sync.infrastructure.web.service import ListenAddress, TransportOptions, check_exposure, run_service
+from configdb_sync.infrastructure.web.service import TransportOptions, check_exposure, run_service
 from configdb_sync.tenant_service import metrics
 from configdb_sync.tenant_service.app import TenantsApplication
 from configdb_sync.tenant_service.context import ApiLimits, ServiceContext

@@ -11,19 +11,14 @@ from pathlib import Path
 from configdb_sync.api.admin.serve import ServiceOptions, read_token
 from configdb_sync.api.service import ServiceApi
 from configdb_sync.api.wiring.session import Session
+from configdb_sync.infrastructure.http.listen_address import ListenAddress, parse_listen_address
 from configdb_sync.infrastructure.http.session import RetryPolicy
 from configdb_sync.infrastructure.keystone import clouds
 from configdb_sync.infrastructure.policy.enforcer import Policy
 from configdb_sync.infrastructure.policy.rules import build_default_rules
 from configdb_sync.infrastructure.web.access import Access, OpenAccess, TokenAccess
 from configdb_sync.infrastructure.web.bulkhead import Bulkhead
-from configdb_sync.infrastructure.web.service import (
-    JsonFormatter,
-    ListenAddress,
-    TextFormatter,
-    install_formatter,
-    parse_listen_address,
-)
+from configdb_sync.infrastructure.web.service import JsonFormatter, TextFormatter, install_formatter
 from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.tenant_service import service
 from configdb_sync.tenant_service.context import ApiLimits

@@ -13,8 +13,9 @@ import pytest
 
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.errors import SettingsError
+from configdb_sync.infrastructure.http.listen_address import ListenAddress
 from configdb_sync.infrastructure.web.access import OpenAccess
-from configdb_sync.infrastructure.web.service import ListenAddress, TransportOptions
+from configdb_sync.infrastructure.web.service import TransportOptions
 from configdb_sync.tenant_service.service import TenantsService, check_listeners
 from tests.tenants.support import run_cli_command, run_tenant_service
 

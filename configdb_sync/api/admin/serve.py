@@ -14,6 +14,7 @@ from configdb_sync.basics.common.private_files import read_private_file
 from configdb_sync.configdb.server import app
 from configdb_sync.configdb.server.messages import ServerLimits
 from configdb_sync.errors import SettingsError
+from configdb_sync.infrastructure.http.listen_address import ListenAddress, parse_listen_address
 from configdb_sync.infrastructure.keystone import clouds
 from configdb_sync.infrastructure.policy.enforcer import Policy
 from configdb_sync.infrastructure.policy.rules import build_default_rules
@@ -28,7 +29,7 @@ from configdb_sync.infrastructure.web.access import (
     limit_invalid_tokens,
 )
 from configdb_sync.infrastructure.web.bulkhead import Bulkhead
-from configdb_sync.infrastructure.web.service import ListenAddress, TransportOptions, parse_listen_address
+from configdb_sync.infrastructure.web.service import TransportOptions
 from configdb_sync.operations.status.gauges import render_gauges
 
 _MIN_TOKEN_LENGTH = 16

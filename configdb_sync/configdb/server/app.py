@@ -50,8 +50,9 @@ from configdb_sync.infrastructure.web.requests import check_unique_names, get_cl
 if TYPE_CHECKING:
     from _typeshed.wsgi import StartResponse, WSGIEnvironment
 
+    from configdb_sync.infrastructure.http.listen_address import ListenAddress
     from configdb_sync.infrastructure.policy.enforcer import Policy
-    from configdb_sync.infrastructure.web.service import ListenAddress, TransportOptions
+    from configdb_sync.infrastructure.web.service import TransportOptions
 
 log = logging.getLogger(__name__)
 

@@ -14,7 +14,8 @@ from pathlib import Path
 import psutil
 
 from configdb_sync.errors import SettingsError
-from configdb_sync.infrastructure.web.service import ListenAddress, bind
+from configdb_sync.infrastructure.http.listen_address import ListenAddress
+from configdb_sync.infrastructure.web.service import bind
 
 _PRIVATE_DIRECTORIES = ("tmp", "var/tmp")
 """What ``PrivateTmp`` replaces."""

@@ -1,4 +1,4 @@
-"""Running a service: listen addresses, safety checks, its processes and its log.
+"""Running a service: its sockets, safety checks, its processes and its log.
 
 The formatters look up the current request in a context variable, so messages from libraries carry the request ID too.
 Threads that work for a request must run in a copy of its context.
@@ -7,7 +7,6 @@ Threads that work for a request must run in a copy of its context.
 from __future__ import annotations
 
 import asyncio
-import ipaddress
 import json
 import logging
 import os
@@ -26,34 +25,12 @@ from typing import Any
 from wsgiref.types import WSGIApplication
 
 from configdb_sync.errors import SettingsError
+from configdb_sync.infrastructure.http.listen_address import ListenAddress
 from configdb_sync.infrastructure.web.server import WSGIServer
 from configdb_sync.infrastructure.web.workers import WorkerPool
 
 _BACKLOG = 2048
 MAX_CONNECTIONS = 1500
-
-
-@dataclass(frozen=True)
-class ListenAddress:
-    """A host and port to listen on. With port 0, the system picks a free port."""
-
-    host: str
-    port: int
-
-    @property
-    def is_loopback(self) -> bool:
-        """Whether the address is reachable only from this machine."""
-        if self.host == "localhost":
-            return True
-        try:
-            return ipaddress.ip_address(self.host).is_loopback
-        except ValueError:
-            return False
-
-    def format(self, port: int | None = None) -> str:
-        """Return ``host:port`` as written in a URL."""
-        host = f"[{self.host}]" if ":" in self.host else self.host
-        return f"{host}:{self.port if port is None else port}"
 
 
 @dataclass(frozen=True)
@@ -85,21 +62,6 @@ class TransportOptions:
                 hint="both files must be in PEM format, and the key must not have a passphrase",
             ) from None
         return context
-
-
-def parse_listen_address(text: str, flag: str = "--listen") -> ListenAddress:
-    """Parse ``HOST:PORT``, such as ``[::1]:8082``. Raises ``SettingsError``."""
-    host, colon, port = text.rpartition(":")
-    if host.startswith("[") and host.endswith("]"):
-        host = host[1:-1]
-    elif ":" in host:
-        host = ""
-    if not (host and colon and port.isascii() and port.isdigit() and int(port) < 65536):
-        raise SettingsError(
-            f"{flag} must be HOST:PORT, not {text!r}",
-            hint="for example, use 127.0.0.1:8082 or [::1]:8082; port 0 picks a free port",
-        )
-    return ListenAddress(host, int(port))
 
 
 def check_exposure(listen: ListenAddress, options: TransportOptions, *, unauthenticated: bool) -> None:

@@ -19,8 +19,8 @@ from configdb_sync.fuel.nailgun.connect import MASTER_CERTIFICATE
 from configdb_sync.fuel.plugin.certificate import ensure_certificate
 from configdb_sync.fuel.plugin.firewall import find_command_to_open
 from configdb_sync.fuel.plugin.fuel_settings import Master, build_no_login_error
+from configdb_sync.infrastructure.http.listen_address import ListenAddress, parse_listen_address
 from configdb_sync.infrastructure.http.urls import is_loopback
-from configdb_sync.infrastructure.web.service import ListenAddress, parse_listen_address
 
 _T = TypeVar("_T")
 

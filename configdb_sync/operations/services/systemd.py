@@ -17,8 +17,8 @@ from configdb_sync.basics.settings.state_directory import StateDirectory
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.fuel.plugin import sandbox, units
 from configdb_sync.fuel.plugin.units import DesiredUnitState, ServiceError, Systemd, UnitState, UnitStep
+from configdb_sync.infrastructure.http.listen_address import ListenAddress
 from configdb_sync.infrastructure.store.engine import parse_database_url
-from configdb_sync.infrastructure.web.service import ListenAddress
 
 __all__ = ["SYSTEMD", "Service", "ServiceStatus", "ServiceUpdate", "UnitStep"]
 

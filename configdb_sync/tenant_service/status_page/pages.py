@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ipaddress
 import re
 from collections.abc import Callable
 from dataclasses import dataclass, replace
@@ -14,6 +13,7 @@ from wsgiref.types import WSGIEnvironment
 import msgspec
 
 from configdb_sync.errors import ConfigDBSyncError
+from configdb_sync.infrastructure.http.listen_address import is_loopback_host
 from configdb_sync.infrastructure.web.access import Access, Caller, get_request_token
 from configdb_sync.infrastructure.web.errors import HTTPError, http_error
 from configdb_sync.infrastructure.web.requests import Environ, RequestTarget, parse_query, parse_target
@@ -104,11 +104,7 @@ def _check_loopback_host(environ: Environ) -> None:
     """Raise ``HTTPError`` 403 unless the Host header names this machine. This defeats DNS rebinding."""
     match = _HOST.fullmatch(str(environ.get("HTTP_HOST", "")))
     host = "" if match is None else match["name"].strip("[]").lower()
-    try:
-        is_loopback = ipaddress.ip_address(host).is_loopback
-    except ValueError:
-        is_loopback = host == "localhost" or host.endswith(".localhost")
-    if not is_loopback:
+    if not (is_loopback_host(host) or host.endswith(".localhost")):
         raise http_error(403, "without sign-in, the pages are only served at localhost or a loopback address")
 
 

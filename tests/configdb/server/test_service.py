@@ -19,12 +19,8 @@ from click.testing import CliRunner
 from configdb_sync.cli.serve import serve
 from configdb_sync.configdb.server.app import create_app
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
-from configdb_sync.infrastructure.web.service import (
-    ListenAddress,
-    TransportOptions,
-    check_exposure,
-    parse_listen_address,
-)
+from configdb_sync.infrastructure.http.listen_address import ListenAddress, parse_listen_address
+from configdb_sync.infrastructure.web.service import TransportOptions, check_exposure
 from tests.infrastructure.web.servers import create_certificate
 from tests.support.configdb_server import NODE, Api
 from tests.support.service import create_sample_environment, run_configdb_server
