@@ -61,7 +61,8 @@ def test_modules_in_the_design_pages_exist() -> None:
 def test_architecture_page_has_the_layers_of_the_linter() -> None:
     """The linter's contracts are exhaustive, so it compares them with the directories itself."""
     text = (DOCS / "design" / "architecture.md").read_text(encoding="utf-8")
-    rows = re.findall(r"^\| (`.*?) \|(.*?)\|", text.partition("## Layers")[2], re.MULTILINE)
+    section = text.partition("## Layers")[2].partition("\n## ")[0]
+    rows = re.findall(r"^\| (`.*?) \|(.*?)\|", section, re.MULTILINE)
     cells = [[cell.strip().replace("`", "").replace(",", " |") for cell in row] for row in rows]
     documented = {f"configdb_sync.{layer}": packages.split("; ") for layer, packages in cells if packages}
     documented["configdb_sync"] = ["__main__", *(layer for layer, _ in cells)]
