@@ -12,10 +12,12 @@ from configdb_sync.api.wiring.override_access import build_view
 from configdb_sync.api.wiring.rollout_findings import check_interrupted_batch, check_stages
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.tracking import refresh_deployments
+from configdb_sync.core.overrides.rendering import Rendering
+from configdb_sync.core.overrides.tracking.alike_nodes import digest_inputs
 from configdb_sync.core.overrides.tracking.count_stamp import CountStamp
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary, KeyProgress
 from configdb_sync.core.overrides.tracking.recorders import log_tracking_errors
-from configdb_sync.core.overrides.tracking.states import DeploymentState, State
+from configdb_sync.core.overrides.tracking.states import DeploymentState, InputDigest, State
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.errors import ConfigDBError, ConfigDBSyncError
 from configdb_sync.infrastructure.http.session import NO_RETRIES
@@ -81,7 +83,14 @@ def _recount_keys(
     environment_id = tracker.environment_id
     revision, tracker_stamp = stamp.client.get_revision(environment_id), tracker.store.read_stamp()
     view = build_view(session, stamp.client, environment_id)
-    states = view.list_key_states()
+    tracked = tracker.list_keys()
+    inputs: dict[str, frozenset[InputDigest]] = dict.fromkeys(tracker.store.load(), frozenset())
+
+    def note_inputs(rendering: Rendering) -> None:
+        node_id = rendering.data.node.id
+        inputs[node_id] = digest_inputs(rendering, (entry.key for entry in tracked.get(node_id, ())))
+
+    states = view.list_key_states(on_rendering=note_inputs)
     counts = Counter(entry.state for entry in states)
     is_unknown = unknown_reason or any(entry.deployment is DeploymentState.UNKNOWN for entry in states)
     progress = KeyProgress(counts[State.PENDING], counts[State.SYNCED], None if is_unknown else counts[State.DEPLOYED])
@@ -89,6 +98,7 @@ def _recount_keys(
     if revision is not None and tracker.store.read_stamp() == tracker_stamp:
         with log_tracking_errors():
             tracker.record_states(states, view.inventory.missing_ids)
+            tracker.record_inputs(inputs)
             if tracker.summarize(unknown_reason).progress == progress:
                 stamp.save(revision, view.now)
     return progress

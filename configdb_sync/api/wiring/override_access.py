@@ -5,6 +5,7 @@ from __future__ import annotations
 import socket
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, contextmanager
+from datetime import datetime
 from functools import cache, partial
 from typing import TypeVar
 
@@ -16,6 +17,7 @@ from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.core.overrides.editor import OverrideEditor
 from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.overrides.tracking.count_stamp import CountStamp
 from configdb_sync.core.overrides.tracking.states import TrackedNode
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.errors import ConfigDBSyncError
@@ -73,12 +75,18 @@ def _build(create: Callable[..., _ViewT], session: Session, storage: OverrideSto
         session.clock.now(),
         load_tracked=partial(_load_tracked, session, environment_id),
         load_edited_keys=cache(partial(_load_edited_keys, session, environment_id)),
+        is_tracker_current=partial(_is_tracker_current, session, storage),
     )
 
 
 def _load_tracked(session: Session, environment_id: int) -> dict[str, TrackedNode]:
     with open_tracker(session, environment_id) as tracker:
         return tracker.load()
+
+
+def _is_tracker_current(session: Session, storage: OverrideStorage, now: datetime) -> bool:
+    with open_tracker(session, storage.environment_id) as tracker:
+        return CountStamp(tracker.store, storage.client).is_current(now)
 
 
 def _load_edited_keys(session: Session, environment_id: int, node_id: str) -> set[KeyPath]:

@@ -35,14 +35,16 @@ class SelectedNodes:
 
     def preview(self) -> RolloutPlan:
         """Return the plan of a dry run, with what would keep Fuel from running it now."""
-        plan = self.plan()
+        plan = self.plan(with_stand_ins=True)
         if self.transactions is None:
             return replace(plan, is_deployed_known=False)
         return replace(plan, warnings=(*self.transactions.list_warnings(plan), *plan.warnings))
 
-    def plan(self) -> RolloutPlan:
+    def plan(self, *, with_stand_ins: bool = False) -> RolloutPlan:
         """Return what is left to deploy."""
-        nodes = self._find_changes(None, is_retry=self.options.is_retry, with_values=True)
+        nodes = self._find_changes(
+            None, is_retry=self.options.is_retry, with_values=True, with_stand_ins=with_stand_ins
+        )
         environment_id = self.finder.tracker.environment_id
         build = partial(build_plan, environment_id, selected_ids=self.node_ids, options=self.options)
         plan = self.option_check.plan(list(nodes.values()), build, self.options)
@@ -53,9 +55,7 @@ class SelectedNodes:
         nodes = self._find_changes(node_ids)
         return {node_id: self.option_check.hide_skipped_keys(changes) for node_id, changes in nodes.items()}
 
-    def _find_changes(
-        self, node_ids: Collection[str] | None, *, is_retry: bool = False, with_values: bool = False
-    ) -> Mapping[str, NodeChanges]:
+    def _find_changes(self, node_ids: Collection[str] | None, **options: bool) -> Mapping[str, NodeChanges]:
         with self.open_view() as view:
             if self.transactions is None:
                 inventory = view.inventory
@@ -65,7 +65,7 @@ class SelectedNodes:
                 conditions = self.transactions.find_conditions()
             if node_ids is not None:
                 conditions = {node_id: conditions[node_id] for node_id in node_ids if node_id in conditions}
-            nodes = self.finder.find(view, conditions, is_retry=is_retry, with_values=with_values)
+            nodes = self.finder.find(view, conditions, **options)
             return {changes.node.id: changes for changes in nodes}
 
     def find_causes(self, keys: Collection[tuple[str, KeyPath]]) -> list[Change]:

@@ -34,7 +34,7 @@ from configdb_sync.core.overrides.rules import (
 )
 from configdb_sync.core.overrides.secrets import is_secret_key
 from configdb_sync.core.overrides.storage import check_rules_exist
-from configdb_sync.core.overrides.tracking.pending import is_tracked, list_pending_keys
+from configdb_sync.core.overrides.tracking.recorders import ChangedNode
 from configdb_sync.core.overrides.tracking.states import NodeState
 from configdb_sync.core.overrides.validation import InvalidRuleError, Proposal
 from configdb_sync.core.overrides.view import OverrideView
@@ -96,12 +96,12 @@ class WriteAccess(NamedTuple):
     Attributes:
         check_writable: Raises ``ConfigDBSyncError`` if the given data source must not be written now, because the lock
             was lost or the tenant registry forbids it.
-        record_pending: See ``ChangeTracker.record``.
+        record_nodes: See ``ChangeTracker.record``.
         record_failures: Receives the failed values that are in force, and the top-level keys that were examined.
     """
 
     check_writable: Callable[[str], None]
-    record_pending: Callable[[Mapping[str, frozenset[KeyPath]], Collection[str] | None, bool], None]
+    record_nodes: Callable[[Mapping[str, ChangedNode], Collection[str] | None, bool], None]
     record_failures: Callable[[Sequence[Failure], Collection[str]], None]
 
 
@@ -426,8 +426,7 @@ class OverrideEditor(OverrideView):
         """
         access = self._require_access()
         conflicts: list[ConfigDBSyncError] = []
-        pending_by_node: dict[str, frozenset[KeyPath]] = {}
-        is_complete = True
+        changed_nodes: dict[str, ChangedNode] = {}
         try:
             for _ in range(_MAX_ATTEMPTS):
                 conflicts, nodes = [], []
@@ -445,15 +444,14 @@ class OverrideEditor(OverrideView):
                     except ConflictError as error:
                         conflicts.append(error.with_context(node=data.node.id))
                     if data.node.id not in self._missing_ids:
-                        pending_by_node[data.node.id] = pending = list_pending_keys(rendering)
-                        is_complete &= is_tracked(rendering, self._deployments.get(data.node.id, ()), pending)
+                        changed_nodes[data.node.id] = ChangedNode.build(rendering, self._get_tracked(data.node).keys)
                 latest_rule_set = self.storage.read_rules()
                 if latest_rule_set.revision == rule_set.revision and not conflicts:
                     break
                 node_data, rule_set = self.read_nodes(nodes, keys), latest_rule_set
         except ConfigDBSyncError as error:
             conflicts.append(error)
-        access.record_pending(pending_by_node, keys, is_complete and not conflicts)
+        access.record_nodes(changed_nodes, keys, not conflicts)
         return tuple(conflicts)
 
 

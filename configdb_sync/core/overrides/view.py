@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
-from functools import cached_property
+from functools import cached_property, partial
 
 from configdb_sync.basics.common.jsonvalues import ABSENT
 from configdb_sync.basics.common.masking import Masker
@@ -25,6 +25,7 @@ from configdb_sync.core.overrides.rules import (
     select_active_rules,
 )
 from configdb_sync.core.overrides.storage import OverrideStorage, check_rules_exist
+from configdb_sync.core.overrides.tracking.alike_nodes import is_described
 from configdb_sync.core.overrides.tracking.pending import compute_key_states, iter_key_states
 from configdb_sync.core.overrides.tracking.states import (
     Deployments,
@@ -46,6 +47,7 @@ class OverrideView:
         now: The time that decides which rules have expired.
         load_tracked: Returns what the tracker has, by node ID. It is called once.
         load_edited_keys: Returns the keys of a node whose own values come from an edit.
+        is_tracker_current: Returns whether the tracker knows of all that ConfigDB has at a time. See ``count_stamp``.
     """
 
     storage: OverrideStorage
@@ -54,6 +56,7 @@ class OverrideView:
     now: datetime
     load_tracked: Callable[[], Mapping[str, TrackedNode]]
     load_edited_keys: Callable[[str], Collection[KeyPath]]
+    is_tracker_current: Callable[[datetime], bool] = lambda _now: False
 
     @cached_property
     def _tracked(self) -> Mapping[str, TrackedNode]:
@@ -71,6 +74,9 @@ class OverrideView:
     def _deployments(self) -> Deployments:
         return {node_id: keys for node_id, node in self._tracked.items() if (keys := node.listed_keys)}
 
+    def _get_tracked(self, node: Node) -> TrackedNode:
+        return self._tracked.get(node.id, TrackedNode())
+
     def read_rules(self) -> RuleSet:
         """Return the rules. Raises ``DamagedRulesError`` if they are unreadable or have been lost."""
         return self._check_rules_not_lost(self.storage.read_rules())
@@ -87,7 +93,7 @@ class OverrideView:
     def read_nodes(self, nodes: Iterable[Node], keys: Collection[str] | None = None) -> Iterator[NodeData]:
         """Yield the stored data of nodes, restricted to the top-level ``keys`` if given."""
         for data in self.storage.read_nodes(nodes, LayerBuilder(self.inventory.data_sources), keys):
-            seen = self._tracked.get(data.node.id, TrackedNode()).check.seen
+            seen = self._get_tracked(data.node).check.seen
             if seen is None:
                 yield data
                 continue
@@ -95,6 +101,31 @@ class OverrideView:
             # it would look like an override that has ended.
             synced = frozenset(entry for entry in seen if keys is None or entry.key[0] in keys)
             yield replace(data, ledger=replace(data.ledger, synced=synced), last_synced=data.ledger.synced)
+
+    def choose_stand_ins(
+        self, nodes: Sequence[Node], rule_set: RuleSet, describe: Callable[[Node], Hashable] = lambda _: None
+    ) -> dict[str, Node]:
+        """Return, by ID of each node, the first one on which the overrides are known to do the same. It may be itself.
+
+        ``describe`` returns whatever else the caller's result depends on. See ``tracking.alike_nodes``.
+        """
+        # What stands in for a failed value differs from node to node.
+        if len(nodes) < 2 or rule_set.failures or not self.is_tracker_current(self.now):
+            return {node.id: node for node in nodes}
+        scopes = {rule.scope for rule in (*rule_set.rules, *rule_set.former_rules)}
+
+        def find_group(node: Node) -> Hashable:
+            tracked, rules = self._get_tracked(node), select_active_rules(rule_set.rules, node, self.now)
+            if node.id in self._missing_ids or not is_described(tracked, (rule.key for rule in rules)):
+                return node.id
+            needs_edits = any(entry.may_equal_fuel for entry in tracked.inputs)
+            edited_keys = frozenset(self.load_edited_keys(node.id) if needs_edits else ())
+            own_scopes = frozenset(scope for scope in scopes if scope.matches(node))
+            stored = tracked.keys, tracked.check, tracked.inputs
+            return stored, own_scopes, edited_keys, node.roles, node.levels[:-1], describe(node)
+
+        first_nodes: dict[Hashable, Node] = {}
+        return {node.id: first_nodes.setdefault(find_group(node), node) for node in nodes}
 
     def list_overrides(
         self,
@@ -113,7 +144,8 @@ class OverrideView:
         removed_states: dict[KeyPath, dict[str, NodeState]] = defaultdict(dict)
 
         # States are computed node by node, to save memory, but are listed override by override.
-        for data in self.read_nodes(self.inventory.nodes if nodes is None else nodes):
+        stand_ins = self.choose_stand_ins(self.inventory.nodes if nodes is None else nodes, rule_set)
+        for data in self.read_nodes(node for node_id, node in stand_ins.items() if node.id == node_id):
             check_rules_exist(rule_set, data.ledger)
             rendering = render(data, rule_set, self.now)
             if rule_set.rules or data.raw:
@@ -135,14 +167,18 @@ class OverrideView:
                 raw_overrides |= {override.address: override for override in self.storage.read_raw_overrides(levels)}
         rules = [rule for rule in rule_set.rules if nodes is None or any(map(rule.scope.matches, nodes))]
 
-        statuses = [self._build_status(rule, node_states[rule], masker) for rule in rules]
+        share = partial(_share_states, stand_ins)
+        statuses = [self._build_status(rule, share(node_states[rule]), masker) for rule in rules]
         for address, override in raw_overrides.items():
-            statuses.append(OverrideStatus(override, masker.mask((address.key,), override.value), node_states[address]))
+            value = masker.mask((address.key,), override.value)
+            statuses.append(OverrideStatus(override, value, share(node_states[address])))
         for key, states in sorted(removed_states.items()):
-            statuses.append(OverrideStatus(RemovedOverride(key), ABSENT, states))
+            statuses.append(OverrideStatus(RemovedOverride(key), ABSENT, share(states)))
         return statuses
 
-    def list_key_states(self, skipped_ids: Collection[str] = ()) -> list[KeyState]:
+    def list_key_states(
+        self, skipped_ids: Collection[str] = (), on_rendering: Callable[[Rendering], None] = lambda _: None
+    ) -> list[KeyState]:
         """Return the state of each key that is or was overridden, on all nodes except ``skipped_ids`` (U29)."""
         rule_set = self.storage.read_rules()
         nodes = [
@@ -152,6 +188,7 @@ class OverrideView:
         states: list[KeyState] = []
         for data in self.read_nodes(node for node in nodes if node.id not in self._missing_ids):
             rendering = render(data, rule_set, self.now)
+            on_rendering(rendering)
             states += iter_key_states(rendering, rule_set, self._deployments.get(data.node.id, ()))
         # The stored data of a node that the last sync did not find says nothing about its files.
         for node in nodes:
@@ -201,3 +238,8 @@ class OverrideView:
 
     def _build_status(self, rule: Rule, states_by_node_id: dict[str, NodeState], masker: Masker) -> OverrideStatus:
         return OverrideStatus(rule, masker.mask(rule.key, rule.target), states_by_node_id, rule.is_expired(self.now))
+
+
+def _share_states(stand_ins: Mapping[str, Node], states: Mapping[str, NodeState]) -> dict[str, NodeState]:
+    """Return the states of all nodes by ID, given those of their stand-ins."""
+    return {node_id: states[node.id] for node_id, node in stand_ins.items() if node.id in states}

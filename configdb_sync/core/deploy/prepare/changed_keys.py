@@ -74,11 +74,13 @@ class ChangeFinder:
         *,
         is_retry: bool = False,
         with_values: bool = False,
+        with_stand_ins: bool = False,
     ) -> list[NodeChanges]:
         """Return the changes of the nodes in ``conditions``. Raises ``ConfigDBSyncError``.
 
         A node that ConfigDB has no values for is pending: only a sync can tell which overrides it needs, or still has.
-        With ``is_retry``, the changes include the failed values (U39). Only a plan needs ``with_values``.
+        With ``is_retry``, the changes include the failed values (U39). Only a plan needs ``with_values``. A dry run
+        may be ``with_stand_ins``, and read only one of the nodes that are alike. A rollout reads all that it changes.
         """
         nodes = [node for node in view.inventory.nodes if node.id in conditions]
         rule_set = view.read_rules()
@@ -90,7 +92,10 @@ class ChangeFinder:
         secret_keys: set[KeyPath] = set()
         wanted_rules = replace(rule_set, failures=()) if is_retry else rule_set
         value_finder = ValueFinder(rule_set, view.now, masker)
-        for present in _render(view, rule_set, nodes):
+        stand_ins = {node.id: node for node in nodes}
+        if with_stand_ins:
+            stand_ins = view.choose_stand_ins(nodes, rule_set, lambda node: (conditions[node.id], tracked.get(node.id)))
+        for present in _render(view, rule_set, [node for node in nodes if stand_ins[node.id] is node]):
             node = present.data.node
             rendering = render(present.data, wanted_rules, view.now) if is_retry and present.failures else present
             pending_keys = list_pending_keys(rendering)
@@ -121,6 +126,7 @@ class ChangeFinder:
                 values=value_finder.find(rendering, keys, tracked.get(node.id, ())) if with_values else (),
             )
             changes[node.id] = self._add_options(node_changes, rendering, entries, masker)
+        changes = {node.id: replace(changes[stand_ins[node.id].id], node=node) for node in nodes}
 
         # The plan must know who else has a secret that has changed on any node. Those secrets are known only now, and
         # nodes are too large to keep in memory, so they are read again.

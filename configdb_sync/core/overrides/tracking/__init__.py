@@ -39,6 +39,7 @@ Other packages use these modules:
 ``tracker``       ``DeploymentTracker``: everyone else's reports, the refresh, and all questions
 ``progress``      the states as numbers and as text
 ``count_stamp``   whether what is stored still describes ConfigDB
+``alike_nodes``   which nodes need not be read, because another one has the same states
 ``stage_runs``    whether the stages have really run in a deployment
 ``task_effects``  the tasks that take a deployed key back
 ================  ==================================================================================

@@ -16,7 +16,7 @@ from configdb_sync.core.overrides.node_data import Documents, NodeData
 from configdb_sync.core.overrides.node_services import is_service_missing
 from configdb_sync.core.overrides.rendering import Rendering
 from configdb_sync.core.overrides.service_options import ServiceOption, list_options, strip_ensure_present
-from configdb_sync.core.overrides.tracking.states import NO_OVERRIDE, NOT_WRITTEN, KeyCheck
+from configdb_sync.core.overrides.tracking.states import NO_OVERRIDE, NOT_WRITTEN, InputDigest, KeyCheck
 
 
 class KeyObservation(NamedTuple):
@@ -45,12 +45,14 @@ class NodeObservation(NamedTuple):
     Attributes:
         is_new: It has just been installed, so no task has read anything.
         was_wiped: An earlier deployment may have rewritten its files, and no sync has followed. The tracker adds this.
+        inputs: The result of ``alike_nodes.digest_inputs`` after the sync, or nothing in any doubt.
     """
 
     node_id: str
     keys: tuple[KeyObservation, ...]
     is_new: bool = False
     was_wiped: bool = False
+    inputs: frozenset[InputDigest] = frozenset()
 
 
 class KeyTracker(Protocol):

@@ -116,17 +116,6 @@ def iter_key_states(
         yield KeyState(data.node.id, key, sources, state.state, state.deployment, key not in rendering.targets)
 
 
-def is_tracked(rendering: Rendering, deployments: Sequence[KeyDeployment], pending: Collection[KeyPath]) -> bool:
-    """Return whether the tracked keys are exactly the rendered ones, apart from those that are ``pending``."""
-    top_level_keys = rendering.data.keys
-    tracked = {
-        (entry.key, entry.digest)
-        for entry in deployments
-        if not entry.is_removed and (top_level_keys is None or entry.key[0] in top_level_keys)
-    }
-    return all(key in pending for key, _ in tracked ^ rendering.digests.items())
-
-
 def _find_former_sources(data: NodeData, rule_set: RuleSet, key: KeyPath) -> list[str]:
     """Return the data sources that a key's last rule changed or, for a raw override, all that may have had it."""
     for rule in (*rule_set.rules, *rule_set.former_rules):

@@ -9,15 +9,18 @@ import logging
 from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.core.overrides.rendering import Rendering
+from configdb_sync.core.overrides.tracking.alike_nodes import digest_inputs
 from configdb_sync.core.overrides.tracking.count_stamp import CountStamp
 from configdb_sync.core.overrides.tracking.fuel_history import find_first_usable_id, find_wiped_nodes
 from configdb_sync.core.overrides.tracking.observations import NodeObservation
-from configdb_sync.core.overrides.tracking.states import Deployments, KeyCheck, TrackedNode
+from configdb_sync.core.overrides.tracking.pending import list_pending_keys
+from configdb_sync.core.overrides.tracking.states import Deployments, InputDigest, KeyCheck, NodeKeys, TrackedNode
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.overrides.tracking.transitions import add_sync
 from configdb_sync.errors import ConfigDBSyncError
@@ -40,6 +43,26 @@ def log_tracking_errors() -> Iterator[None]:
         _LOG.warning("cannot track which keys are deployed: %s", type(error).__name__)
 
 
+class ChangedNode(NamedTuple):
+    """What a change has left on a node. ``is_tracked`` means that only the ``pending`` keys have another state."""
+
+    pending: frozenset[KeyPath]
+    inputs: frozenset[InputDigest]
+    is_tracked: bool
+
+    @classmethod
+    def build(cls, rendering: Rendering, tracked: NodeKeys) -> ChangedNode:
+        """Describe a node, given its stored rendering and its tracked keys."""
+        pending, top_level_keys = list_pending_keys(rendering), rendering.data.keys
+        synced = {
+            (entry.key, entry.digest)
+            for entry in tracked
+            if not entry.is_removed and (top_level_keys is None or entry.key[0] in top_level_keys)
+        }
+        is_tracked = all(key in pending for key, _ in synced ^ rendering.digests.items())
+        return cls(pending, digest_inputs(rendering, (entry.key for entry in tracked)), is_tracked)
+
+
 @dataclass
 class ChangeTracker:
     """Has the changes of one holder of the lock show in the counts at once."""
@@ -47,14 +70,16 @@ class ChangeTracker:
     tracker: DeploymentTracker
     is_complete: bool | None = None
 
-    def record(
-        self, pending_by_node: Mapping[str, frozenset[KeyPath]], keys: Collection[str] | None, is_complete: bool
-    ) -> None:
-        """See ``DeploymentTracker.record_pending``. ``is_complete`` means that the change has done nothing else."""
+    def record(self, nodes: Mapping[str, ChangedNode], keys: Collection[str] | None, is_complete: bool) -> None:
+        """Store the nodes that were rendered for these top-level ``keys``, or for all.
+
+        ``is_complete`` means that the change has reached all of its nodes.
+        """
         was_complete, self.is_complete = self.is_complete is not False, False
         with log_tracking_errors():
-            self.tracker.record_pending(pending_by_node, keys)
-            self.is_complete = was_complete and is_complete
+            self.tracker.record_pending({node_id: node.pending for node_id, node in nodes.items()}, keys)
+            self.tracker.record_inputs({node_id: node.inputs for node_id, node in nodes.items()}, keys)
+            self.is_complete = was_complete and is_complete and all(node.is_tracked for node in nodes.values())
 
     @contextmanager
     def vouch_for_writes(self, client: ConfigDBClient, run_id: str) -> Iterator[None]:
@@ -94,6 +119,7 @@ class SyncTracker:
         with log_tracking_errors():
             self.tracker.record_checks(checks)
             self._record_keys(observations, {node_id for node_id, check in checks.items() if check.is_present})
+            self.tracker.record_inputs({entry.node_id: entry.inputs for entry in observations})
             if is_complete:
                 CountStamp(self.tracker.store, self.client).advance(self.run_id)
             else:

@@ -46,7 +46,8 @@ def decode_nodes(bodies: Mapping[str, bytes]) -> dict[str, TrackedNode]:
     for node_id, body in bodies.items():
         try:
             node = msgspec.json.decode(body, type=TrackedNode)
-            nodes[node_id] = replace(node, keys=tuple(map(intern_value, node.keys)), check=intern_value(node.check))
+            keys = tuple(map(intern_value, node.keys))
+            nodes[node_id] = replace(node, keys=keys, check=intern_value(node.check), inputs=intern_value(node.inputs))
         except (msgspec.DecodeError, UnicodeDecodeError):
             _LOG.info("the tracked keys of node %s are damaged", node_id)
     return nodes

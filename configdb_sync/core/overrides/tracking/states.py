@@ -263,18 +263,31 @@ def list_kept_options(keys: NodeKeys) -> frozenset[ServiceOption]:
     return frozenset(option for entry in keys for option in entry.kept_options)
 
 
+class InputDigest(NamedTuple):
+    """The digest of all that a key's overrides depend on. The empty key has what all depend on. See ``alike_nodes``.
+
+    ``may_equal_fuel`` means that the result also depends on whether the node's own value comes from an edit (U36).
+    """
+
+    key: KeyPath
+    digest: str
+    may_equal_fuel: bool = False
+
+
 class TrackedNode(msgspec.Struct, frozen=True):
     """What is remembered about a node.
 
     Attributes:
         is_restored: It comes from a backup, and lacks the syncs since.
         unwatched_id: The first transaction after which no sync is known to have seen the node's files.
+        inputs: Like ``check``, they are true only while the ``count_stamp`` is current.
     """
 
     keys: NodeKeys = ()
     is_restored: bool = False
     check: KeyCheck = KeyCheck()
     unwatched_id: int | None = None
+    inputs: frozenset[InputDigest] = frozenset()
 
     @property
     def first_unwatched_id(self) -> int | None:

@@ -21,6 +21,7 @@ from configdb_sync.core.overrides.tracking.rows import decode_nodes, encode_node
 from configdb_sync.core.overrides.tracking.states import (
     Deployments,
     DeploymentState,
+    InputDigest,
     KeyChange,
     KeyCheck,
     KeyState,
@@ -94,6 +95,18 @@ class DeploymentTracker:
             return replace(old, pending=pending | unaffected, untracked=old.untracked - pending)
 
         self._update_checks(pending_by_node, build_check)
+
+    def record_inputs(
+        self, inputs: Mapping[str, frozenset[InputDigest]], top_level_keys: Collection[str] | None = None
+    ) -> None:
+        """Store the digests of nodes that have a row. They replace all, or only those under ``top_level_keys``."""
+
+        def update(node_id: str, node: TrackedNode) -> TrackedNode:
+            old_entries = () if top_level_keys is None else node.inputs
+            kept = (entry for entry in old_entries if entry.key and entry.key[0] not in (top_level_keys or ()))
+            return replace(node, inputs=inputs[node_id].union(kept))
+
+        self._update_if_changed(inputs, update)
 
     def record_states(self, states: Iterable[KeyState], missing_ids: Collection[str]) -> None:
         """Store which keys are pending or untracked. ``states`` must include all such keys of the environment."""
@@ -225,10 +238,13 @@ class DeploymentTracker:
         return FuelHistory(nailgun, self.database, self.environment_id, find_own).apply(self.load())
 
     def _update_checks(self, node_ids: Collection[str], build: Callable[[str, TrackedNode], KeyCheck]) -> None:
+        self._update_if_changed(node_ids, lambda node_id, node: replace(node, check=build(node_id, node)))
+
+    def _update_if_changed(self, node_ids: Collection[str], update: Callable[[str, TrackedNode], TrackedNode]) -> None:
         # Most calls change nothing, and need not wait for the database's other writers.
-        nodes = defaultdict(TrackedNode, self.load())
-        changed_ids = [node_id for node_id in node_ids if build(node_id, nodes[node_id]) != nodes[node_id].check]
-        self._update_nodes(changed_ids, lambda node_id, node: replace(node, check=build(node_id, node)))
+        nodes = defaultdict(TrackedNode, self.load() if node_ids else {})
+        changed_ids = [node_id for node_id in node_ids if update(node_id, nodes[node_id]) != nodes[node_id]]
+        self._update_nodes(changed_ids, update)
 
     def _update(self, node_ids: Collection[str], update: Callable[[str, NodeKeys], NodeKeys]) -> None:
         self._update_nodes(node_ids, lambda node_id, node: replace(node, keys=update(node_id, node.keys)))
