@@ -31,7 +31,6 @@ from configdb_sync.core.overrides.file import FileContent
 from configdb_sync.core.overrides.ledger import Ledger
 from configdb_sync.core.overrides.rules import RuleSet
 from configdb_sync.core.overrides.tracking.states import TrackedNode
-from configdb_sync.core.sync.digest_records import DigestRecord
 from configdb_sync.core.sync.render.outputs import ReportOutput
 from configdb_sync.infrastructure.store import keyring
 from configdb_sync.infrastructure.store.bootstrap import STORE_TABLES
@@ -102,7 +101,7 @@ def describe_formats(generation: Path, scratch: Path) -> dict[str, Description]:
         ],
         "NODE_BOOKKEEPING": [
             *_describe_documents(node_bookkeeping, "values"),
-            *_describe_types(record=DigestRecord, hierarchy=Hierarchy),
+            *_describe_types(hierarchy=Hierarchy),
         ],
         "RULES": [*_describe_documents(environment_records, "overrides"), *_describe_types(rules=RuleSet)],
         "LEDGER": [*_describe_documents(node_bookkeeping, "overrides"), *_describe_types(ledger=Ledger)],

@@ -26,7 +26,6 @@ from configdb_sync.core.overrides.tracking.observations import NodeObservation, 
 from configdb_sync.core.overrides.tracking.pending import digest_files, list_pending_keys
 from configdb_sync.core.sync.debug_log import log_failure, log_step
 from configdb_sync.core.sync.decision import Decision, FileAction
-from configdb_sync.core.sync.digest_records import RecordWriter
 from configdb_sync.core.sync.fingerprint import NodeFingerprint
 from configdb_sync.core.sync.node_work import (
     DocumentWork,
@@ -38,7 +37,7 @@ from configdb_sync.core.sync.node_work import (
 )
 from configdb_sync.core.sync.report import NodeReport
 from configdb_sync.errors import ConfigDBSyncError, NodeFileError, UnexpectedResponseError
-from configdb_sync.infrastructure.store.records import Record
+from configdb_sync.infrastructure.store.records import EMPTY_RECORD, Record
 
 _MAX_LISTED_KEYS = 3
 
@@ -51,6 +50,8 @@ def apply_node(context: RunContext, work: NodeWork) -> NodeReport:
     applier = _NodeApplier(context, work)
     applier.upload()
     applier.store_overrides()
+    if context.source.supports_writes:
+        applier.store_hierarchy()
     applier.verify_effective_data()
     if context.source.supports_writes:
         applier.write_files()
@@ -76,16 +77,10 @@ class _NodeApplier:
     pending_keys: frozenset[KeyPath] = frozenset()
 
     def __post_init__(self) -> None:
-        work = self.work
-        self._record_writer = RecordWriter(
-            self.context.records,
-            self.node_id,
-            work.records,
-            work.remote,
-            is_published=work.is_published,
-            outdated_sources=work.outdated_sources,
-            hierarchy=work.hierarchy,
-        )
+        # A record that is not the newest is saved even if it is unchanged, so that it becomes the newest.
+        self._stored_records: dict[str, Record | None] = {
+            name: None if name in self.work.outdated_sources else record for name, record in self.work.records.items()
+        }
 
     @property
     def node_id(self) -> str:
@@ -111,7 +106,7 @@ class _NodeApplier:
                 self._fail_documents(error)
                 return
         try:
-            self.context.source.store_baseline_records(self.work, self._record_writer)
+            self._save_values_before_edits()
             self._record_stale_values()
         except ConfigDBSyncError as error:
             self._fail_documents(error)
@@ -254,14 +249,7 @@ class _NodeApplier:
             with self._catch_document_error(document, "write"):
                 prepared_writes[document.data_source] = prepare_write(document)
         failpoints.hit("before-record")
-        self._record_writer.save({name: write.pending_record for name, write in prepared_writes.items()})
-        try:
-            self._record_writer.publish()
-        except ConfigDBSyncError as error:
-            documents_to_write = [
-                document for document in self.active_documents if document.decision.file_action is not FileAction.NONE
-            ]
-            self._fail_documents(error, documents_to_write)
+        self._save_records({name: write.pending_record for name, write in prepared_writes.items()})
         failpoints.hit("after-record")
         confirmed_records: dict[str, Record] = {}
         for document in self.active_documents.copy():
@@ -273,11 +261,34 @@ class _NodeApplier:
                     failpoints.hit("after-write")
                     self.written_sources.append(document.data_source)
                     confirmed_records[document.data_source] = prepared_write.confirmed_record
-        self._record_writer.save(confirmed_records)
+        self._save_records(confirmed_records)
         failpoints.hit("after-confirm")
-        if confirmed_records:
+
+    def _save_values_before_edits(self) -> None:
+        """Record the values that the upload of an edit replaces, in case the run is killed after it (U36)."""
+        self._save_records(
+            {
+                document.data_source: replace(record, values_before_edits=values)
+                for document in self.work.documents
+                if (record := document.record) is not None
+                and record == self.work.records.get(document.data_source)
+                and (values := document.decision.node_values.values_before_edits)
+            }
+        )
+
+    def _save_records(self, records: Mapping[str, Record]) -> None:
+        """Store records durably. Call this before making the changes that they describe. Raises ``StateError``."""
+        changed = {
+            name: record for name, record in records.items() if record != self._stored_records.get(name, EMPTY_RECORD)
+        }
+        self.context.records.save(self.node_id, changed)
+        self._stored_records |= changed
+
+    def store_hierarchy(self) -> None:
+        """Store the node's hierarchy for lookups (U24)."""
+        if self.work.remote is not None and self.active_documents:
             try:
-                self._record_writer.publish()
+                self.work.remote.store_hierarchy(self.work.hierarchy)
             except ConfigDBSyncError as error:
                 self._fail_documents(error, [])
 

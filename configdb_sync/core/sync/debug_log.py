@@ -12,7 +12,7 @@ from collections import Counter
 from configdb_sync.basics.common.jsonvalues import EMPTY_DIGEST, is_json_equal
 from configdb_sync.basics.common.names import sanitize_line
 from configdb_sync.core.sync.decision import Decision, FileAction, NodeValues
-from configdb_sync.core.sync.node_changes import find_unrecorded_keys, is_written_by_deployment
+from configdb_sync.core.sync.node_changes import is_written_by_deployment
 from configdb_sync.core.sync.node_work import LoadedDocument, RunContext, SourceDocument
 from configdb_sync.core.sync.origin import Origin
 from configdb_sync.core.sync.remote_node import RemoteNode
@@ -66,7 +66,7 @@ def log_decision(
     if context.source.supports_writes:
         write = _explain_write(source, decision)
     log_step(node_id, source.path, f"{upload}; {write}")
-    if doubt_count := len(decision.node_values.ambiguous_keys) + len(decision.undecided_leaves):
+    if doubt_count := len(decision.undecided_leaves):
         log_step(node_id, source.path, "keys left alone on both sides until you accept one", str(doubt_count))
 
 
@@ -74,7 +74,7 @@ def _describe_file(source: SourceDocument) -> str:
     if source.file is None:
         return "missing"
     if source.record is None or not source.record.values_digest:
-        return "has no record from this master"
+        return "has no record"
     if source.matches_record:
         return "as the last sync left it"
     if not source.is_rewritten:
@@ -87,7 +87,7 @@ def _describe_author(loaded: LoadedDocument, remote: RemoteNode, options: RunOpt
     source, node_values = loaded
     if node_values.is_changed_on_node:
         author = "its new values are taken for a hand edit, because no running deployment accounts for them"
-    elif find_unrecorded_keys(source):
+    elif source.unrecorded_keys:
         author = "its marker names overrides whose records are lost"
     elif source.is_new_node:
         author = "its values are taken for Fuel's, because this is the node's first sync"

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from enum import Enum
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from configdb_sync.basics.common.jsonvalues import (
     ABSENT,
@@ -27,15 +27,10 @@ from configdb_sync.core.inventory.keys import get_value, is_overlapping, iter_le
 from configdb_sync.core.sync.origin import Evidence, Origin, find_origin
 from configdb_sync.core.sync.three_way_merge import (
     OverriddenLeaf,
-    correct_with_marker,
     iter_overridden_leaves,
     replace_leaves,
-    resolve_by_leaves,
 )
 from configdb_sync.infrastructure.store.records import OverriddenKey, Record
-
-T = TypeVar("T")
-_NO_EVIDENCE = Evidence()
 
 LevelDocuments = tuple[Document, Document]
 """A level's values and overrides."""
@@ -62,7 +57,7 @@ class ParsedFile(Protocol):
 
 
 class Accept(Enum):
-    """The side that wins for ambiguous keys."""
+    """The side that wins where a file and ConfigDB differ, and a run cannot tell which is right."""
 
     NEITHER = "neither"
     NODE = "node"
@@ -83,7 +78,7 @@ class NodeValues:
     """The node's own values in one document: its file without the overrides that earlier runs wrote to it.
 
     Attributes:
-        unresolved: The state of each ambiguous key, which is recorded until the user picks a side.
+        ambiguous_leaves: The marked leaves that neither a record nor an override explains; see ``lost_records``.
         unknown_leaves: The overridden leaves whose value may be Fuel's own by now, with that value.
         edited_leaves: The overridden leaves that a person has changed. ``values`` ignores these changes.
         taken_over_leaves: The overridden leaves whose value has become Fuel's own, with that value.
@@ -95,7 +90,7 @@ class NodeValues:
 
     values: Mapping[str, Json] = field(repr=False)
     digest: str
-    unresolved: Mapping[str, OverriddenKey] = field(default_factory=dict, repr=False)
+    ambiguous_leaves: Collection[KeyPath] = field(default=(), repr=False)
     unknown_leaves: Mapping[KeyPath, JsonOrAbsent] = field(default_factory=dict, repr=False)
     edited_leaves: Sequence[OverriddenLeaf] = field(default=(), repr=False)
     taken_over_leaves: Mapping[KeyPath, JsonOrAbsent] = field(default_factory=dict, repr=False)
@@ -110,151 +105,64 @@ class NodeValues:
         """What the file would hold without overrides."""
         return self.values if self.kept_values is None else self.kept_values
 
-    @property
-    def ambiguous_keys(self) -> tuple[str, ...]:
-        """The keys for which it is unknown whether the node or ConfigDB has the newer value."""
-        return tuple(self.unresolved)
-
-    @property
-    def doubtful_keys(self) -> list[KeyPath]:
-        """The ambiguous keys, and the leaves of unknown origin."""
-        return [*((key,) for key in self.unresolved), *self.unknown_leaves]
-
-
-def needs_stored_values(file: ParsedFile | None, record: Record | None) -> bool:
-    """Return whether the node's values can only be derived with the help of ConfigDB's documents."""
-    return file is not None and (record is None or bool(record.ambiguous_keys))
-
 
 def derive_node_values(
     file: ParsedFile | None,
     record: Record | None,
-    stored_values: Document | None,
-    effective_data: Document,
+    evidence: Evidence,
     accept: Accept = Accept.NEITHER,
     *,
-    evidence: Evidence = _NO_EVIDENCE,
-    accept_unknown: Accept = Accept.NEITHER,
+    ambiguous_leaves: Collection[KeyPath] = (),
+    ambiguity_winner: Accept = Accept.NEITHER,
 ) -> NodeValues:
     """Return the node's own values: what its file would hold if no run had written an override to it (U18).
 
-    These values are uploaded, so an override must never get into them: it could not be removed again. There are two
-    steps, and most runs need only the second:
+    These values are uploaded, so an override must never get into them: it could not be removed again. For each leaf
+    that we had overridden, ``find_origin`` says who wrote its present value. Everything else is the node's own.
 
-    1. Where the record is lost or in doubt, ``_reconstruct_overrides`` works out from ConfigDB what we wrote.
-    2. ``_attribute_leaves`` asks who wrote the present value of each leaf that we had overridden.
-
-    Everything else in the file is the node's own. For example, we wrote the port 3307 in place of 3306, and someone has
-    since edited the port and the host. The edit of the overridden port is set aside, and that of the host counts:
+    For example, we wrote the port 3307 in place of 3306, and someone has since edited the port and the host. The edit
+    of the overridden port is set aside, and that of the host counts:
 
     >>> from configdb_sync.basics.hiera.documents import HieraReader
     >>> state = OverriddenKey({"host": "a", "port": 3306}, written_values=({"host": "a", "port": 3307},))
     >>> record = Record(values_digest="", file_digests=(), overridden={"db": state})
     >>> file = HieraReader().read(b"db: {host: b, port: 9999}")
-    >>> own = derive_node_values(file, record, None, {}, evidence=Evidence(is_rewritten=False))
+    >>> own = derive_node_values(file, record, Evidence(is_rewritten=False))
     >>> own.values, [leaf.path for leaf in own.edited_leaves]
     ({'db': {'host': 'b', 'port': 3306}}, [('db', 'port')])
 
-    Without the record, 9999 could be Fuel's value or an earlier override, so the key keeps its stored value:
-
-    >>> own = derive_node_values(file, None, {"db": state.node_value}, {"db": state.written_values[0]})
-    >>> own.values, own.ambiguous_keys
-    ({'db': {'host': 'a', 'port': 3306}}, ('db',))
-
     Args:
         file: None if the file is missing. It then has no values (U23).
-        stored_values: ConfigDB's values before this run, or None if the file cannot contain overrides.
-        effective_data: Its effective data. Both documents are used only if ``needs_stored_values`` is true.
-        accept: Settles the ambiguous keys of step 1.
-        accept_unknown: Settles the leaves of unknown origin of step 2 (U36).
+        accept: Settles the leaves of unknown origin (U36).
+        ambiguous_leaves: The leaves that only ``ambiguity_winner`` can settle; see ``lost_records``.
     """
     if file is None:
         return NodeValues({}, combine_digests(()))
-    if needs_stored_values(file, record) and stored_values is not None:
-        written = _reconstruct_overrides(file, record, stored_values, effective_data, accept)
-    elif record is not None and record.overridden:
-        written = _WrittenOverrides(dict(record.overridden))
-    else:
-        return NodeValues(file.values, file.digest)
-
-    leaves = _attribute_leaves(file, written, evidence, accept_unknown)
-    replacements = written.stored_blocks | leaves.own_values
-    if not replacements:
+    overridden = {} if record is None else record.overridden
+    leaves = _AttributedLeaves()
+    for key, state in overridden.items():
+        for leaf in iter_overridden_leaves(key, state, file.values.get(key, ABSENT)):
+            was_unknown = leaf.path in state.unknown_leaves
+            if leaf.path in ambiguous_leaves:
+                # Nailgun may well have the own value, but that does not show that anyone has ended the override.
+                leaves.add(leaf, Origin.UNKNOWN, evidence, ambiguity_winner, was_unknown=was_unknown)
+            else:
+                origin = find_origin(leaf, evidence, was_unknown=was_unknown)
+                leaves.add(leaf, origin, evidence, accept, was_unknown=was_unknown)
+    if not leaves.own_values:
         # ``_has_nothing_to_merge`` recognizes the file's own mapping by identity, so it must not be copied.
         return NodeValues(file.values, file.digest)
-    own_blocks = {key: state.node_value for key, state in written.overridden.items()}
-    values = replace_leaves(file.values, replacements, own_blocks)
+    own_blocks = {key: state.node_value for key, state in overridden.items()}
+    values = replace_leaves(file.values, leaves.own_values, own_blocks)
     return NodeValues(
         values,
         compute_values_digest(values, file),
-        unresolved=written.unresolved,
+        ambiguous_leaves=ambiguous_leaves,
         unknown_leaves=leaves.unknown,
         edited_leaves=leaves.edited,
         taken_over_leaves=leaves.taken_over,
         origins=leaves.origins,
     )
-
-
-@dataclass
-class _WrittenOverrides:
-    """What earlier runs wrote to a file. No top-level key is in both ``overridden`` and ``stored_blocks``.
-
-    Attributes:
-        overridden: The keys whose own and written values are known, so that each leaf can be examined.
-        stored_blocks: The keys that take ConfigDB's value as a whole, because the file's cannot be explained.
-        unresolved: Those of them for which the user has yet to pick a side.
-        unmarked_keys: The keys without a reliable record that the file's marker does not name.
-    """
-
-    overridden: dict[str, OverriddenKey] = field(default_factory=dict, repr=False)
-    stored_blocks: dict[KeyPath, JsonOrAbsent] = field(default_factory=dict, repr=False)
-    unresolved: Mapping[str, OverriddenKey] = field(default_factory=dict, repr=False)
-    unmarked_keys: Collection[str] = field(default=(), repr=False)
-
-
-def _reconstruct_overrides(
-    file: ParsedFile, record: Record | None, stored_values: Document, effective_data: Document, accept: Accept
-) -> _WrittenOverrides:
-    """Make up for a lost record, or for its ambiguous keys, by comparing the file with ConfigDB's documents."""
-    written = _WrittenOverrides()
-    if record is None:
-        uncertain_keys = dict.fromkeys([*file.values, *stored_values])
-    else:
-        uncertain_keys = dict.fromkeys(record.ambiguous_keys)
-        written.overridden.update(record.overridden)
-    # An ambiguous key is marked only if it was before, so this evidence outlasts the run that found it.
-    marker = file.marker or Marker()
-    marked_keys = {path[0] for path in marker.keys}
-    written.unmarked_keys = uncertain_keys.keys() - marked_keys
-
-    # If only the file still has one of the node's own keys, there are no two sides to choose from.
-    known_keys = {*stored_values, *(key for key, state in written.overridden.items() if state.node_value is not ABSENT)}
-    lost_keys = {key for key in marked_keys - known_keys if (key,) not in marker.added}
-    compared_keys = uncertain_keys.keys() - lost_keys
-    resolution = resolve_by_leaves(
-        _select_keys(file.values, compared_keys),
-        _select_keys(stored_values, compared_keys),
-        _select_keys(effective_data, compared_keys),
-        _select_keys(written.overridden, compared_keys),
-        unmarked_keys=written.unmarked_keys,
-    )
-    if accept is Accept.NEITHER:
-        written.unresolved = resolution.unresolved
-
-    for key in uncertain_keys:
-        old_state = written.overridden.pop(key, OverriddenKey(ABSENT, ()))
-        if key in written.unresolved:
-            # Until the user decides, an upload must leave this key exactly as ConfigDB has it.
-            written.stored_blocks[key,] = stored_values.get(key, ABSENT)
-        elif key in resolution.unresolved and accept is Accept.CONFIGDB:
-            written.stored_blocks[key,] = resolution.values.get(key, ABSENT)
-        else:
-            # The own value is settled, so whatever else the file has there counts as written by us.
-            own_value = resolution.node_values.get(key, resolution.values.get(key, ABSENT))
-            file_value = file.values.get(key, ABSENT)
-            state = OverriddenKey(own_value, (file_value,), old_state.unknown_leaves)
-            written.overridden[key] = correct_with_marker(key, state, marker) if key in marked_keys else state
-    return written
 
 
 @dataclass(repr=False)
@@ -267,32 +175,21 @@ class _AttributedLeaves:
     edited: list[OverriddenLeaf] = field(default_factory=list)
     taken_over: dict[KeyPath, JsonOrAbsent] = field(default_factory=dict)
 
-
-def _attribute_leaves(
-    file: ParsedFile, written: _WrittenOverrides, evidence: Evidence, accept_unknown: Accept
-) -> _AttributedLeaves:
-    """Find out who wrote the file's value of each overridden leaf, and choose the node's own value accordingly."""
-    leaves = _AttributedLeaves()
-    for key, state in written.overridden.items():
-        key_evidence = evidence
-        if key in written.unmarked_keys:
-            # Without a record, a marker vouches only for the keys that it names.
-            key_evidence = replace(evidence, is_rewritten=True)
-        for leaf in iter_overridden_leaves(key, state, file.values.get(key, ABSENT)):
-            was_unknown = leaf.path in state.unknown_leaves
-            origin = find_origin(leaf, key_evidence, was_unknown=was_unknown)
-            leaves.origins.append(origin)
-            leaves.own_values[leaf.path] = _choose_node_value(leaf, origin, evidence, accept_unknown)
-            if origin is Origin.PERSON:
-                leaves.edited.append(leaf)
-                if was_unknown:
-                    # An edit reveals nothing about the value that it replaced, so the doubt about that one remains.
-                    leaves.unknown[leaf.path] = leaf.written_values[-1]
-            elif origin is Origin.FUEL and leaf.is_unchanged:
-                leaves.taken_over[leaf.path] = leaf.file_value
-            elif origin is Origin.UNKNOWN and accept_unknown is Accept.NEITHER:
-                leaves.unknown[leaf.path] = leaf.file_value
-    return leaves
+    def add(
+        self, leaf: OverriddenLeaf, origin: Origin, evidence: Evidence, accept: Accept, *, was_unknown: bool
+    ) -> None:
+        """Choose the node's own value of a leaf according to who wrote the file's."""
+        self.origins.append(origin)
+        self.own_values[leaf.path] = _choose_node_value(leaf, origin, evidence, accept)
+        if origin is Origin.PERSON:
+            self.edited.append(leaf)
+            if was_unknown:
+                # An edit reveals nothing about the value that it replaced, so the doubt about that one remains.
+                self.unknown[leaf.path] = leaf.written_values[-1]
+        elif origin is Origin.FUEL and leaf.is_unchanged:
+            self.taken_over[leaf.path] = leaf.file_value
+        elif origin is Origin.UNKNOWN and accept is Accept.NEITHER:
+            self.unknown[leaf.path] = leaf.file_value
 
 
 def _choose_node_value(leaf: OverriddenLeaf, origin: Origin, evidence: Evidence, accept: Accept) -> JsonOrAbsent:
@@ -305,14 +202,6 @@ def _choose_node_value(leaf: OverriddenLeaf, origin: Origin, evidence: Evidence,
         if base_value is not ABSENT or leaf.file_value is ABSENT:
             return base_value
     return leaf.node_value
-
-
-def _select_keys(mapping: Mapping[str, T], keys: Collection[str]) -> dict[str, T]:
-    return {key: value for key, value in mapping.items() if key in keys}
-
-
-def _omit_keys(mapping: Mapping[str, T], keys: Collection[str]) -> dict[str, T]:
-    return {key: value for key, value in mapping.items() if key not in keys}
 
 
 def compute_values_digest(values: Document, file: ParsedFile | None) -> str:
@@ -331,8 +220,8 @@ class Decision:
 
     Attributes:
         effective: The effective data that ConfigDB must return after the upload.
-        target: The data that the file must hold. It equals ``effective``, except that ambiguous keys, undecided
-            leaves and changes that are not uploaded are left as they are.
+        target: The data that the file must hold. It equals ``effective``, except that undecided leaves and changes
+            that are not uploaded are left as they are.
         overridden: The keys whose content in the file is not the node's own, before or after the write.
         marker: The marker that the file must have.
         undecided_leaves: The leaves of unknown origin whose override has ended. They stay until the user picks a side.
@@ -346,6 +235,12 @@ class Decision:
     overridden: Mapping[str, OverriddenKey] = field(repr=False)
     marker: Marker | None = None
     undecided_leaves: tuple[KeyPath, ...] = ()
+
+    @property
+    def ambiguous_keys(self) -> tuple[str, ...]:
+        """The top-level keys with an undecided leaf that no record explains."""
+        paths = (path for path in self.undecided_leaves if path in self.node_values.ambiguous_leaves)
+        return tuple(dict.fromkeys(path[0] for path in paths))
 
 
 def decide_document(
@@ -385,13 +280,10 @@ def decide_document(
     undecided_leaves = _find_undecided_leaves(node_values, target, keys_in_force)
     if undecided_leaves:
         target = replace_leaves(target, undecided_leaves, file_values)
-    if ambiguous_keys := node_values.ambiguous_keys:
-        target = _omit_keys(target, ambiguous_keys) | _select_keys(file_values, ambiguous_keys)
 
     # The record and the marker are how the next run will tell our values from the node's own.
     overridden = _find_overridden_keys(node_values, file_values, target)
-    old_marker = None if file is None else file.marker
-    marker = _build_marker(overridden, node_values.unresolved, old_marker or Marker())
+    marker = _build_marker(overridden)
     return Decision(
         node_values=node_values,
         effective=effective,
@@ -453,15 +345,14 @@ def _add_kept_changes(effective: Document, node_values: NodeValues, keys_in_forc
     leaves |= {key: get_value(effective, key) for key in keys_in_force}
     # A part of a block would hide the rest of it from a first-match lookup.
     missing_keys = {path[0] for path in leaves} - kept_values.keys()
-    values = {**kept_values, **_select_keys(effective, missing_keys)}
+    values = {**kept_values, **{key: block for key, block in effective.items() if key in missing_keys}}
     return replace_leaves(values, leaves, values)
 
 
-def _build_marker(overridden: Mapping[str, OverriddenKey], unresolved: Collection[str], old: Marker) -> Marker | None:
-    """Return the marker for a file after the write. What the ``old`` one says about ``unresolved`` keys is kept."""
-    changed = [path for path in old.changed if path[0] in unresolved]
-    added = [path for path in old.added if path[0] in unresolved]
-    for key, state in _omit_keys(overridden, unresolved).items():
+def _build_marker(overridden: Mapping[str, OverriddenKey]) -> Marker | None:
+    """Return the marker for a file after the write."""
+    changed, added = [], []
+    for key, state in overridden.items():
         for path in find_changed_paths(state.node_value, state.written_values[-1], (key,)):
             if get_value(state.node_value, path[1:]) is ABSENT:
                 added.append(path)
@@ -489,10 +380,8 @@ def _find_overridden_keys(
     node_values: NodeValues, file_values: Document, target_values: Document
 ) -> dict[str, OverriddenKey]:
     """Return the keys whose value in the file differs from the node's own, before or after the write."""
-    overridden = dict(node_values.unresolved)
+    overridden = {}
     for key in dict.fromkeys([*node_values.values_in_file, *file_values, *target_values]):
-        if key in node_values.unresolved:
-            continue
         node_value = node_values.values_in_file.get(key, ABSENT)
         before, after = file_values.get(key, ABSENT), target_values.get(key, ABSENT)
         written_values = (before,) if is_json_equal(before, after) else (before, after)
@@ -504,10 +393,8 @@ def _find_overridden_keys(
 
 def get_keys_overridden_after_write(decision: Decision) -> dict[str, OverriddenKey]:
     """Return the keys that are overridden after a successful write, without the file's previous content."""
-    overridden = dict(decision.node_values.unresolved)
+    overridden = {}
     for key, overridden_key in decision.overridden.items():
-        if key in decision.node_values.unresolved:
-            continue
         final_value = overridden_key.written_values[-1]
         if not is_json_equal(overridden_key.node_value, final_value):
             overridden[key] = replace(overridden_key, written_values=(final_value,))

@@ -31,7 +31,7 @@ def collect_evidence(base_documents: Sequence[LoadedDocument], remote: RemoteNod
         load_retired_secrets=cache(partial(_list_retired_secrets, base_documents, remote, masker)),
         load_overridden_secrets=cache(lambda: list(_iter_overridden_secrets(base_documents, masker))),
         has_new_inputs=has_new_inputs,
-        doubtful_base_keys=[key for _, node_values in base_documents for key in node_values.doubtful_keys],
+        doubtful_base_keys=[key for _, node_values in base_documents for key in node_values.unknown_leaves],
     )
 
 
@@ -86,6 +86,6 @@ def _iter_replaced_leaves(
     for key in sorted(old_blocks.keys() - _NODE_LISTS):
         for path in find_changed_paths(old_blocks[key], values.get(key, ABSENT), (key,)):
             yield path, get_value(old_blocks, path), get_value(values, path)
-    for doubtful_key in node_values.doubtful_keys:
+    for doubtful_key in node_values.unknown_leaves:
         for path, value in iter_leaves(get_value(values, doubtful_key), doubtful_key):
             yield path, value, ABSENT

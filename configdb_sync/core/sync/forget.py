@@ -15,7 +15,6 @@ from configdb_sync.basics.common import formats
 from configdb_sync.basics.common.jsonvalues import Document, Json, hash_document
 from configdb_sync.basics.common.names import (
     BOOKKEEPING_DATA_SOURCE,
-    HIERARCHY_KEY,
     LevelPath,
     format_level_path,
     format_names,
@@ -29,7 +28,6 @@ from configdb_sync.core.inventory.storage import remove_from_index
 from configdb_sync.core.overrides.editor import ChangeRequest, OverrideEditor
 from configdb_sync.core.overrides.ledger import Ledger
 from configdb_sync.core.overrides.rules import Rule, Scope
-from configdb_sync.core.sync.digest_records import DigestRecord, parse_digest_record
 from configdb_sync.errors import ConcurrentChangeError, ConfigDBSyncError, SettingsError
 from configdb_sync.fuel.nodes.node_files import NAILGUN_LOCATION
 from configdb_sync.infrastructure.store.database import Database
@@ -295,13 +293,13 @@ class RemovedNodeCleaner:
             return values, cache.read(node.levels, definition_id, "overrides", etags)
 
         local_records = self._records.get(node.id, {})
-        stored_records, ledger_document = read_documents(BOOKKEEPING_DATA_SOURCE)
-        stored_records = formats.NODE_BOOKKEEPING.read(stored_records)
+        bookkeeping, ledger_document = read_documents(BOOKKEEPING_DATA_SOURCE)
+        formats.NODE_BOOKKEEPING.check(bookkeeping)
         ledger = Ledger.from_document(ledger_document)
-        data_sources = {*self._storage.data_sources, *stored_records}.union(*local_records.values()) - {HIERARCHY_KEY}
+        data_sources = set(self._storage.data_sources).union(*local_records.values())
         for data_source in sorted(data_sources):
             values, overrides = read_documents(data_source)
-            records = self._list_records(node, data_source, stored_records)
+            records = [by_name[data_source] for by_name in local_records.values() if data_source in by_name]
             retained_keys = _find_overridable_keys(records, values, overrides)
             # Always remove the uid, so that the retained keys are no longer recognized as a node.
             retained_keys.discard("uid")
@@ -313,8 +311,7 @@ class RemovedNodeCleaner:
                 digests[OVERRIDES] = hash_document(overrides)
             if removable_keys:
                 digests[VALUES] = hash_document(values)
-            has_local_record = any(data_source in local_records[source] for source in sources)
-            is_recorded = data_source in stored_records or has_local_record
+            is_recorded = any(data_source in local_records[source] for source in sources)
             if not digests and not is_recorded:
                 continue
 
@@ -332,19 +329,6 @@ class RemovedNodeCleaner:
                 has_record=is_recorded and not retained_keys,
                 digests=digests,
             )
-
-    def _list_records(
-        self, node: Node, data_source: str, stored_records: Document
-    ) -> list[Record | DigestRecord | None]:
-        """Return a file's local records from every source, and its record in ConfigDB, which is None if damaged."""
-        records: list[Record | DigestRecord | None] = [
-            source_records[data_source]
-            for source_records in self._records.get(node.id, {}).values()
-            if data_source in source_records
-        ]
-        if data_source in stored_records:
-            records.append(parse_digest_record(stored_records[data_source]))
-        return records
 
     def _remove_node(self, removed_node: RemovedNode) -> list[ConfigDBSyncError]:
         """Remove a node's documents and, if none of them fails, its records. Return the failures."""
@@ -375,10 +359,10 @@ class RemovedNodeCleaner:
         )
 
     def _remove_records(self, removed_node: RemovedNode) -> None:
-        """Remove a node's ledger, its records in ConfigDB, its index entry and its local records, in that order.
+        """Remove a node's ledger, its hierarchy, its index entry and its records, in that order.
 
         Call this after clearing the overrides: without the ledger, rendered blocks would look like raw overrides. The
-        index entry and the local records go last, so that an interrupted attempt can find the node again.
+        index entry and the records go last, so that an interrupted attempt can find the node again.
         """
         node = removed_node.node
         if BOOKKEEPING_DATA_SOURCE in self._storage.definitions:
@@ -386,11 +370,8 @@ class RemovedNodeCleaner:
                 self._storage.update_ledger(
                     node.levels, lambda ledger: Ledger(copied=ledger.copied, plugin_copies=ledger.plugin_copies)
                 )
-                retained_sources = [
-                    document.data_source for document in removed_node.documents if document.retained_keys
-                ]
                 address = self._build_address(node.levels, BOOKKEEPING_DATA_SOURCE)
-                changes.update_document(self._client, address, lambda records: _select_keys(records, retained_sources))
+                changes.update_document(self._client, address, lambda _: {})
             remove_from_index(self._client, self._build_address((), BOOKKEEPING_DATA_SOURCE), [node.id])
         recorded_sources = [document.data_source for document in removed_node.documents if document.has_record]
         TrackedNodeStore(self._database, self._environment_id).delete(node.id)
@@ -401,13 +382,11 @@ class RemovedNodeCleaner:
         return DocumentAddress(self._environment_id, levels, data_source, definition_id, innermost=bool(levels))
 
 
-def _find_overridable_keys(
-    records: Collection[Record | DigestRecord | None], values: Document, overrides: Document
-) -> set[str]:
+def _find_overridable_keys(records: Collection[Record], values: Document, overrides: Document) -> set[str]:
     """Return the keys that may be overridden in a file. If all of its records are unreadable, any key may be (R8)."""
-    readable_records = [record for record in records if record is not None and record != LOST_RECORD]
-    if records and not readable_records:
-        return {*values, *overrides}
+    readable_records = [record for record in records if record != LOST_RECORD]
+    if not readable_records:
+        return {*values, *overrides} if records else set(overrides)
     return {key for record in readable_records for key in (*record.overridden, *record.ambiguous_keys)}
 
 

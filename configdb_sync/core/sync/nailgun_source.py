@@ -16,9 +16,10 @@ from configdb_sync.basics.common import jsonvalues
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, is_json_equal
 from configdb_sync.basics.hiera.documents import HieraDocument, build_document_from_values
 from configdb_sync.basics.hiera.layouts import Layout, extract_facts
-from configdb_sync.core.sync.decision import NodeValues, compute_values_digest, derive_node_values
-from configdb_sync.core.sync.digest_records import NAILGUN_RECORD, RecordWriter, parse_digest_record
-from configdb_sync.core.sync.node_work import NodeWork, RunContext, SourceDocument
+from configdb_sync.core.inventory.keys import get_value
+from configdb_sync.core.overrides.ledger import compute_digest
+from configdb_sync.core.sync.decision import NodeValues, compute_values_digest
+from configdb_sync.core.sync.node_work import RunContext, SourceDocument
 from configdb_sync.core.sync.remote_node import RemoteNode
 from configdb_sync.errors import NodeError
 from configdb_sync.fuel.nodes.nailgun import ASTUTE_FILE, NailgunNodes, build_document_file
@@ -49,10 +50,9 @@ class NailgunSource:
             return snapshot
         levels = context.options.addresses.resolve_facts(facts.scope)
         remote = RemoteNode(context.client, context.remote, context.options.environment, levels)
-        previous_values = (
-            {} if remote.get_records().get(name) == NAILGUN_RECORD else remote.get_values(name)
-            for name in _FUEL10_DATA_SOURCES
-        )
+        # Only a sync of the files stores records. An earlier upload from Nailgun has merely guessed the split.
+        synced_sources = context.records.load_newer(snapshot.node_id)
+        previous_values = (remote.get_values(name) if name in synced_sources else {} for name in _FUEL10_DATA_SOURCES)
         documents = split_node_data(data, self._common_keys, *previous_values)
         values_by_path = {f"{name}.yaml": values for name, values in zip(_FUEL10_DATA_SOURCES, documents, strict=True)}
         files = {path: build_document_file(path, values) for path, values in values_by_path.items()}
@@ -63,41 +63,26 @@ class NailgunSource:
         return build_document_from_values(jsonvalues.loads(file.content))
 
     def derive_values(
-        self, source: SourceDocument, remote: RemoteNode, context: RunContext
+        self, source: SourceDocument, remote: RemoteNode, _context: RunContext, /
     ) -> tuple[NodeValues, tuple[str, ...]]:
-        """Return Nailgun's data, but keep the stored values of keys that are overridden in the node's file."""
+        """Return Nailgun's data, but keep the stored values of keys that are overridden in the node's file.
+
+        If the records are lost, those are the only copy of the node's own values.
+        """
         data_source, document = source.data_source, source.document
         if document is None:
             raise NodeError("Nailgun has no data for this file")
-        digests = parse_digest_record(remote.get_records().get(data_source))
-        if digests is None and source.has_lost_record:
-            # Another client uploaded the values and may have written overrides to the node's file. Replacing the
-            # values would make those overrides unrecognizable.
-            stored, effective = remote.get_values(data_source), remote.get_effective(data_source)
-            return derive_node_values(document, None, stored, effective, context.options.accept), ()
-        protected_keys = [] if digests is None else sorted({*digests.overridden, *digests.ambiguous_keys})
-        stored = remote.get_values(data_source) if protected_keys else {}
-        values: dict[str, Json] = {key: value for key, value in document.values.items() if key not in protected_keys}
-        values |= {key: stored[key] for key in protected_keys if key in stored}
+        synced_keys = [entry for entry in remote.ledger.synced if entry.data_source == data_source]
+        stored = remote.get_values(data_source) if synced_keys else {}
+        overridden_keys = {key[0] for key, _, digest in synced_keys if digest != compute_digest(get_value(stored, key))}
+        values: dict[str, Json] = {key: value for key, value in document.values.items() if key not in overridden_keys}
+        values |= {key: stored[key] for key in overridden_keys if key in stored}
         node_values = NodeValues(values, compute_values_digest(values, document))
-        if all(is_json_equal(document.values.get(key), values.get(key)) for key in protected_keys):
+        if node_values.digest == document.digest:
             return node_values, ()
-        keys_text = ", ".join(protected_keys)
+        keys_text = ", ".join(sorted(overridden_keys))
         note = f"{data_source}: kept the node's own values of {keys_text}, which are overridden in its file"
         return node_values, (note,)
-
-    def store_baseline_records(self, work: NodeWork, _record_writer: RecordWriter, /) -> None:
-        """Mark each document that is uploaded for the first time as coming from Nailgun."""
-        if work.remote is None:
-            return
-        records = work.remote.get_records()
-        new_records = {
-            document.data_source: NAILGUN_RECORD
-            for document in work.documents
-            if document.change is not None and document.change.is_first_upload and document.data_source not in records
-        }
-        if new_records:
-            work.remote.put_records({**records, **new_records})
 
 
 PER_NODE_FACTS = frozenset({"uid", "fqdn"})

@@ -1,4 +1,4 @@
-"""Upload, keep or undo the changes that were made on a node, and handle overrides that have no record (U36).
+"""Upload, keep or undo the changes that were made on a node (U36).
 
 ``origin`` tells a hand edit from Fuel's write for each overridden leaf. This module does so for the rest of the file,
 and goes by when the change is found. Fuel writes files during a deployment, which runs a sync at three *stages*. A file
@@ -23,24 +23,21 @@ from configdb_sync.basics.common.jsonvalues import (
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import format_names, sanitize_line
 from configdb_sync.basics.common.stages import Stage
-from configdb_sync.basics.hiera.documents import HieraDocument
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
-from configdb_sync.basics.hiera.marker import Marker
-from configdb_sync.core.inventory.keys import get_value, is_overlapping, iter_leaves
+from configdb_sync.core.inventory.keys import get_value, iter_leaves
 from configdb_sync.core.overrides.derived_values import GLOBALS
 from configdb_sync.core.overrides.ledger import Ledger, compute_digest
 from configdb_sync.core.overrides.rules import Rule
-from configdb_sync.core.sync.decision import Accept, NodeValues, compute_values_digest
-from configdb_sync.core.sync.digest_records import EMPTY_RECORD
+from configdb_sync.core.sync.decision import NodeValues, compute_values_digest
 from configdb_sync.core.sync.node_overrides import RunRules
 from configdb_sync.core.sync.node_work import SourceDocument
 from configdb_sync.core.sync.origin import Evidence, Origin, find_origin
-from configdb_sync.core.sync.plugin_copies import is_operator_file, may_have_copies
-from configdb_sync.core.sync.record_recovery import is_changed_externally
+from configdb_sync.core.sync.plugin_copies import is_operator_file
 from configdb_sync.core.sync.remote_node import RemoteNode
 from configdb_sync.core.sync.run_options import ChangeHandling, RunOptions
-from configdb_sync.core.sync.three_way_merge import OverriddenLeaf, iter_written_changes, replace_leaves
+from configdb_sync.core.sync.three_way_merge import OverriddenLeaf, replace_leaves
 from configdb_sync.errors import AmbiguousError
+from configdb_sync.infrastructure.store.records import Record
 
 _MAX_KEYS_LENGTH = 1000
 
@@ -115,6 +112,11 @@ class _Baseline:
     def revert_edits(self, source: SourceDocument) -> Document:
         """Return the values without the edits that earlier runs have uploaded."""
         return replace_leaves(self.values, source.values_before_edits, self.values)
+
+
+def is_changed_externally(stored_digest: str, node_digest: str, record: Record) -> bool:
+    """Return whether the stored values match neither the last upload nor the node's current values."""
+    return bool(record.values_digest) and stored_digest not in {record.values_digest, node_digest, EMPTY_DIGEST}
 
 
 def _is_changed_on_node(source: SourceDocument, node_values: NodeValues, stored_digest: str) -> bool:
@@ -301,10 +303,10 @@ def _undo_edits(
     digest = compute_values_digest(uploaded, source.document)
     notes = []
     if secret_paths:
-        keys = _format_keys(secret_paths, masker)
+        keys = format_masked_keys(secret_paths, masker)
         notes.append(f"{source.path}: not restored, because Fuel may have replaced the earlier secret: {keys}")
     if symbol_paths := list(_find_lost_symbols(edits, values)):
-        keys = _format_keys(symbol_paths, masker)
+        keys = format_masked_keys(symbol_paths, masker)
         notes.append(f"{source.path}: Ruby symbols come back as strings; deploy the node in Fuel to correct: {keys}")
     # A later restore may know more, for example if Nailgun is unavailable now.
     remaining_edits = {
@@ -367,58 +369,10 @@ def build_unrestored_error(
     )
 
 
-def _format_keys(paths: Iterable[KeyPath], masker: Masker) -> str:
+def format_masked_keys(paths: Iterable[KeyPath], masker: Masker) -> str:
+    """Return keys as text for a message."""
     return sanitize_line(format_names(format_key(masker.mask_path(path)) for path in paths), _MAX_KEYS_LENGTH)
 
 
 def _find_earlier_values(before: Document, after: Document) -> Leaves:
     return {path: get_value(before, path) for path in find_changed_paths(dict(before), dict(after))}
-
-
-def find_unrecorded_keys(source: SourceDocument) -> list[KeyPath]:
-    """Return the overridden keys that the file's marker names, and that its record lacks."""
-    if source.document is None or source.document.marker is None or source.matches_record:
-        return []
-    record = source.record or EMPTY_RECORD
-    recorded_paths = [path for path, _ in iter_written_changes(record.overridden)]
-    if may_have_copies(source.data_source) and not source.has_lost_record:
-        # Whoever copies the text of a base file copies its marker too.
-        for overridden in source.evidence.base_overrides:
-            recorded_paths += [path for path, _ in iter_written_changes(overridden)]
-    recorded_paths += [(key,) for key in record.ambiguous_keys if key in record.overridden]
-    paths = source.document.marker.keys
-    return [path for path in paths if not any(is_overlapping(path, other) for other in recorded_paths)]
-
-
-def remove_unrecorded_overrides(
-    document: HieraDocument, evidence: Evidence, options: RunOptions, masker: Masker
-) -> NodeValues:
-    """Return the node's own values in a marked file that neither the records nor ConfigDB know (R8).
-
-    Raises ``AmbiguousError`` unless the user accepts the file as it is, or restores it and Fuel has all the values.
-    """
-    if options.accept is Accept.NODE:
-        return NodeValues(document.values, document.digest)
-    marker = document.marker or Marker()
-    is_restore = options.ambiguity_winner is Accept.CONFIGDB
-    leaves: dict[KeyPath, JsonOrAbsent] = {}
-    lost_paths = list(marker.keys)
-    if is_restore:
-        # An added key only has to go. A changed one needs its own value, which nobody but Fuel still has.
-        leaves = {path: evidence.get_fuel_value(path) for path in marker.changed}
-        lost_paths = [path for path, value in leaves.items() if value is ABSENT]
-    if not lost_paths:
-        values = replace_leaves(document.values, leaves | dict.fromkeys(marker.added, ABSENT), document.values)
-        return NodeValues(values, compute_values_digest(values, document))
-    keys = _format_keys(lost_paths, masker.with_secrets_in([document.values]))
-    command = f"`configdb-sync sync --env {options.environment} --accept-node`"
-    remedy = (
-        f"Fuel's values of these keys are unknown, so restore a backup, or run {command} and then deploy in Fuel"
-        if is_restore
-        else f"restore a backup, get Fuel's values back with `configdb-sync node restore --env {options.environment}`,"
-        f" or make the overrides permanent with {command}"
-    )
-    raise AmbiguousError(
-        f"the file has overrides of {keys}, but their records and the node's own values are lost; it was not synced",
-        hint=remedy,
-    )

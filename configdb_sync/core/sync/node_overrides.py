@@ -49,8 +49,8 @@ class RunRules:
     def get_current_rules(self, ledger: Ledger) -> RuleSet:
         """Return the rules to render for a node. Raises ``DamagedRulesError`` if the stored rules have been lost.
 
-        If the node's ledger shows that another master has rendered a newer revision, the rules are read again, so that
-        this run does not revert it.
+        If the node's ledger shows that another machine, such as a pipeline, has rendered a newer revision, the rules
+        are read again, so that this run does not revert it.
         """
         with self._lock:
             if ledger.revision > self.rule_set.revision:
@@ -77,7 +77,7 @@ class RunRules:
     ) -> None:
         """Render a node's overrides again if the rules have changed since ``revision``, which this run just wrote.
 
-        The master that changed the rules may not have updated this node itself: renewing an expired rule writes nothing
+        A pipeline that changed the rules may not have updated this node itself: renewing an expired rule writes nothing
         if its block is still stored. If the new rendering differs, the run's verification of the effective data fails,
         so the outdated file is not written.
         """

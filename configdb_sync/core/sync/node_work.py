@@ -10,7 +10,7 @@ from typing import NamedTuple, Protocol
 from configdb_sync.basics.common.jsonvalues import Document, Json, JsonOrAbsent, dumps
 from configdb_sync.basics.hiera.documents import HieraDocument
 from configdb_sync.basics.hiera.keys import KeyPath
-from configdb_sync.basics.hiera.marker import replace_marker
+from configdb_sync.basics.hiera.marker import Marker, replace_marker
 from configdb_sync.basics.hiera.writer import (
     OriginalText,
     Rewrite,
@@ -22,7 +22,6 @@ from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.core.overrides.rendering import Rendering
 from configdb_sync.core.overrides.rules import NO_RULES, RuleSet
 from configdb_sync.core.sync.decision import Decision, FileAction, NodeValues, get_keys_overridden_after_write
-from configdb_sync.core.sync.digest_records import RecordWriter
 from configdb_sync.core.sync.limits import CircuitBreaker, Deadline
 from configdb_sync.core.sync.node_overrides import RunRules
 from configdb_sync.core.sync.origin import Evidence
@@ -40,19 +39,28 @@ from configdb_sync.infrastructure.store.records import Record, RecordStore
 class SourceDocument:
     """One document as read from the source, before it is compared with ConfigDB.
 
-    ``has_lost_record`` means that the file may contain overrides although no record of it exists. ``is_new_node``
-    means that nothing of the node has been uploaded yet. Without Nailgun, every node ``is_deploying``.
+    Attributes:
+        is_new_node: Nothing of the node has been uploaded yet.
+        is_deploying: Nailgun is deploying the node, or is not configured.
+        unrecorded_keys: The keys that the marker names, and that no stored record has.
+        ambiguous_leaves: The marked leaves that neither a reliable record nor an override explains.
     """
 
     data_source: str
     path: str
     file: NodeFile | None
     document: HieraDocument | None = field(repr=False)
-    record: Record | None = field(repr=False)
-    has_lost_record: bool
+    record: Record | None = field(default=None, repr=False)
     is_new_node: bool = False
     is_deploying: bool = True
     evidence: Evidence = field(default_factory=Evidence, repr=False)
+    unrecorded_keys: tuple[KeyPath, ...] = field(default=(), repr=False)
+    ambiguous_leaves: tuple[KeyPath, ...] = field(default=(), repr=False)
+
+    @property
+    def marker(self) -> Marker:
+        """The file's marker, or an empty one."""
+        return (self.document and self.document.marker) or Marker()
 
     @property
     def matches_record(self) -> bool:
@@ -118,9 +126,7 @@ class NodeWork:
     Attributes:
         data_sources: The data sources that must exist in ConfigDB.
         records: The node's local records before the run.
-        outdated_sources: The data sources for which another environment has newer records.
-        is_published: ConfigDB has the digests of exactly these records, or none.
-        new_sources: The data sources that have never had a record.
+        outdated_sources: The data sources for which another environment or source has newer records.
         files_digest: The digest of the node's files, if the run may store a fingerprint.
         hierarchy: The node's hierarchy as JSON, or None if it is unknown.
         rendering: The result of applying ``rule_set``, or None if the node has no overrides.
@@ -132,8 +138,6 @@ class NodeWork:
     data_sources: tuple[str, ...] = ()
     records: Mapping[str, Record] = field(default_factory=dict, repr=False)
     outdated_sources: frozenset[str] = frozenset()
-    is_published: bool = True
-    new_sources: frozenset[str] = frozenset()
     files_digest: str | None = None
     hierarchy: Json = None
     rule_set: RuleSet = NO_RULES
@@ -171,9 +175,6 @@ class DocumentSource(Protocol):
         self, source: SourceDocument, remote: RemoteNode, context: RunContext, /
     ) -> tuple[NodeValues, tuple[str, ...]]:
         """Return the values to upload for a document, and notes for the plan."""
-
-    def store_baseline_records(self, work: NodeWork, record_writer: RecordWriter, /) -> None:
-        """Store what must be recorded before an upload, in case the run is killed after it (U18)."""
 
 
 @dataclass(frozen=True)
@@ -248,7 +249,7 @@ def prepare_write(work: DocumentWork) -> PreparedWrite:
         marks=_collect_type_marks(work, overridden),
         # Once the node has values of its own in a file that we created, it is no longer ours to remove.
         created=is_created and not decision.node_values.values_in_file,
-        ambiguous_keys=decision.node_values.ambiguous_keys,
+        ambiguous_keys=decision.ambiguous_keys,
         values_before_edits=decision.node_values.values_before_edits,
         awaits_regeneration=decision.node_values.awaits_regeneration,
     )

@@ -76,7 +76,7 @@ class Evidence:
         load_retired_secrets: For any other file, returns the secrets that this run finds replaced in the base files.
         load_overridden_secrets: For any other file, returns the key and text of each override of one of Fuel's secrets.
         has_new_inputs: For any other file, whether Fuel has changed the base files since the last run.
-        doubtful_base_keys: For any other file, the keys of the base files that are ambiguous or of unknown origin.
+        doubtful_base_keys: For any other file, the keys of the base files that are of unknown origin.
     """
 
     is_rewritten: bool = False

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 from functools import cache, partial
 from typing import TypeVar
 
-from configdb_sync.basics.common.jsonvalues import EMPTY_DIGEST, Document
+from configdb_sync.basics.common.jsonvalues import EMPTY_DIGEST, Document, Json
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import LevelPath, format_names
 from configdb_sync.basics.common.stages import Stage
@@ -51,7 +51,8 @@ from configdb_sync.core.sync.decision import (
 from configdb_sync.core.sync.diff import DiffMemo, add_provenance
 from configdb_sync.core.sync.evidence import collect_evidence, iter_versions
 from configdb_sync.core.sync.fingerprint import compute_files_digest, decode_fingerprint
-from configdb_sync.core.sync.node_changes import build_unrestored_error, find_unrecorded_keys, is_globals_due
+from configdb_sync.core.sync.lost_records import NodeRecords, attach_record, check_node_is_stored
+from configdb_sync.core.sync.node_changes import build_unrestored_error, is_changed_externally, is_globals_due
 from configdb_sync.core.sync.node_hierarchy import read_hierarchy, record_hierarchy
 from configdb_sync.core.sync.node_identity import IdentityGuard, NodeIdentifier
 from configdb_sync.core.sync.node_overrides import add_stale_values_to_ledger
@@ -60,16 +61,9 @@ from configdb_sync.core.sync.origin import Evidence
 from configdb_sync.core.sync.plan import DocumentChange, NodePlan
 from configdb_sync.core.sync.plan_builder import PlanBuilder, build_document_change
 from configdb_sync.core.sync.plugin_copies import follow_copies
-from configdb_sync.core.sync.record_recovery import (
-    RecordResolver,
-    check_node_is_stored,
-    check_recovered_values,
-    is_changed_externally,
-)
 from configdb_sync.core.sync.remote_node import RemoteNode
 from configdb_sync.core.sync.run_options import ChangeHandling
 from configdb_sync.core.sync.safety_checks import (
-    build_ambiguous_errors,
     build_unknown_origin_error,
     build_unsafe_error,
     find_unsafe_change,
@@ -88,26 +82,15 @@ class _NodeInputs:
     snapshot: NodeSnapshot
     base_documents: Mapping[str, HieraDocument] = field(repr=False)
     guard: IdentityGuard
-    records: RecordResolver = field(repr=False)
+    records: NodeRecords = field(repr=False)
     remote: RemoteNode
     plan: PlanBuilder
-    new_sources: set[str] = field(default_factory=set)
+    hierarchy: Json
 
     @property
-    def has_lost_records(self) -> bool:
-        """Whether the node has values in ConfigDB but no records."""
-        return self.records.is_unknown_node and self.remote.has_values
-
-    def is_new_document(self, source: SourceDocument) -> bool:
-        """Return whether a document has never had a record in this environment."""
-        if self.records.is_unknown_node:
-            return not self.has_lost_records
-        return (
-            source.file is not None
-            and source.data_source not in self.records.local
-            and source.data_source not in self.remote.get_records()
-            and not source.has_lost_record
-        )
+    def is_new(self) -> bool:
+        """Whether nothing of the node has been uploaded yet."""
+        return not self.records.local and not self.remote.has_values
 
 
 class NodePlanner:
@@ -215,13 +198,11 @@ class NodePlanner:
         plan = PlanBuilder.from_node_map(node_id, facts.fqdn, node_map)
         for path in node_map.undeclared:
             log_step(node_id, path, "left alone, because it belongs to no data source")
-        local_records = context.records.load(node_id)
-        foreign_records = context.records.load_from_other_environments(node_id)
+        records = NodeRecords(context.records.load(node_id), context.records.load_newer(node_id))
         node_hierarchy = read_hierarchy(snapshot, remote, plan)
         hierarchy_record = record_hierarchy(node_hierarchy, snapshot, facts, plan, context.source.parse)
-        records = RecordResolver(local_records, foreign_records, remote, hierarchy_record)
         guard = IdentityGuard(layout, base_values, partial(self._identifier.identify, layout))
-        node = _NodeInputs(snapshot, base_documents, guard, records, remote, plan)
+        node = _NodeInputs(snapshot, base_documents, guard, records, remote, plan, hierarchy_record)
 
         required_sources = tuple(node_map.sources)
         context.remote.require_data_sources(required_sources)
@@ -234,10 +215,8 @@ class NodePlanner:
             remote=remote,
             documents=documents,
             data_sources=required_sources,
-            records=local_records,
-            outdated_sources=frozenset(foreign_records),
-            is_published=records.matches_published_records,
-            new_sources=frozenset(node.new_sources),
+            records=records.local,
+            outdated_sources=frozenset(records.newer),
             files_digest=files_digest,
             hierarchy=hierarchy_record,
             rule_set=rule_set,
@@ -294,11 +273,7 @@ class NodePlanner:
         return rule_set, rendering, documents
 
     def _check_stored_data(self, node: _NodeInputs, loaded_documents: Mapping[str, LoadedDocument | None]) -> None:
-        """Raise ``StaleResponseError`` or ``AmbiguousError`` if ConfigDB lacks what the records say it has (R8)."""
-        if self._context.options.accept is Accept.NEITHER:
-            # This stops the whole node, because the rules are rendered on the values of all its documents.
-            for loaded in filter(None, loaded_documents.values()):
-                check_recovered_values(loaded.source, node.remote)
+        """Raise ``AmbiguousError`` if ConfigDB lacks what the records say it has (R8)."""
         if self._context.options.accept is not Accept.CONFIGDB and self._has_written_overrides(node, loaded_documents):
             check_node_is_stored(node.remote, node.plan.node, self._context.options.environment)
 
@@ -310,7 +285,7 @@ class NodePlanner:
         documents = list(filter(None, loaded_documents.values()))
         for loaded in documents:
             # The rule that said whether such a key is sensitive may have been lost with the record.
-            if unrecorded_keys := find_unrecorded_keys(loaded.source):
+            if unrecorded_keys := [*loaded.source.unrecorded_keys, *loaded.source.ambiguous_leaves]:
                 masker = masker.with_secrets(keys=unrecorded_keys)
         versions = list(iter_versions(documents, node.remote))
         if rendering is not None:
@@ -379,9 +354,7 @@ class NodePlanner:
     def _has_written_overrides(self, node: _NodeInputs, loaded_documents: Mapping[str, LoadedDocument | None]) -> bool:
         """Return whether the node's files contain overrides that runs in this environment wrote."""
         return self._context.source.supports_writes and any(
-            (record := node.records.local.get(source.data_source)) is not None
-            and record.overridden
-            and source.data_source not in node.records.foreign
+            node.records.has_own_overrides(source.data_source)
             and source.document is not None
             and source.document.digest != node_values.digest
             for source, node_values in filter(None, loaded_documents.values())
@@ -438,8 +411,6 @@ class NodePlanner:
             log_step(node.plan.node, path, "left to the main stage, because it does not exist yet")
             return None
         source = self._read_source(node, evidence, data_source, path)
-        if node.is_new_document(source):
-            node.new_sources.add(data_source)
         node_values, notes = context.source.derive_values(source, remote, context)
         node.plan.notes += notes
         # Fetch these now, so that a failure counts against this document alone.
@@ -453,21 +424,20 @@ class NodePlanner:
         """Parse a file, and add its record and the evidence of who wrote it. ``evidence`` is what files share."""
         context, snapshot, remote = self._context, node.snapshot, node.remote
         document = node.base_documents.get(path) or self._parse_file(snapshot, path)
-        has_lost_record = node.has_lost_records
-        if data_source not in node.records.local and document is not None:
-            has_lost_record = remote.has_lost_record(
-                data_source, document, is_unknown_node=node.records.is_unknown_node
-            )
-        source = SourceDocument(data_source, path, snapshot.files.get(path), document, None, has_lost_record)
-        source = node.records.attach_record(source, is_stage=context.options.stage is not None)
+        source = SourceDocument(
+            data_source,
+            path,
+            snapshot.files.get(path),
+            document,
+            is_new_node=node.is_new,
+            is_deploying=context.roster is None or context.roster.is_deploying(node.plan.node),
+            evidence=replace(evidence, is_globals=data_source == GLOBALS),
+        )
+        if context.source.supports_writes:
+            source = attach_record(source, node.records, remote, is_stage=context.options.stage is not None)
 
         # Only the record shows whether the file is rewritten, so the evidence is completed after it.
-        source = replace(
-            source,
-            is_new_node=node.records.is_unknown_node and not node.has_lost_records,
-            is_deploying=context.roster is None or context.roster.is_deploying(node.plan.node),
-            evidence=replace(evidence, is_rewritten=source.is_rewritten, is_globals=data_source == GLOBALS),
-        )
+        source = replace(source, evidence=replace(source.evidence, is_rewritten=source.is_rewritten))
         if context.options.stage is Stage.MAIN and source.is_rewritten and is_globals_due(source):
             source = replace(source, evidence=replace(source.evidence, is_regenerated=True))
         return source
@@ -539,7 +509,7 @@ class NodePlanner:
 
         # The order depends on the node's facts, which Puppet takes from the base files as they are.
         base_values = {path.removesuffix(SUFFIX): document.values for path, document in node.base_documents.items()}
-        node_hierarchy = hierarchy.from_json(node.records.hierarchy or remote.hierarchy)
+        node_hierarchy = hierarchy.from_json(node.hierarchy or remote.hierarchy)
         order = LayerBuilder(self._context.options.data_sources).order_sources(values | base_values, node_hierarchy)
 
         levels_by_source = {
@@ -614,7 +584,7 @@ class NodePlanner:
         context, remote, plan = self._context, node.remote, node.plan
         source, node_values = loaded
         data_source, document = source.data_source, source.document
-        record = source.record if context.source.supports_writes else None
+        record = source.record
         stored_digest = remote.get_values_digest(data_source)
 
         # Nothing is stored yet, so the decision rests on the overrides that ConfigDB will have after this run.
@@ -653,7 +623,6 @@ class NodePlanner:
     ) -> None:
         """Add a problem to the plan for each part of a document that only the user can decide."""
         options, node_values = self._context.options, decision.node_values
-        plan.problems += build_ambiguous_errors(source, node_values.ambiguous_keys, plan.node, options.environment)
         if decision.undecided_leaves:
             masker = get_masker()
             keys = [masker.mask_path(path) for path in decision.undecided_leaves]

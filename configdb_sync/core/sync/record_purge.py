@@ -7,31 +7,27 @@ keeps its value until Fuel writes it again.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection
 from dataclasses import replace
 from functools import partial
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json, JsonOrAbsent, is_json_equal
 from configdb_sync.basics.common.masking import Masker
-from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, PURGE_COMMENT
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.settings.parsers import DEFAULT_LEVELS
-from configdb_sync.configdb.client import changes
-from configdb_sync.configdb.client.model import DocumentAddress
 from configdb_sync.core.inventory.keys import get_value, is_overlapping
 from configdb_sync.core.inventory.storage import load_inventory
 from configdb_sync.core.overrides.rules import DamagedRulesError
 from configdb_sync.core.overrides.storage import OverrideStorage
-from configdb_sync.core.sync.digest_records import serialize_record
 from configdb_sync.infrastructure.store.database import Database
-from configdb_sync.infrastructure.store.records import OverriddenKey, Record, load_environment_records, update_records
+from configdb_sync.infrastructure.store.records import OverriddenKey, Record, update_records
 
 _ERASED = "<erased>"
 """Replaces a secret that a sync wrote. The file then seems to have an edited override, which a sync reverts."""
 
 
 def purge_records(storage: OverrideStorage, database: Database, data_sources: Collection[str]) -> None:
-    """Reduce the records of ``data_sources``, and their digests in ConfigDB, to what ``erase_secrets`` leaves.
+    """Reduce the records of ``data_sources`` to what ``erase_secrets`` leaves.
 
     Call it before the rules and the data sources are deleted, because they show what is secret. Raises
     ``ConfigDBError`` or ``StateError``, after which it can be repeated.
@@ -46,23 +42,6 @@ def purge_records(storage: OverrideStorage, database: Database, data_sources: Co
             raise  # So would `purge_rules`.
         masker = masker.with_secrets(keys=[()])  # Any value may have been sensitive.
 
-    def replace_digests(local: Collection[Mapping[str, Record]], published: dict[str, Json]) -> dict[str, Json]:
-        return published | {
-            name: serialize_record(erase_secrets(record, masker))
-            for records in local
-            for name, record in records.items()
-            if name in data_sources and is_json_equal(published.get(name), serialize_record(record))
-        }
-
-    # A sync trusts a record only if it matches its digests. They go first, because a retry finds them by that match.
-    records_by_node = load_environment_records(database, environment_id)
-    if (definition_id := storage.definitions.get(BOOKKEEPING_DATA_SOURCE)) is not None:
-        for node in nodes:
-            address = DocumentAddress(
-                environment_id, node.levels, BOOKKEEPING_DATA_SOURCE, definition_id, innermost=True
-            )
-            update = partial(replace_digests, records_by_node.get(node.id, {}).values())
-            changes.update_document(storage.client, address, update, reason=PURGE_COMMENT)
     update_records(database, environment_id, data_sources, partial(erase_secrets, masker=masker))
 
 

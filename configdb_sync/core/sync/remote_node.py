@@ -9,7 +9,6 @@ from typing import Literal
 from configdb_sync.basics.common import formats
 from configdb_sync.basics.common.jsonvalues import EMPTY_DIGEST, Json, hash_document, is_json_equal
 from configdb_sync.basics.common.names import HIERARCHY_KEY, LevelPath
-from configdb_sync.basics.hiera.documents import HieraDocument
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.level_merge import merge_levels
 from configdb_sync.configdb.client.model import Etags
@@ -37,23 +36,7 @@ class RemoteNode:
         self._may_have_documents = remote.may_have_documents(levels)
         self._etags = client.get_etags(environment_id, levels) if self._may_have_documents else None
         self._cache: dict[tuple[str, str], dict[str, Json]] = {}
-        self._bookkeeping: dict[str, Json] | None = None
-        self._stored_bookkeeping: dict[str, Json] | None = None
         self._inferred_etags: dict[str, Etags] = {}
-        self._is_confirmed = False
-
-    def has_lost_record(self, data_source: str, document: HieraDocument, *, is_unknown_node: bool) -> bool:
-        """Return whether a file without a local record may contain overrides.
-
-        ``is_unknown_node`` means that none of the node's files has a record.
-        """
-        if is_unknown_node:
-            return self.has_values
-        # A record precedes every upload and write. A file that was created for overrides has no values of its own.
-        return data_source not in self.get_records() and (
-            self.get_values_digest(data_source) != EMPTY_DIGEST
-            or self.get_effective_digest(data_source) == document.digest != EMPTY_DIGEST
-        )
 
     def compute_fingerprint_state(self, files_digest: str, etags: Mapping[int, Etags] | None = None) -> str | None:
         """Return the state digest for the node's fingerprint, or None if the server provides no ETags.
@@ -119,10 +102,6 @@ class RemoteNode:
                 self._cache[data_source, kind] = fetch(self._environment_id, self.levels, definition_id)
         return self._cache[data_source, kind]
 
-    def get_records(self) -> dict[str, Json]:
-        """Return the node's published digest records, by data source."""
-        return {name: record for name, record in self._get_bookkeeping_document().items() if name != HIERARCHY_KEY}
-
     @property
     def has_etags(self) -> bool:
         """Whether the server lists ETags, so that reading an empty document costs no request."""
@@ -140,92 +119,47 @@ class RemoteNode:
     @property
     def hierarchy(self) -> Json:
         """The node's hierarchy as an earlier run stored it, or None."""
-        return self._get_bookkeeping_document().get(HIERARCHY_KEY)
+        return self._bookkeeping.get(HIERARCHY_KEY)
 
-    def _get_bookkeeping_document(self) -> dict[str, Json]:
+    @cached_property
+    def _bookkeeping(self) -> dict[str, Json]:
+        """The node's bookkeeping document as it was stored before this run."""
         definition_id = self._remote.bookkeeping_id
-        if self._bookkeeping is None:
-            etags = None if self._etags is None or definition_id is None else self._etags.get(definition_id)
-            if definition_id is None or not self._may_have_documents or (etags and etags.values == EMPTY_DIGEST):
-                self._bookkeeping = {}
-            else:
-                self._bookkeeping = formats.NODE_BOOKKEEPING.read(self._fetch_bookkeeping(definition_id))
-        return self._bookkeeping
+        if definition_id is None or not self._may_have_documents or self._get_bookkeeping_digest() == EMPTY_DIGEST:
+            return {}
+        return formats.NODE_BOOKKEEPING.read(self._client.get_values(self._environment_id, self.levels, definition_id))
 
-    def _fetch_bookkeeping(self, bookkeeping_id: int) -> dict[str, Json]:
-        """Return the bookkeeping document as it was stored before this run. It is fetched only once."""
-        if self._stored_bookkeeping is None:
-            self._stored_bookkeeping = self._client.get_values(self._environment_id, self.levels, bookkeeping_id)
-        return self._stored_bookkeeping
-
-    def has_same_or_no_records(self, records: dict[str, Json], hierarchy: Json = None) -> bool:
-        """Return whether ConfigDB has exactly these digest records, or none at all.
-
-        ``hierarchy`` is the node's hierarchy, if known. It may be stored in the same document.
-        """
-        definition_id = self._remote.bookkeeping_id
-        if definition_id is None or not self._may_have_documents:
-            return True
-        etags = None if self._etags is None else self._etags.get(definition_id)
-        if etags is not None and etags.values in {
-            EMPTY_DIGEST,
-            *_hash_possible_bookkeeping_documents(records, hierarchy),
-        }:
-            return True
-        return not self.get_records() or is_json_equal(self.get_records(), records)
-
-    def is_hierarchy_outdated(self, hierarchy: Json, records: dict[str, Json]) -> bool:
-        """Return whether ConfigDB can store the node's hierarchy but has a different one, or none.
-
-        If ``records`` are the published records, the ETag is enough to decide without a request.
-        """
-        definition_id = self._remote.bookkeeping_id
-        if hierarchy is None or definition_id is None or not self._remote.has_levels(self.levels):
-            return False
-        etags = None if self._etags is None else self._etags.get(definition_id)
-        if (
-            self._bookkeeping is None
-            and etags is not None
-            and etags.values == hash_document(formats.NODE_BOOKKEEPING.stamp({**records, HIERARCHY_KEY: hierarchy}))
-        ):
-            return False
-        return not is_json_equal(self._get_bookkeeping_document().get(HIERARCHY_KEY), hierarchy)
-
-    @property
-    def may_have_records(self) -> bool:
-        """Whether ConfigDB may have records of this node. Sends no request, so it is true when in doubt."""
+    def _get_bookkeeping_digest(self) -> str | None:
+        """Return the digest of the node's bookkeeping document, or None if the server has not listed it."""
         definition_id = self._remote.bookkeeping_id
         etags = None if self._etags is None or definition_id is None else self._etags.get(definition_id)
-        return self._may_have_documents and (etags is None or etags.values != EMPTY_DIGEST)
+        return None if etags is None else etags.values
 
-    def put_records(self, records: dict[str, Json], hierarchy: Json = None) -> None:
-        """Publish the node's digest records unless they are unchanged. If ``hierarchy`` is None, it is preserved."""
+    def store_hierarchy(self, hierarchy: Json) -> None:
+        """Store the node's hierarchy for lookups, unless it is unchanged. None keeps the stored one.
+
+        Releases before 0.1.2 kept digests of the records in the same document. They are dropped here, because those
+        releases would trust them after a downgrade.
+        """
         definition_id = self._remote.bookkeeping_id
-        if definition_id is None:
+        if definition_id is None or not self._remote.has_levels(self.levels):
             return
-        hierarchy = self._get_bookkeeping_document().get(HIERARCHY_KEY) if hierarchy is None else hierarchy
-        document = records if hierarchy is None else {**records, HIERARCHY_KEY: hierarchy}
-        if not is_json_equal(document, self._get_bookkeeping_document()):
-            self.confirm()
-            self._client.put_values(
-                self._environment_id, self.levels, definition_id, formats.NODE_BOOKKEEPING.stamp(document)
-            )
-            self._bookkeeping = document
+        hierarchy = self.hierarchy if hierarchy is None else hierarchy
+        content = {} if hierarchy is None else {HIERARCHY_KEY: hierarchy}
+        document = formats.NODE_BOOKKEEPING.stamp(content)
+        if self._get_bookkeeping_digest() != hash_document(document) and not is_json_equal(content, self._bookkeeping):
+            self._client.put_values(self._environment_id, self.levels, definition_id, document)
 
     def confirm(self) -> None:
-        """Check the node's records and values against a second, independent response. Call this before any change.
+        """Check the fetched values against their digests. Call this before any change.
 
-        They decide what counts as the node's own values, so a stale copy would upload an override or drop a value
+        They may decide what counts as the node's own values, so a stale copy would upload an override or drop a value
         (R8, U18). Raises ``StaleResponseError``.
         """
-        bookkeeping_id = self._remote.bookkeeping_id
-        if self._is_confirmed or not self._remote.may_have_documents(self.levels):
+        if not self._remote.may_have_documents(self.levels):
             return
         if (data_source := self._find_stale_source("values")) is not None:
             raise StaleResponseError(f"ConfigDB's values of {data_source} do not match their digest")
-        if bookkeeping_id is not None and not self._are_records_current(bookkeeping_id):
-            raise StaleResponseError("ConfigDB's responses disagree about the node's records")
-        self._is_confirmed = True
 
     def _find_stale_source(self, kind: Literal["values", "overrides"]) -> str | None:
         """Return a data source whose fetched document of this kind does not match the digest that was listed for it."""
@@ -234,19 +168,6 @@ class RemoteNode:
             if etags is not None and getattr(etags, kind) != self._client.hash_document(document):
                 return data_source
         return None
-
-    def _are_records_current(self, bookkeeping_id: int) -> bool:
-        """Compare the records with their ETag or, without one, with their effective data."""
-        if self._etags is not None and bookkeeping_id in self._etags:
-            return hash_document(self._fetch_bookkeeping(bookkeeping_id)) == self._etags[bookkeeping_id].values
-        effective = self._client.get_effective(self._environment_id, self.levels, bookkeeping_id)
-        expected = {**self._remote.root_bookkeeping, **self._get_bookkeeping_document()}
-        # The rules and the ledger are merged in too, but none of their fields is a mapping.
-        return all(
-            is_json_equal(effective[name], expected.get(name))
-            for name in {*self._remote.data_sources, *self.get_records()}
-            if isinstance(effective.get(name), dict)
-        )
 
     def get_outer_levels(self, data_source: str) -> tuple[LevelDocuments, ...]:
         """Return the documents at the levels above the node's, root first."""
@@ -275,9 +196,3 @@ class RemoteNode:
         """Return the digest of the effective data before this run."""
         etags = self._get_etags(data_source)
         return self._client.hash_document(self.get_effective(data_source)) if etags is None else etags.effective
-
-
-def _hash_possible_bookkeeping_documents(records: dict[str, Json], hierarchy: Json) -> list[str]:
-    """Return the possible digests of a node's bookkeeping document: without the hierarchy, then with it."""
-    documents = [records] if hierarchy is None else [records, {**records, HIERARCHY_KEY: hierarchy}]
-    return [hash_document(formats.NODE_BOOKKEEPING.stamp(document)) for document in documents]

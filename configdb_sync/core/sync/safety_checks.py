@@ -11,10 +11,9 @@ from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.sync.decision import Decision, compute_values_digest
 from configdb_sync.core.sync.node_work import LoadedDocument, SourceDocument
 from configdb_sync.core.sync.plan import DocumentChange
-from configdb_sync.errors import AmbiguousError, UnknownOriginError, UnsafeError, WithheldUploadError
+from configdb_sync.errors import UnknownOriginError, UnsafeError, WithheldUploadError
 from configdb_sync.infrastructure.store.approvals import UnsafeChange
 
-_MAX_AMBIGUOUS_ERRORS = 10
 _MAX_KEY_LENGTH = 200
 _MAX_LISTED_KEYS = 5
 
@@ -122,34 +121,11 @@ def build_unknown_origin_error(
             f"have Fuel write it again with `configdb-sync deploy --env {environment_id}`; use --accept-configdb only"
             " if the earlier secret is still valid"
         )
+    reason = "its record is lost" if source.ambiguous_leaves else "it may be Fuel's own by now"
     return UnknownOriginError(
-        f"the override of {keys_text} has ended, but its value stays because it may be Fuel's own by now",
+        f"the override of {keys_text} has ended, but its value stays because {reason}",
         hint=f"keep it with `{command} --accept-node`, or {alternative}",
         node=node_id,
         file=source.path,
         data_source=source.data_source,
     )
-
-
-def build_ambiguous_errors(
-    source: SourceDocument, keys: Sequence[str], node_id: str, environment_id: int
-) -> list[AmbiguousError]:
-    """Return the errors for keys whose newer value may be either the node's or ConfigDB's.
-
-    Only the first few keys get an error of their own, because all keys of all nodes may be ambiguous at once (U13).
-    """
-    subjects = [repr(sanitize_line(key, _MAX_KEY_LENGTH)) for key in keys[:_MAX_AMBIGUOUS_ERRORS]]
-    if len(keys) > _MAX_AMBIGUOUS_ERRORS:
-        subjects[-1] += f" and {len(keys) - _MAX_AMBIGUOUS_ERRORS} more"
-    command = f"configdb-sync sync --env {environment_id} --node {node_id}"
-    hint = f"choose the value to keep with `{command} --accept-node` or `{command} --accept-configdb`"
-    return [
-        AmbiguousError(
-            f"the file and ConfigDB disagree on {subject}, and it is unknown which is newer; neither was changed",
-            hint=hint,
-            node=node_id,
-            file=source.path,
-            data_source=source.data_source,
-        )
-        for subject in subjects
-    ]

@@ -9,13 +9,21 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
+from typing import NamedTuple
 
 import msgspec
 import sqlalchemy as sa
 from sqlalchemy import Connection
 
 from configdb_sync.basics.common.checksums import add_checksum, verify_checksum
-from configdb_sync.basics.common.jsonvalues import ABSENT, Json, JsonOrAbsent, compress_json, decompress_json
+from configdb_sync.basics.common.jsonvalues import (
+    ABSENT,
+    EMPTY_DIGEST,
+    Json,
+    JsonOrAbsent,
+    compress_json,
+    decompress_json,
+)
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.writer import OriginalText
 from configdb_sync.infrastructure.store.database import Database
@@ -45,7 +53,7 @@ class Record:
         original_texts: The node's own text for each key that we replaced.
         marks: The types in the file that JSON cannot represent.
         created: The file exists only because of an override.
-        ambiguous_keys: Keys that were ambiguous, and are checked again in every run.
+        ambiguous_keys: Keys with a marked value that no record or override explained. Each run examines them again.
         restored: The record comes from a backup, so the file may have changed since.
         values_before_edits: The earlier value of each leaf that was changed outside a deployment, and uploaded (U36).
         awaits_regeneration: For ``globals``: a deployment has changed the base files, and has not reached ``main`` yet.
@@ -67,6 +75,17 @@ class Record:
         """Whether the file contained only the node's own values."""
         return not (self.overridden or self.ambiguous_keys or self.created or self.restored)
 
+
+class NewerRecord(NamedTuple):
+    """A record that was stored in another environment, or when the node was read from another source."""
+
+    record: Record
+    is_other_environment: bool
+    is_other_source: bool
+
+
+EMPTY_RECORD = Record(values_digest=EMPTY_DIGEST, file_digests=(None,))
+"""The record of a document that does not exist. It is never stored."""
 
 LOST_RECORD = Record(values_digest="", file_digests=(), restored=True)
 """Stands for a record that is stored but unreadable, so that the file may contain any override (R8)."""
@@ -177,43 +196,39 @@ class RecordStore:
         rows = self._database.read(lambda connection: connection.execute(query).all())
         return {data_source: decode_record(body) for data_source, body in rows}
 
-    def load_from_other_environments(self, node_id: str) -> dict[str, Record]:
-        """Return the node's records from other environments, by data source, where they are newer than this one's.
+    def load_newer(self, node_id: str) -> dict[str, NewerRecord]:
+        """Return the node's records from other environments and sources, by data source, where they are the newest.
 
-        When a node moves to another environment, its files still contain the values that we wrote (U18).
+        A node that has moved, or that is read from elsewhere, still has the values that we wrote in its files (U18).
         """
         query = sa.select(RECORDS).where(RECORDS.c.node == node_id).order_by(RECORDS.c.number)
         rows = self._database.read(lambda connection: connection.execute(query).all())
         newest_rows = {row.data_source: row for row in rows}
-        environment_id = self._scope["environment"]
+        source, environment_id = self._scope["source"], self._scope["environment"]
         return {
-            data_source: decode_record(row.body)
+            data_source: NewerRecord(decode_record(row.body), row.environment != environment_id, row.source != source)
             for data_source, row in newest_rows.items()
-            if row.environment != environment_id
+            if (row.source, row.environment) != (source, environment_id)
         }
 
     def save(self, node_id: str, records: Mapping[str, Record]) -> None:
-        """Atomically replace the node's records for the given data sources."""
+        """Atomically replace the node's records for the given data sources. ``EMPTY_RECORD`` deletes one."""
         if not records:
             return
         common_values = {**self._scope, "node": node_id, "run": self._run_id}
         rows = [
             {**common_values, "data_source": data_source, "body": encode_record(record)}
             for data_source, record in records.items()
+            if record != EMPTY_RECORD
         ]
 
         def replace_rows(connection: Connection) -> None:
             sequence_number = get_next_number(connection, RECORDS.c.number)
             self._delete_rows(connection, node_id, records)
-            connection.execute(sa.insert(RECORDS), [{**row, "number": sequence_number} for row in rows])
+            if rows:
+                connection.execute(sa.insert(RECORDS), [{**row, "number": sequence_number} for row in rows])
 
         self._database.write(replace_rows)
-
-    def delete(self, node_id: str, data_sources: Iterable[str]) -> None:
-        """Delete the records of documents that no longer exist in ConfigDB or on the node."""
-        names = list(data_sources)
-        if names:
-            self._database.write(lambda connection: self._delete_rows(connection, node_id, names))
 
     def save_fqdns(self, fqdns: Mapping[str, str]) -> None:
         """Store the FQDN of each node, by node ID."""

@@ -18,9 +18,8 @@ from configdb_sync.basics.hiera.writer import OriginalText
 from configdb_sync.core.overrides.ledger import Ledger
 from configdb_sync.core.overrides.rules import DamagedRulesError, RuleSet
 from configdb_sync.core.sync import apply
-from configdb_sync.core.sync.digest_records import parse_digest_record, serialize_record
 from configdb_sync.core.sync.node_work import DocumentWork, PreparedWrite, prepare_write
-from configdb_sync.errors import AmbiguousError, NodeFileError
+from configdb_sync.errors import NodeFileError, UnknownOriginError
 from configdb_sync.infrastructure.store.records import LOST_RECORD, OverriddenKey, Record, decode_record, encode_record
 from configdb_sync.infrastructure.store.schema import FINGERPRINTS, RECORDS
 from tests.support.cloud import Cloud
@@ -59,11 +58,6 @@ def iter_damaged(value: Any, replacements: tuple[Any, ...] = (None, 0, "x", [], 
 
 def read_values(cloud: Cloud, source: str) -> Any:
     return cloud.env.config.get(source, level="nodes=1", kind="values")
-
-
-def put_published_records(cloud: Cloud, records: dict[str, Any]) -> None:
-    with cloud._open_document(1, "bookkeeping") as (client, levels, definition):
-        client.put_values(cloud.environment_id, levels, definition, records)
 
 
 def execute(cloud: Cloud, statement: sa.Executable) -> list[Any]:
@@ -107,12 +101,6 @@ def test_any_damage_makes_a_local_record_lost() -> None:
     assert [damaged for damaged in bodies if decode_record(damaged) != LOST_RECORD] == []
 
 
-def test_any_damage_makes_a_published_record_lost() -> None:
-    record = serialize_record(FULL_RECORD)
-    assert parse_digest_record(record) is not None
-    assert [damaged for damaged in (*iter_damaged(record), None, [], {}) if parse_digest_record(damaged)] == []
-
-
 def iter_deletions(value: dict[str, Any]) -> Iterator[Any]:
     """Yield a few representative damages: each top-level field is deleted, and the value is emptied."""
     yield from ({key: child for key, child in value.items() if key != name} for name in value)
@@ -124,22 +112,6 @@ DAMAGES = pytest.mark.parametrize("damage", [iter_deletions, pytest.param(iter_d
 
 @pytest.mark.slow
 @DAMAGES
-def test_new_master_uploads_no_override_after_damage_in_configdb(
-    overridden_cloud: Cloud, damage: Callable[[Any], Iterator[Any]]
-) -> None:
-    cloud = overridden_cloud
-    records = read_values(cloud, "bookkeeping")
-    for damaged in (*damage(records), *(records | {"astute": record} for record in damage(records["astute"]))):
-        lose_local_records(cloud)
-        put_published_records(cloud, damaged)
-        assert_sync_keeps_own_values(cloud)
-        assert parse_digest_record(read_values(cloud, "bookkeeping")["astute"]) == parse_digest_record(
-            records["astute"]
-        )
-
-
-@pytest.mark.slow
-@DAMAGES
 def test_no_override_is_uploaded_after_damage_to_the_only_record(
     overridden_cloud: Cloud, damage: Callable[[Any], Iterator[Any]]
 ) -> None:
@@ -147,7 +119,6 @@ def test_no_override_is_uploaded_after_damage_to_the_only_record(
     (body,) = execute(cloud, sa.select(RECORDS.c.body).where(is_astute))
     for damaged in damage(decompress_json(body)):
         execute(cloud, sa.update(RECORDS).where(is_astute).values(body=compress_json(damaged)))
-        put_published_records(cloud, {})
         assert_sync_keeps_own_values(cloud)
 
 
@@ -157,41 +128,27 @@ def test_damaged_local_record_is_recovered_from_configdb(overridden_cloud: Cloud
     cloud.env.overrides.unset("nova.port", node=1)
     for table in (RECORDS, FINGERPRINTS):
         execute(cloud, sa.update(table).values(body=b"damaged"))
-    cloud.sync()
+    assert [type(problem) for problem in cloud.env.sync().problems] == [UnknownOriginError]
+    cloud.sync(accept="configdb")
     assert cloud.read(1)["nova"] == read_values(cloud, "astute")["nova"] == OWN_NOVA
 
 
 @pytest.mark.slow
-def test_damaged_published_record_is_replaced_from_the_local_one(overridden_cloud: Cloud) -> None:
-    records = read_values(overridden_cloud, "bookkeeping")
-    put_published_records(overridden_cloud, records | {"astute": "damaged"})
-    assert_sync_keeps_own_values(overridden_cloud)
-    assert read_values(overridden_cloud, "bookkeeping") == records
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("damaged", [{"astute": {"overridden": None}}, {}], ids=["unreadable", "missing"])
-def test_outdated_local_record_does_not_stand_in_for_a_lost_one(
-    overridden_cloud: Cloud, damaged: dict[str, Any]
-) -> None:
+def test_override_that_the_record_lacks_is_not_uploaded(overridden_cloud: Cloud) -> None:
     cloud = overridden_cloud
     cloud.env.overrides.set("workers", 8, node=1)
     cloud.add_master().sync()
-    put_published_records(cloud, {"globals": read_values(cloud, "bookkeeping")["globals"], **damaged})
     cloud.sync()
     assert read_values(cloud, "astute")["workers"] == 2
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("keeps_digests", [True, False])
-def test_file_that_fails_in_the_first_sync_after_a_loss_stays_suspect(cloud: Cloud, *, keeps_digests: bool) -> None:
+def test_file_that_fails_in_the_first_sync_after_a_loss_stays_suspect(cloud: Cloud) -> None:
     cloud.write(1, "globals", {"debug": False})
     cloud.sync()
     cloud.env.overrides.set("debug", True, node=1)
     cloud.sync()
     lose_local_records(cloud)
-    if not keeps_digests:
-        put_published_records(cloud, {})
     path = cloud.path(1, "globals")
     content = path.read_bytes()
     path.write_text("[unfinished")
@@ -202,7 +159,7 @@ def test_file_that_fails_in_the_first_sync_after_a_loss_stays_suspect(cloud: Clo
 
 
 @pytest.mark.slow
-def test_published_record_outlives_a_failed_sync_on_a_new_master(
+def test_override_stays_removable_after_a_failed_sync_without_records(
     overridden_cloud: Cloud, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     cloud = overridden_cloud
@@ -217,14 +174,13 @@ def test_published_record_outlives_a_failed_sync_on_a_new_master(
     with monkeypatch.context() as patch:
         patch.setattr(apply, "prepare_write", fail_for_astute)
         assert cloud.env.sync().exit_code != ExitCode.OK
-    cloud.sync()
+    cloud.sync(accept="configdb")
     assert cloud.read(1)["nova"] == OWN_NOVA
 
 
 @pytest.mark.slow
-def test_moved_node_takes_no_override_along_if_its_old_record_is_damaged(overridden_cloud: Cloud) -> None:
+def test_moved_node_takes_no_override_along_if_its_old_record_is_lost(overridden_cloud: Cloud) -> None:
     cloud = overridden_cloud
-    put_published_records(cloud, read_values(cloud, "bookkeeping") | {"astute": {"overridden": None}})
     lose_local_records(cloud)
     cloud.environment_id = 6
     cloud.edit(1, "astute", "deployment_id: 5", "deployment_id: 6")
@@ -234,7 +190,6 @@ def test_moved_node_takes_no_override_along_if_its_old_record_is_damaged(overrid
 
 @pytest.mark.slow
 def test_forget_keeps_the_values_of_a_file_whose_records_are_unreadable(cloud: Cloud) -> None:
-    put_published_records(cloud, {"astute": "damaged"})
     execute(cloud, sa.update(RECORDS).values(body=b"damaged"))
     cloud.remove_node(1)
     assert cloud.env.nodes.forget(remove=True).forgotten_ids == ("1",)
@@ -242,7 +197,6 @@ def test_forget_keeps_the_values_of_a_file_whose_records_are_unreadable(cloud: C
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("keeps_digests", [True, False])
 @pytest.mark.parametrize(
     ("key", "value", "block"),
     [
@@ -253,7 +207,7 @@ def test_forget_keeps_the_values_of_a_file_whose_records_are_unreadable(cloud: C
     ],
 )
 def test_block_from_fuel_is_not_taken_for_a_copy_whose_record_is_lost(
-    empty_cloud: Cloud, key: str, value: object, block: dict[str, Any], *, keeps_digests: bool
+    empty_cloud: Cloud, key: str, value: object, block: dict[str, Any]
 ) -> None:
     cloud = empty_cloud
     cloud.add_node(1)
@@ -262,11 +216,8 @@ def test_block_from_fuel_is_not_taken_for_a_copy_whose_record_is_lost(
     cloud.env.overrides.set(key, value, node=1, data_source="globals", new_key=True)
     cloud.sync()
     lose_local_records(cloud)
-    if not keeps_digests:
-        put_published_records(cloud, {})
     cloud.rewrite(1, "globals", nova=block)
-    assert [type(problem) for problem in cloud.env.sync().nodes[0].problems] == [AmbiguousError]
-    cloud.sync(accept="node")
+    cloud.sync()
     assert read_values(cloud, "globals")["nova"] == block
 
 

@@ -41,12 +41,6 @@ def get_effective(cli: CommandLine, data_source: str, node_id: str, *, env: int 
 
 
 def delete_local_records(cli: CommandLine) -> None:
-    """Delete the local database, as on a new master. ConfigDB keeps the digests of the records."""
+    """Delete the local database, as on a new master."""
     for path in cli.state.glob("configdb-sync.sqlite*"):
         path.unlink()
-
-
-def delete_digest_records(cli: CommandLine, *node_ids: str) -> None:
-    """Empty the nodes' records in ConfigDB, as on a server that cannot store them."""
-    for node_id in node_ids:
-        run_config(cli, "del", "bookkeeping", node_id, "--all-keys", env=5)

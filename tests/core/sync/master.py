@@ -29,7 +29,7 @@ from configdb_sync.fuel.nailgun.roster import Roster
 from configdb_sync.fuel.nodes.directory import DirectoryNodes
 from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse
 from configdb_sync.infrastructure.store.database import Database
-from configdb_sync.infrastructure.store.records import RecordStore
+from configdb_sync.infrastructure.store.records import EMPTY_RECORD, RecordStore
 from configdb_sync.infrastructure.store.runs import RunInfo
 from tests.support.clocks import ManualClock
 from tests.support.command_line import CommandLine
@@ -131,10 +131,9 @@ class Master:
         )
         assert storage.write_rules(current.apply(change), *storage.read_rules_document())
 
-    def lose_records(self) -> None:
-        """Delete the node's records, both here and in ConfigDB."""
-        self.records.delete("1", self.records.load("1"))
-        self.client.put_values(*self.locate("bookkeeping"), {})
+    def lose_records(self, *data_sources: str) -> None:
+        """Delete the node's records of these data sources, by default of all."""
+        self.records.save("1", dict.fromkeys(data_sources or self.records.load("1"), EMPTY_RECORD))
 
     def format_url_path(self, data_source: str, kind: str) -> str:
         """Return the end of the URL of the node's ``values`` or ``overrides``."""

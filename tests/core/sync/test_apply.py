@@ -94,13 +94,10 @@ def test_data_source_that_cannot_be_created_fails_with_the_servers_error(master:
     assert (type(problem), problem.data_source) == (RequestRejectedError, "extra")
 
 
-@pytest.mark.parametrize(("data_source", "kind"), [("globals", "overrides"), ("bookkeeping", "values")])
-def test_file_is_not_written_unless_its_override_and_its_record_are_stored(
-    master: Master, data_source: str, kind: str
-) -> None:
+def test_file_is_not_written_unless_its_override_is_stored(master: Master) -> None:
     master.sync()
     master.set_rules(build_rule("use_syslog", False))
-    master.fail_requests("PUT", master.format_url_path(data_source, kind))
+    master.fail_requests("PUT", master.format_url_path("globals", "overrides"))
     assert list_errors(master.sync()) == [RequestRejectedError]
     assert master.get_path("globals").read_text() == GLOBALS
 
@@ -115,20 +112,20 @@ def test_failed_upload_stops_only_its_own_file(pending: Master) -> None:
     assert pending.read("astute")["debug"] is True
 
 
-def test_nothing_is_uploaded_before_the_first_records_are_published(master: Master) -> None:
-    def fail_records() -> None:
-        master.fail_requests("PUT", master.format_url_path("bookkeeping", "values"))
-
-    assert set(list_errors(master.sync_with("environment-created", fail_records))) == {RequestRejectedError}
-    assert master.get_values("astute") == {}
-
-
-@pytest.mark.parametrize(("step", "data_source"), [("after-write", "bookkeeping"), ("after-confirm", "ledger")])
-def test_failure_after_the_write_is_reported(master: Master, step: str, data_source: str) -> None:
+def test_hierarchy_that_cannot_be_stored_is_reported_and_stops_no_write(master: Master) -> None:
     master.sync()
     master.set_rules(build_rule("use_syslog", False))
-    path = master.format_url_path("bookkeeping", "overrides" if data_source == "ledger" else "values")
-    report = master.sync_with(step, lambda: master.fail_requests("PUT", path))
+    (master.directory / "node-1/etc/hiera.yaml").write_text(":backends: [yaml]\n:hierarchy: [globals, astute]\n")
+    master.fail_requests("PUT", master.format_url_path("bookkeeping", "values"))
+    report = master.sync()
+    assert (list_errors(report), report.writes) == ([RequestRejectedError], 1)
+
+
+def test_failure_after_the_write_is_reported(master: Master) -> None:
+    master.sync()
+    master.set_rules(build_rule("use_syslog", False))
+    path = master.format_url_path("bookkeeping", "overrides")
+    report = master.sync_with("after-confirm", lambda: master.fail_requests("PUT", path))
     assert (list_errors(report), report.writes) == ([RequestRejectedError], 1)
 
 

@@ -12,7 +12,7 @@ import yaml
 
 from configdb_sync.basics.common.exit_codes import ExitCode
 from tests.core.sync.editing import drop_comments
-from tests.core.sync.helpers import delete_digest_records, delete_local_records, get_values, run_config, set_override
+from tests.core.sync.helpers import delete_local_records, get_values, run_config, set_override
 from tests.support.command_line import SKIP_TYPO_CHECKS, CommandLine, Result
 from tests.support.processes import fork, wait_for_child
 from tests.support.trees import create_node_trees
@@ -78,10 +78,8 @@ class Node:
         assert old in self.path.read_text()
         self.path.write_text(self.path.read_text().replace(old, new))
 
-    def lose_records(self, *, keeps_digests: bool = True) -> None:
+    def lose_records(self) -> None:
         delete_local_records(self.cli)
-        if not keeps_digests:
-            delete_digest_records(self.cli, "1")
 
 
 @pytest.fixture
@@ -93,23 +91,19 @@ def node(cli: CommandLine, tmp_path: Path) -> Node:
 
 
 @pytest.mark.parametrize(
-    ("key", "damage", "keeps_digests"),
+    ("key", "damage"),
     [
-        ("glance.extra", "document", True),
-        ("glance.extra", "block", True),
-        ("glance.extra", "block", False),
-        ("glance.rates.extra", "block", True),
-        ("glance.workers", "sibling", True),
-        ("glance.workers", "sibling", False),
-        ("glance.workers", "replaced sibling", True),
+        ("glance.extra", "document"),
+        ("glance.extra", "block"),
+        ("glance.rates.extra", "block"),
+        ("glance.workers", "sibling"),
+        ("glance.workers", "replaced sibling"),
     ],
 )
-def test_new_master_repairs_the_values_beside_an_override(
-    node: Node, key: str, damage: str, *, keeps_digests: bool
-) -> None:
+def test_new_master_repairs_the_values_beside_an_override(node: Node, key: str, damage: str) -> None:
     node.override(key)
     node.damage_values(damage)
-    node.lose_records(keeps_digests=keeps_digests)
+    node.lose_records()
     assert node.sync().code == ExitCode.OK
     assert get_values(node.cli, "globals", "1")["glance"] == OWN_BLOCK
     node.end_override(key)
@@ -117,16 +111,12 @@ def test_new_master_repairs_the_values_beside_an_override(
 
 
 @pytest.mark.parametrize("as_rule", [False, True])
-@pytest.mark.parametrize(
-    ("damage", "keeps_digests"), [("block", True), ("block", False), ("leaf", False), ("replaced leaf", True)]
-)
-def test_override_stays_if_the_value_below_it_is_lost(
-    node: Node, damage: str, *, keeps_digests: bool, as_rule: bool
-) -> None:
+@pytest.mark.parametrize("damage", ["block", "leaf"])
+def test_override_stays_if_the_value_below_it_is_lost(node: Node, damage: str, *, as_rule: bool) -> None:
     overridden_block = {**OWN_BLOCK, "workers": 8}
     node.override("glance.workers", as_rule=as_rule)
     node.damage_values(damage)
-    node.lose_records(keeps_digests=keeps_digests)
+    node.lose_records()
     assert node.sync("--stage", "main").code == ExitCode.OK
     node.end_override("glance.workers")
     result = node.sync()
@@ -140,11 +130,10 @@ def test_override_stays_if_the_value_below_it_is_lost(
     assert (node.sync().code, get_values(node.cli, "globals", "1")["glance"]) == (ExitCode.OK, OWN_BLOCK)
 
 
-@pytest.mark.parametrize("keeps_digests", [True, False])
-def test_rule_does_not_take_a_lost_key_out_of_its_file(node: Node, *, keeps_digests: bool) -> None:
+def test_rule_does_not_take_a_lost_key_out_of_its_file(node: Node) -> None:
     node.override("threads", as_rule=True)
     node.damage_values("flat key")
-    node.lose_records(keeps_digests=keeps_digests)
+    node.lose_records()
     assert node.sync().code == ExitCode.OK
     node.end_override("threads")
     assert node.sync().code == ExitCode.PARTIAL
@@ -155,7 +144,7 @@ def test_doubt_outlasts_a_second_loss_of_the_records(node: Node) -> None:
     node.override("glance.workers", as_rule=True)
     node.damage_values("leaf")
     for _ in range(2):
-        node.lose_records(keeps_digests=False)
+        node.lose_records()
         assert node.sync().code == ExitCode.OK
     node.end_override("glance.workers")
     assert (node.sync().code, node.block["workers"]) == (ExitCode.PARTIAL, 8)
@@ -201,7 +190,7 @@ def test_outdated_record_supplies_the_value_that_configdb_has_lost(node: Node) -
         path.write_bytes(content)
     node.damage_values("block")
     node.end_override("glance.workers")
-    assert (node.sync().code, node.block) == (ExitCode.OK, OWN_BLOCK)
+    assert (node.sync().code, node.block) == (ExitCode.PARTIAL, OWN_BLOCK)  # It asks about ``verbose``.
 
 
 def test_upload_that_was_not_recorded_is_no_damage(node: Node) -> None:
@@ -210,25 +199,27 @@ def test_upload_that_was_not_recorded_is_no_damage(node: Node) -> None:
     assert wait_for_child(fork(node.sync, "before-record"))
     node.lose_records()
     node.end_override("glance.workers")
-    assert (node.sync().code, node.block) == (ExitCode.OK, {**OWN_BLOCK, "store": {"host": "a", "port": 90}})
+    assert (node.sync("--accept-configdb").code, node.block) == (
+        ExitCode.OK,
+        {**OWN_BLOCK, "store": {"host": "a", "port": 90}},
+    )
 
 
 @pytest.mark.long
 @pytest.mark.parametrize(
-    ("key", "as_rule", "damage", "keeps_digests", "file_change", "has_etags"),
+    ("key", "as_rule", "damage", "file_change", "has_etags"),
     list(
         itertools.product(
             ["glance.extra", "glance.workers"],
             [False, True],
             DAMAGES,
-            [True, False],
             ["none", "edit", "dump"],
             [True, False],
         )
     ),
 )
 def test_no_damage_reaches_the_file(
-    node: Node, *, key: str, as_rule: bool, damage: str, keeps_digests: bool, file_change: str, has_etags: bool
+    node: Node, *, key: str, as_rule: bool, damage: str, file_change: str, has_etags: bool
 ) -> None:
     node.cli.mimics_tuning_box = not has_etags
     node.override(key, as_rule=as_rule)
@@ -239,11 +230,11 @@ def test_no_damage_reaches_the_file(
     elif file_change == "dump":
         node.path.write_text(drop_comments(node.path.read_text()))
     is_below_override = (key, damage) == ("glance.workers", "replaced leaf")
-    if is_below_override and (file_change == "edit" or (file_change == "none" and not keeps_digests)):
+    if is_below_override and file_change != "dump":
         # Nothing tells this value from one that a run has uploaded, so it counts as the node's own.
         expected_block["workers"] = 3
     node.damage_values(damage)
-    node.lose_records(keeps_digests=keeps_digests)
+    node.lose_records()
     node.sync()
     node.end_override(key)
     if node.sync().code == ExitCode.OK:

@@ -127,7 +127,7 @@ def test_first_sync_of_a_node(cloud: Cloud, caplog: pytest.LogCaptureFixture) ->
     cloud.add_node(3)
     with caplog.at_level(logging.DEBUG, LOGGER):
         cloud.sync(node=3)
-    assert "astute.yaml: has no record from this master; its values are taken for Fuel's" in caplog.text
+    assert "astute.yaml: has no record; its values are taken for Fuel's" in caplog.text
     assert "the node's first sync" in caplog.text
     assert "astute.yaml: upload, because ConfigDB has no values yet" in caplog.text
 

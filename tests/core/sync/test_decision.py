@@ -13,7 +13,6 @@ from configdb_sync.basics.common.jsonvalues import hash_document
 from configdb_sync.basics.hiera.marker import Marker
 from configdb_sync.configdb.client.level_merge import merge_levels
 from configdb_sync.core.sync.decision import (
-    Accept,
     Decision,
     FileAction,
     decide_document,
@@ -30,16 +29,13 @@ def build_decision(
     overrides: dict[str, Any],
     *,
     record: Record | None = None,
-    stored: dict[str, Any] | None = None,
     outer_levels: tuple[tuple[dict[str, Any], dict[str, Any]], ...] = (),
-    accept: Accept = Accept.NEITHER,
     marker: Marker | None = None,
     is_rewritten: bool = False,
 ) -> Decision:
     """Decide on a file with these values (None if it is missing), given the node's ``overrides`` in ConfigDB."""
     parsed_file = None if file_values is None else FakeFile(file_values, marker)
-    effective = merge_levels([*outer_levels, (stored or {}, overrides)])
-    node_values = derive_node_values(parsed_file, record, stored, effective, accept, evidence=Evidence(is_rewritten))
+    node_values = derive_node_values(parsed_file, record, Evidence(is_rewritten))
     return decide_document(parsed_file, node_values, outer_levels, overrides, record)
 
 
@@ -49,7 +45,6 @@ def build_record(decision: Decision, *, created: bool = False) -> Record:
         file_digests=("x",),
         overridden=get_keys_overridden_after_write(decision),
         created=created,
-        ambiguous_keys=decision.node_values.ambiguous_keys,
     )
 
 
@@ -78,7 +73,7 @@ def test_node_value_wins_over_an_outer_override() -> None:
 
 
 def test_missing_file_has_no_values_and_is_created_only_for_an_override() -> None:
-    assert build_decision(None, {}, stored={"a": 1}).node_values.values == {}
+    assert build_decision(None, {}).node_values.values == {}
     assert build_decision(None, {}).file_action is FileAction.NONE
     creation = build_decision(None, {"a": 1})
     assert creation.file_action is FileAction.CREATE
@@ -94,52 +89,6 @@ def test_created_file_is_kept_once_the_node_writes_to_it() -> None:
     assert decision.node_values.values == {"own": 2}
     assert decision.target == {"own": 2}
     assert decision.file_action is FileAction.REPLACE
-
-
-def test_ambiguous_key_is_unchanged_while_other_keys_are_synced() -> None:
-    decision = build_decision({"a": 5, "b": 9}, {"b": 9}, stored={"a": 1, "b": 2}, marker=Marker((("b",),)))
-    assert decision.node_values.ambiguous_keys == ("a",)
-    assert decision.node_values.values == {"a": 1, "b": 2}
-    assert decision.target == {"b": 9, "a": 5}
-    assert decision.file_action is FileAction.NONE
-    next_decision = build_decision({"a": 5, "b": 9}, {}, record=build_record(decision), stored={"a": 1, "b": 2})
-    assert next_decision.node_values.ambiguous_keys == ("a",)
-    assert next_decision.target == {"b": 2, "a": 5}
-
-
-def test_ambiguous_value_does_not_pass_for_an_override_after_an_unconfirmed_write() -> None:
-    stored = {"a": 1, "b": 2}
-    decision = build_decision({"a": 5, "b": 2}, {"b": 9}, stored=stored)
-    pending_record = replace(build_record(decision), overridden=decision.overridden)
-    next_decision = build_decision({"a": 5, "b": 2}, {"b": 9}, record=pending_record, stored=stored)
-    assert next_decision.node_values.ambiguous_keys == ("a",)
-    assert next_decision.target == {"a": 5, "b": 9}
-
-
-@pytest.mark.parametrize(("stored_block", "port"), [({"host": "a", "port": 3306}, 3306), ({"host": "a"}, 3307)])
-def test_marked_leaf_stays_after_its_override_if_its_own_value_is_lost(stored_block: dict[str, Any], port: int) -> None:
-    file_values, marker = {"db": {"host": "a", "port": 3307}}, Marker((("db", "port"),))
-    first = build_decision(file_values, file_values, stored={"db": stored_block}, marker=marker)
-    decision = build_decision(file_values, {}, record=build_record(first), marker=first.marker)
-    assert decision.target == {"db": {"host": "a", "port": port}}
-
-
-def test_created_file_is_not_uploaded_after_records_are_lost() -> None:
-    """On a known node with no stored values, data that equals the effective data came from an override."""
-    assert build_decision({"a": 9}, {"a": 9}, stored={}).node_values.values == {}
-    assert build_decision({"a": 9}, {"a": 9}, stored=None).node_values.values == {"a": 9}
-    assert build_decision({"a": 8}, {"a": 9}, stored={}).node_values.ambiguous_keys == ("a",)
-
-
-def test_accept_option_resolves_an_ambiguous_key() -> None:
-    stored = {"a": 1, "gone": 3}
-    node_decision = build_decision({"a": 5, "new": 2}, {}, stored=stored, accept=Accept.NODE)
-    assert node_decision.node_values.values == {"a": 5, "new": 2}
-    assert node_decision.file_action is FileAction.NONE
-    configdb_decision = build_decision({"a": 5, "new": 2}, {}, stored=stored, accept=Accept.CONFIGDB)
-    assert configdb_decision.node_values.values == stored
-    assert configdb_decision.target == stored
-    assert configdb_decision.file_action is FileAction.REPLACE
 
 
 def document_strategy(min_value: int) -> st.SearchStrategy[dict[str, Any]]:
@@ -169,7 +118,6 @@ def test_overrides_stay_removable_after_any_sequence_of_steps(
     """Without overrides, the file is what the node last wrote, no matter how many runs were killed."""
     file, node_values, overrides = dict(initial_values), dict(initial_values), dict[str, Any]()
     record: Record | None = None
-    stored: dict[str, Any] | None = None
     is_rewritten = False
     for step, step_values in [*steps, ("override", {}), ("run", {})]:
         if step == "override":
@@ -177,44 +125,14 @@ def test_overrides_stay_removable_after_any_sequence_of_steps(
         elif step == "node writes":
             file, node_values, is_rewritten = dict(step_values), dict(step_values), True
         else:
-            decision = build_decision(file, overrides, record=record, stored=stored, is_rewritten=is_rewritten)
+            decision = build_decision(file, overrides, record=record, is_rewritten=is_rewritten)
             is_rewritten = False
-            assert not decision.node_values.ambiguous_keys
             assert not decision.undecided_leaves
             assert decision.node_values.values == node_values
             assert decision.target == merge_levels([(node_values, overrides)])
-            stored = dict(decision.node_values.values)
             record = decode_record(encode_record(replace(build_record(decision), overridden=decision.overridden)))
             if step != "killed before writing":
                 file = dict(decision.target)
             if step == "run":
                 record = decode_record(encode_record(build_record(decision)))
     assert file == node_values
-
-
-def test_ambiguous_key_is_reevaluated_until_it_is_resolved() -> None:
-    """U18: the record lists only the ambiguous key, so changes to other keys are synced."""
-    stored = {"a": 1, "b": 1}
-    first_decision = build_decision({"a": 5, "b": 1}, {}, stored=stored)
-    assert first_decision.node_values.ambiguous_keys == ("a",)
-    assert first_decision.node_values.values == stored
-    assert first_decision.target == {"a": 5, "b": 1}
-    record = build_record(first_decision)
-
-    decision = build_decision({"a": 5, "b": 7}, {}, record=record, stored=stored)
-    assert decision.node_values.ambiguous_keys == ("a",)
-    assert decision.node_values.values == {"a": 1, "b": 7}
-    assert (decision.target, decision.file_action) == ({"a": 5, "b": 7}, FileAction.NONE)
-
-    decision = build_decision({"a": 5, "b": 1}, {}, record=record, stored=stored, accept=Accept.NODE)
-    assert not decision.node_values.ambiguous_keys
-    assert decision.node_values.values == {"a": 5, "b": 1}
-    assert decision.file_action is FileAction.NONE
-
-    decision = build_decision({"a": 5, "b": 1}, {}, record=record, stored=stored, accept=Accept.CONFIGDB)
-    assert (decision.target, decision.file_action) == (stored, FileAction.REPLACE)
-
-    # The ambiguity also ends if the node restores the stored value.
-    decision = build_decision({"a": 1, "b": 1}, {}, record=record, stored=stored)
-    assert not decision.node_values.ambiguous_keys
-    assert decision.file_action is FileAction.NONE

@@ -8,7 +8,8 @@ from __future__ import annotations
 
 import hashlib
 import itertools
-from collections.abc import Callable, Mapping
+import re
+from collections.abc import Callable, Collection
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from types import SimpleNamespace
@@ -19,11 +20,18 @@ from hypothesis import HealthCheck, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition, rule, run_state_machine_as_test
 
-from configdb_sync.basics.common.jsonvalues import ABSENT, EMPTY_DIGEST, hash_document, is_json_equal
+from configdb_sync.basics.common.jsonvalues import (
+    ABSENT,
+    find_changed_paths,
+    hash_document,
+    is_json_equal,
+)
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.hiera.documents import HieraReader
+from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client.level_merge import merge_levels
-from configdb_sync.core.overrides.ledger import Ledger
+from configdb_sync.core.inventory.keys import get_value, is_overlapping
+from configdb_sync.core.overrides.ledger import KeyDigest, Ledger, compute_digest
 from configdb_sync.core.overrides.rules import NO_RULES
 from configdb_sync.core.sync.decision import (
     Accept,
@@ -31,16 +39,15 @@ from configdb_sync.core.sync.decision import (
     FileAction,
     decide_document,
 )
-from configdb_sync.core.sync.digest_records import EMPTY_RECORD, serialize_record
 from configdb_sync.core.sync.file_source import FileSource
+from configdb_sync.core.sync.lost_records import NodeRecords, attach_record
 from configdb_sync.core.sync.node_work import DocumentWork, PreparedWrite, RunContext, SourceDocument, prepare_write
 from configdb_sync.core.sync.origin import Evidence
-from configdb_sync.core.sync.record_recovery import RecordResolver
 from configdb_sync.core.sync.remote_node import RemoteNode
 from configdb_sync.core.sync.run_options import RunOptions
 from configdb_sync.errors import AmbiguousError
 from configdb_sync.fuel.nodes.node_files import NodeFile
-from configdb_sync.infrastructure.store.records import Record, decode_record, encode_record
+from configdb_sync.infrastructure.store.records import EMPTY_RECORD, NewerRecord, Record, decode_record, encode_record
 from tests.core.sync.editing import (
     EMPTY_FILE,
     add_comments,
@@ -54,8 +61,7 @@ DATA_SOURCE = "globals"
 ENVIRONMENTS = (5, 6)
 READER = HieraReader()
 RULES = SimpleNamespace(rule_set=NO_RULES, masker=Masker(b"key"))
-BASE_RECORD = Record(values_digest=EMPTY_DIGEST, file_digests=("x",))
-BASE_DIGESTS = serialize_record(BASE_RECORD)
+OVERRIDE_VALUE = re.compile(r"'[a-j]{4}'")
 
 
 @dataclass
@@ -64,12 +70,8 @@ class Environment:
 
     values: dict[str, Any] = field(default_factory=dict)
     overrides: dict[str, Any] = field(default_factory=dict)
-    digest_records: dict[str, Any] = field(default_factory=dict)
     has_values: bool = False
     ledger: Ledger = field(default_factory=Ledger)
-
-    def get_records(self) -> dict[str, Any]:
-        return self.digest_records
 
     def get_values(self, _name: str) -> dict[str, Any]:
         return self.values
@@ -89,9 +91,6 @@ class Environment:
     def infer_digests_from_effective(self, *_: object) -> None:
         pass
 
-    def has_same_or_no_records(self, records: dict[str, Any], _hierarchy: object = None) -> bool:
-        return not self.digest_records or is_json_equal(self.digest_records, records)
-
 
 class SavedRecord(NamedTuple):
     """An encoded local record. A higher ``order`` is newer."""
@@ -108,17 +107,14 @@ class DocumentMachine(RuleBasedStateMachine):
         self.environments = {number: Environment() for number in ENVIRONMENTS}
         self.env = ENVIRONMENTS[0]
         self.records: dict[int, SavedRecord] = {}  # The local record of the file, by environment.
-        self.known_environments: set[int] = set()  # The environments with a record of the node's base file.
         self.file_text: str | None = None  # The file as it is on the node.
         self.own_text: str | None = None  # The file as it would be without overrides.
         self.is_text_known = True  # Removing all overrides must restore own_text byte for byte.
-        self.is_in_sync = True  # The last run wrote all current overrides.
-        self.are_writes_recorded = True  # Every write is described by a local record or by ConfigDB's digests.
         self.has_moved = False
         self.has_lost_records = False
-        self.forgotten_environments: set[int] = set()  # No run has visited them since their records were lost.
         self.has_adopted_override = False  # An override may have become the node's own value.
-        self.are_overrides_recognizable = True  # Every written value can still be recognized as an override.
+        self.has_own_values = True  # A record or this environment has the present values below the overrides.
+        self.visited: set[int] = set()  # The environments to which the node's values were ever uploaded.
 
     @property
     def current_environment(self) -> Environment:
@@ -132,6 +128,10 @@ class DocumentMachine(RuleBasedStateMachine):
     @property
     def own_values(self) -> dict[str, Any]:
         return {} if self.own_text is None else dict(READER.read(self.own_text.encode()).values)
+
+    @property
+    def file_values(self) -> dict[str, Any]:
+        return {} if self.file_text is None else dict(READER.read(self.file_text.encode()).values)
 
     # The node
 
@@ -191,7 +191,7 @@ class DocumentMachine(RuleBasedStateMachine):
         self.file_text, stored_values = drop_comments(self.file_text), self.current_environment.values
         self.own_text, self.is_text_known = self.own_text or "", False
         decision = self.run_once(Accept.NEITHER)
-        assert (decision.node_values.ambiguous_keys, decision.undecided_leaves) == ((), ())
+        assert (decision.ambiguous_keys, decision.undecided_leaves) == ((), ())
         assert is_json_equal(self.current_environment.values, stored_values)
         self.run_once(Accept.NODE if is_fuels else Accept.CONFIGDB)
         if is_fuels:
@@ -203,20 +203,17 @@ class DocumentMachine(RuleBasedStateMachine):
         self.file_text = self.own_text = None
         self.is_text_known = True
 
-    @precondition(
-        lambda self: not self.has_adopted_override and (self.are_writes_recorded or not self.has_lost_records)
-    )
+    @precondition(lambda self: not self.has_adopted_override)
     @rule()
     def move_node_to_other_environment(self) -> None:
         self.env = self.other_env
-        self.is_in_sync, self.has_moved = False, True
-        self.are_overrides_recognizable = self.are_overrides_recognizable and not self.has_lost_records
+        self.has_moved = True
 
     def is_file_recorded(self) -> bool:
         """Return whether the file matches the newest record, which identifies it in any environment."""
         newest = max(self.records.values(), default=None)
         digest = None if self.file_text is None else hashlib.sha256(self.file_text.encode()).hexdigest()
-        return newest is None or digest in decode_record(newest.body).file_digests
+        return newest is not None and digest in decode_record(newest.body).file_digests
 
     # ConfigDB and the local records
 
@@ -229,101 +226,63 @@ class DocumentMachine(RuleBasedStateMachine):
             base = merge_levels([(self.current_environment.values, self.current_environment.overrides)]).get(top_key)
             value = {**(base if isinstance(base, dict) else {}), leaf_key: value}
         self.current_environment.overrides = {**self.current_environment.overrides, top_key: value}
-        self.mark_overrides_changed()
 
     @rule()
     def remove_overrides(self) -> None:
         self.current_environment.overrides = {}
-        self.mark_overrides_changed()
 
-    def mark_overrides_changed(self) -> None:
-        """Update the model: files are outdated, and unrecorded overrides in them can no longer be recognized."""
-        self.is_in_sync = False
-        if self.has_lost_records and not self.are_writes_recorded:
-            self.are_overrides_recognizable = False
-
-    @rule(keeps_digests=st.booleans())
-    def lose_records(self, *, keeps_digests: bool) -> None:
-        """Lose all local records and, unless ``keeps_digests`` is set or the node has moved, ConfigDB's digests."""
-        keeps_digests = keeps_digests or self.has_moved
-        self.are_writes_recorded = keeps_digests and (self.are_writes_recorded or not self.has_lost_records)
-        self.are_overrides_recognizable = (
-            self.are_overrides_recognizable and (keeps_digests or self.is_in_sync) and not self.has_moved
-        )
+    @rule()
+    def lose_records(self) -> None:
         self.has_lost_records = True
         self.records.clear()
-        self.forgotten_environments = set(ENVIRONMENTS)
-        self.known_environments.clear()
         self.is_text_known = self.is_text_known and self.file_text == self.own_text
-        if not keeps_digests:
-            for environment in self.environments.values():
-                environment.digest_records = {}
 
     # Runs
 
-    def load_records(self) -> tuple[dict[str, Record], dict[str, Record]]:
-        """Return the local records of the current environment, and the newer ones of the other."""
-        local_records = {}
-        if self.env in self.known_environments:
-            local_records["astute"] = BASE_RECORD
-        if self.env in self.records:
-            local_records[DATA_SOURCE] = decode_record(self.records[self.env].body)
+    def load_records(self) -> NodeRecords:
+        """Return the record of the current environment, and the newer one of the other."""
+        records = {env: decode_record(saved.body) for env, saved in self.records.items()}
         newest_env = max(self.records, key=lambda env: self.records[env].order, default=self.env)
-        foreign_records = {} if newest_env == self.env else {DATA_SOURCE: decode_record(self.records[newest_env].body)}
-        return local_records, foreign_records
+        local = {DATA_SOURCE: records[self.env]} if self.env in records else {}
+        if newest_env == self.env:
+            return NodeRecords(local, {})
+        newer = NewerRecord(records[newest_env], is_other_environment=True, is_other_source=False)
+        return NodeRecords(local, {DATA_SOURCE: newer})
 
-    def plan_document(self, accept: Accept) -> tuple[bool, Decision, PreparedWrite, Record | None]:
-        """Plan the file as a run would.
-
-        Return whether the node is new, the decision, the prepared write, and the record to store before a first upload.
-        """
+    def plan_document(self, accept: Accept) -> tuple[Decision, PreparedWrite]:
+        """Plan the file as a run would."""
         content = None if self.file_text is None else self.file_text.encode()
         document = None if content is None else READER.read(content)
         digest = "" if content is None else hashlib.sha256(content).hexdigest()
         file = None if content is None else NodeFile("globals.yaml", "/x", content, digest, 0o640, 0, 0)
-        remote = self.current_environment
-        records = RecordResolver(*self.load_records(), cast(RemoteNode, remote))
-        has_lost_record = records.is_unknown_node and remote.has_values
-        source = SourceDocument(DATA_SOURCE, "globals.yaml", file, document, None, has_lost_record)
-        source = records.attach_record(source)
+        remote = cast(RemoteNode, self.current_environment)
+        source = SourceDocument(DATA_SOURCE, "globals.yaml", file, document, is_new_node=not remote.has_values)
+        source = attach_record(source, self.load_records(), remote, is_stage=False)
         source, record = replace(source, evidence=Evidence(source.is_rewritten)), source.record
         context = SimpleNamespace(options=RunOptions(self.env, accept=accept), rules=RULES)
-        node_values, _ = FileSource().derive_values(source, cast(RemoteNode, remote), cast(RunContext, context))
-        decision = decide_document(document, node_values, (), remote.overrides, record)
+        node_values, _ = FileSource().derive_values(source, remote, cast(RunContext, context))
+        decision = decide_document(document, node_values, (), self.current_environment.overrides, record)
         work = DocumentWork(DATA_SOURCE, "globals.yaml", file, document, decision, record, None)
-        is_new = records.is_unknown_node and not has_lost_record
-        baseline_record = (
-            record or Record(values_digest=EMPTY_DIGEST, file_digests=(digest,))
-            if is_new and file is not None
-            else None
-        )
-        return is_new, decision, prepare_write(work), baseline_record
+        return decision, prepare_write(work)
 
     def save_record(self, record: Record) -> None:
-        """Store a record locally and its digests in ConfigDB, as a run does. An empty record is deleted."""
+        """Store a record as a run does. An empty record is deleted."""
         self.records[self.env] = SavedRecord(next(self.order), encode_record(record))
-        self.known_environments.add(self.env)
-        self.current_environment.digest_records = {"astute": BASE_DIGESTS, DATA_SOURCE: serialize_record(record)}
         if record == EMPTY_RECORD:
-            del self.records[self.env], self.current_environment.digest_records[DATA_SOURCE]
+            del self.records[self.env]
 
     def run_once(self, accept: Accept, kill_point: str = "") -> Decision:
         """Carry out a run's steps. If ``kill_point`` names a step, end there as if the run had been killed."""
-        if self.has_moved and (self.env in self.forgotten_environments or not self.is_file_recorded()):
-            self.has_lost_records, self.are_overrides_recognizable = True, False
-        is_new, decision, prepared, baseline_record = self.plan_document(accept)
-        if is_new:
-            self.known_environments.add(self.env)
-            self.current_environment.digest_records = {
-                **self.current_environment.digest_records,
-                "astute": BASE_DIGESTS,
-            }
-        if baseline_record is not None:
-            self.save_record(baseline_record)
+        if self.has_moved and not self.is_file_recorded():
+            # Without any record, the values below the overrides are only in the former environment's documents.
+            self.has_own_values = self.has_own_values and not self.has_lost_records and self.env not in self.visited
+            self.has_lost_records = True
+        decision, prepared = self.plan_document(accept)
         if kill_point == "before the upload":
             return decision
         self.current_environment.values = dict(decision.node_values.values)
         self.current_environment.has_values = True  # At least the node's base file has been uploaded.
+        self.visited.add(self.env)
         if kill_point == "before the record":
             return decision
         self.save_record(prepared.pending_record)
@@ -335,6 +294,9 @@ class DocumentMachine(RuleBasedStateMachine):
             self.file_text = prepared.content.decode()
         if kill_point != "before the confirmation":
             self.save_record(prepared.confirmed_record)
+            paths = find_changed_paths(self.current_environment.values, dict(decision.target))
+            synced = (KeyDigest(path, DATA_SOURCE, compute_digest(get_value(decision.target, path))) for path in paths)
+            self.current_environment.ledger = Ledger(synced=frozenset(synced))
         return decision
 
     @rule(
@@ -345,58 +307,49 @@ class DocumentMachine(RuleBasedStateMachine):
     def kill_run(self, kill_point: str) -> None:
         with suppress(AmbiguousError):
             self.run_once(Accept.NEITHER, kill_point)
-        self.is_in_sync = False
 
     @rule(accept=st.sampled_from([Accept.NODE, Accept.CONFIGDB]))
     def run_to_completion(self, accept: Accept = Accept.NODE) -> None:
-        """Finish a run, accepting a side for ambiguous keys, and check that the file and ConfigDB match the model."""
-        previous_text, previous_values = self.file_text, dict(self.current_environment.values)
+        """Finish a run, accepting a side if it asks, and check that the file and ConfigDB match the model."""
+        previous_file_values = self.file_values
         try:
             decision = self.run_once(Accept.NEITHER)
         except AmbiguousError:
             # Only the marker knows of the overrides, and the user makes them permanent.
             assert self.has_lost_records
-            assert not previous_values
+            assert not self.current_environment.values
             self.own_text, self.is_text_known, self.has_adopted_override = self.file_text, False, True
             decision = self.run_once(Accept.NODE)
-        if decision.node_values.unknown_leaves and not decision.node_values.unresolved:
-            # The node's new file lacks a leaf that an override had removed as well. Without records, a value may also
-            # be that of an override in the node's former environment. Either way the user is asked.
-            unknown_values = decision.node_values.unknown_leaves.values()
-            assert all(value is ABSENT for value in unknown_values) or (self.has_lost_records and self.has_moved)
-            self.run_once(Accept.NODE)
-        if decision.node_values.unresolved:
+        unknown_leaves = decision.node_values.unknown_leaves
+        for path in decision.undecided_leaves:
+            assert get_value(self.file_values, path) == get_value(previous_file_values, path)
+        if any(value is not ABSENT for value in unknown_leaves.values()) or decision.node_values.ambiguous_leaves:
             assert self.has_lost_records
-            file_values = {} if self.file_text is None else READER.read(self.file_text.encode()).values
-            previous_file_values = {} if previous_text is None else READER.read(previous_text.encode()).values
-            for key in decision.node_values.unresolved:
-                assert is_json_equal(get_value_as_list(file_values, key), get_value_as_list(previous_file_values, key))
-                assert is_json_equal(
-                    get_value_as_list(self.current_environment.values, key), get_value_as_list(previous_values, key)
-                )
             self.run_once(accept)
-            self.check_values_after_accept(accept, previous_values)
+            self.check_values_after_accept(accept, unknown_leaves)
+        elif unknown_leaves:
+            # The node's new file lacks a leaf that an override had removed as well.
+            self.run_once(Accept.NODE)
+            if self.has_lost_records:
+                self.check_values_after_accept(Accept.NODE, unknown_leaves)
         assert is_json_equal(self.current_environment.values, self.own_values)
-        file = {} if self.file_text is None else dict(READER.read(self.file_text.encode()).values)
-        assert is_json_equal(file, merge_levels([(self.own_values, self.current_environment.overrides)]))
+        assert is_json_equal(self.file_values, merge_levels([(self.own_values, self.current_environment.overrides)]))
         self.has_lost_records = self.has_moved = False
-        self.is_in_sync = self.are_overrides_recognizable = self.are_writes_recorded = True
-        self.forgotten_environments.discard(self.env)
+        self.has_own_values = True
 
-    def check_values_after_accept(self, accept: Accept, previous_values: dict[str, Any]) -> None:
-        """Check that each key now has the node's value or, if ConfigDB was accepted, the previously stored one."""
-        current_values, expected_values = self.current_environment.values, self.own_values
-        if self.are_overrides_recognizable and accept is Accept.NODE:
-            assert is_json_equal(current_values, expected_values)
-        elif self.are_overrides_recognizable:
-            for key in {**current_values, **expected_values, **previous_values}:
-                assert any(
-                    is_json_equal(get_value_as_list(current_values, key), get_value_as_list(values, key))
-                    for values in (expected_values, previous_values)
-                ), key
-        if not is_json_equal(current_values, expected_values):
+    def check_values_after_accept(self, accept: Accept, unknown_leaves: Collection[KeyPath]) -> None:
+        """Check that only the leaves in question may differ from the node's own, and with ConfigDB's side none."""
+        values = self.current_environment.values
+        changed_paths = list(find_changed_paths(self.own_values, values))
+        if self.has_own_values:
+            assert all(any(is_overlapping(path, leaf) for leaf in unknown_leaves) for path in changed_paths)
+        if self.has_own_values and accept is Accept.CONFIGDB:
+            # A leaf that both an override and the node have removed comes back, as the user has asked.
+            assert all(get_value(self.own_values, path) is ABSENT for path in changed_paths)
+            assert not OVERRIDE_VALUE.search(repr(values)) or self.has_adopted_override
+        if changed_paths:
             self.own_text = (
-                "".join(f"{key}: {value!r}\n".replace("None", "null") for key, value in current_values.items()) or None
+                "".join(f"{key}: {value!r}\n".replace("None", "null") for key, value in values.items()) or None
             )
             self.is_text_known = False
             self.has_adopted_override = True
@@ -404,17 +357,14 @@ class DocumentMachine(RuleBasedStateMachine):
     @precondition(lambda self: not self.has_lost_records)
     @rule(
         key=st.sampled_from(["flat", "block", "block.x", "block.y", "added"]),
-        keeps_digests=st.booleans(),
         accept=st.sampled_from([Accept.NODE, Accept.CONFIGDB]),
         index=st.integers(0, 3),
     )
-    def resolve_ambiguity_with_override_in_file(
-        self, key: str, accept: Accept, index: int, *, keeps_digests: bool
-    ) -> None:
+    def resolve_ambiguity_with_override_in_file(self, key: str, accept: Accept, index: int) -> None:
         self.add_override(key)
         self.run_to_completion()
         if not self.has_moved:
-            self.lose_records(keeps_digests=keeps_digests)
+            self.lose_records()
         self.node_changes_a_leaf(index)
         self.run_to_completion(accept)
         self.remove_overrides()
@@ -436,7 +386,7 @@ class DocumentMachine(RuleBasedStateMachine):
         self.add_override(key)
         self.run_to_completion()
         self.move_node_to_other_environment()
-        self.lose_records(keeps_digests=True)
+        self.lose_records()
         if index is not None:
             self.node_changes_a_leaf(index)
         self.run_to_completion(accept)
@@ -447,11 +397,6 @@ class DocumentMachine(RuleBasedStateMachine):
         self.run_to_completion()
         assert self.file_text == self.own_text or not self.is_text_known
         assert self.file_text is not None or self.own_text is None
-
-
-def get_value_as_list(document: Mapping[str, Any], key: str) -> list[Any]:
-    """Return a key's value in a list, or an empty list if it is missing, so that missing keys compare too."""
-    return [document[key]] if key in document else []
 
 
 TestDocumentMachine = DocumentMachine.TestCase

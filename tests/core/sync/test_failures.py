@@ -16,7 +16,6 @@ from configdb_sync.api.wiring.embedded import connect_embedded
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse
 from tests.core.sync.helpers import (
-    delete_digest_records,
     delete_local_records,
     get_effective,
     get_values,
@@ -467,20 +466,15 @@ def test_two_nodes_cannot_share_a_level_value(cli: CommandLine, nodes_dir: Path)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("keeps_digests", [True, False])
-def test_override_stays_removable_after_records_are_lost(
-    cli: CommandLine, nodes_dir: Path, keeps_digests: bool
-) -> None:
-    """U18 on a new master, with and without ConfigDB's digests."""
+def test_override_stays_removable_after_records_are_lost(cli: CommandLine, nodes_dir: Path) -> None:
+    """U18 on a new master."""
     assert sync(cli, nodes_dir).code == ExitCode.OK
     set_override(cli, "astute", "2", "nova.debug", True)
     assert sync(cli, nodes_dir).code == ExitCode.OK
     delete_local_records(cli)
-    if not keeps_digests:
-        delete_digest_records(cli, "1", "2", "3")
     cli.pop_writes()
     assert sync(cli, nodes_dir).code == ExitCode.OK
-    assert not keeps_digests or not any("/values" in request.path for request in cli.pop_writes())
+    assert not any("/values" in request.path for request in cli.pop_writes())
     assert get_values(cli, "astute", "2")["nova"]["debug"] is False
     remove_override(cli, "astute", "2", "nova.debug")
     assert sync(cli, nodes_dir).code == ExitCode.OK
@@ -489,7 +483,7 @@ def test_override_stays_removable_after_records_are_lost(
 
 @pytest.mark.slow
 def test_new_master_separates_a_nodes_change_from_a_removed_override(cli: CommandLine, nodes_dir: Path) -> None:
-    """U18: the override is removed after the records are lost, so only ConfigDB's digests can identify it."""
+    """U18: the override is removed after the records are lost, so only the marker identifies it."""
     assert sync(cli, nodes_dir).code == ExitCode.OK
     set_override(cli, "globals", "2", "use_syslog", False)
     assert sync(cli, nodes_dir).code == ExitCode.OK
@@ -497,7 +491,8 @@ def test_new_master_separates_a_nodes_change_from_a_removed_override(cli: Comman
     remove_override(cli, "globals", "2", "use_syslog")
     path = nodes_dir / "node-2/etc/hiera/globals.yaml"
     path.write_text(path.read_text().replace("- 2", "- 3"))
-    assert sync(cli, nodes_dir).code == ExitCode.OK
+    assert sync(cli, nodes_dir).code == ExitCode.PARTIAL
+    assert sync(cli, nodes_dir, "--accept-configdb").code == ExitCode.OK
     assert path.read_text() == GLOBALS.replace("- 2", "- 3")
     assert get_values(cli, "globals", "2")["glance"]["rates"] == [1, 3]
 
@@ -639,39 +634,31 @@ def test_override_stays_removable_with_two_copies_of_the_files(
         assert sync(cli, directory).code == ExitCode.OK
     remove_override(cli, "globals", "2", "use_syslog")
     assert sync(cli, other_nodes_dir).code == ExitCode.OK
-    code, text = sync(cli, nodes_dir)
-    assert code == ExitCode.PARTIAL
-    assert "'use_syslog'" in text
+    assert sync(cli, nodes_dir).code == ExitCode.OK
     assert get_values(cli, "globals", "2")["use_syslog"] is True
-    assert sync(cli, nodes_dir, "--accept-configdb").code == ExitCode.OK
     for directory in (nodes_dir, other_nodes_dir):
         assert sync(cli, directory).code == ExitCode.OK
         assert (directory / "node-2/etc/hiera/globals.yaml").read_text() == GLOBALS
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("keeps_digests", [True, False])
-def test_ambiguous_key_is_unchanged_until_the_user_accepts_a_value(
-    cli: CommandLine, nodes_dir: Path, keeps_digests: bool
-) -> None:
+def test_ambiguous_key_is_unchanged_until_the_user_accepts_a_value(cli: CommandLine, nodes_dir: Path) -> None:
     assert sync(cli, nodes_dir).code == ExitCode.OK
     set_override(cli, "globals", "2", "use_syslog", False)
     assert sync(cli, nodes_dir).code == ExitCode.OK
     delete_local_records(cli)
-    if not keeps_digests:
-        delete_digest_records(cli, "2")
+    remove_override(cli, "globals", "2", "use_syslog")
     path = nodes_dir / "node-2/etc/hiera/globals.yaml"
     path.write_text(path.read_text().replace("use_syslog: false", "use_syslog: 7"))
     for _ in range(2):
         code, text = sync(cli, nodes_dir)
         assert code == ExitCode.PARTIAL
-        assert "'use_syslog'" in text
+        assert "use_syslog has ended, but its value stays because its record is lost" in text
         assert "use_syslog: 7" in path.read_text()
         assert get_values(cli, "globals", "2")["use_syslog"] is True
     suggested_command = next(span for span in text.split("`") if "--accept-node" in span)
     assert cli(*suggested_command.split()[1:]).code == ExitCode.OK
     assert get_values(cli, "globals", "2")["use_syslog"] == 7
-    remove_override(cli, "globals", "2", "use_syslog")
     assert sync(cli, nodes_dir).code == ExitCode.OK
     assert "use_syslog: 7" in path.read_text()
 

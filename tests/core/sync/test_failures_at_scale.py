@@ -9,13 +9,15 @@ from pathlib import Path
 
 import msgspec
 import pytest
+import yaml
 
 from configdb_sync import Workspace
 from configdb_sync.basics.hiera.documents import HieraDocument
+from configdb_sync.basics.hiera.marker import Marker, replace_marker
 from configdb_sync.core.sync.render.formats import render_for_storage
 from configdb_sync.fuel.nodes.node_files import NodeFile
 from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse
-from tests.core.sync.helpers import delete_digest_records, delete_local_records, set_override
+from tests.core.sync.helpers import delete_local_records
 from tests.support.command_line import CommandLine
 from tests.support.trees import create_node_tree
 
@@ -50,10 +52,9 @@ def reject(name: str, method: str, path_part: str, status: int = 400) -> Damage:
 
 
 def make_all_keys_ambiguous(hiera_dir: Path, cli: CommandLine) -> None:
-    set_override(cli, "globals", "1", "key1", "overridden")
-    (hiera_dir / "globals.yaml").write_text(MANY_KEYS.replace(": old", ": new"))
+    marker = Marker(changed=tuple((key,) for key in yaml.safe_load(MANY_KEYS)))
+    (hiera_dir / "globals.yaml").write_bytes(replace_marker(MANY_KEYS.replace(": old", ": new").encode(), marker))
     delete_local_records(cli)
-    delete_digest_records(cli, "1")
 
 
 def remove_files_before_the_write(hiera_dir: Path, cli: CommandLine) -> None:
@@ -62,6 +63,7 @@ def remove_files_before_the_write(hiera_dir: Path, cli: CommandLine) -> None:
             shutil.rmtree(hiera_dir, ignore_errors=True)
 
     assert cli("override", "set", "key1=new", "--node", "1", "--env", "5").code == 0
+    append("globals.yaml", "a: 1\n")(hiera_dir, cli)
     cli.interceptor = remove_files
 
 
@@ -117,7 +119,7 @@ def test_failed_node_leaves_no_file_in_memory_and_a_short_report(
         assert not {NodeFile, HieraDocument} & set(map(type, gc.get_objects()))
     assert report.problems or "duplicate key" in str(plan.nodes[0].notes)
     if damage is make_all_keys_ambiguous:
-        assert "and 290 more" in report.problems[-1].message
+        assert "... (300) has ended" in report.problems[-1].message
     for error in (*plan.problems, *report.problems):
         assert (error.__traceback__, error.__cause__, error.__context__) == (None, None, None)
     assert len(msgspec.json.encode(render_for_storage(report))) < MAX_STORED_BYTES_PER_NODE

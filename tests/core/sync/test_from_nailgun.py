@@ -187,7 +187,7 @@ class TestFuel9:
         assert cli("sync", "--env", 16, "--from", nodes_dir).code == ExitCode.OK
         assert yaml.safe_load(astute.read_bytes()) == yaml.safe_load(original_content)
 
-    def test_values_from_another_client_are_ambiguous(self, cli: CommandLine, mitaka: Nailgun) -> None:
+    def test_values_from_another_client_are_replaced(self, cli: CommandLine, mitaka: Nailgun) -> None:
         run_from_nailgun(cli, mitaka, "--node", "47")  # Creates the environment.
         content = json.dumps({"debug": "someone's", "deployment_id": 16})
         address = ("--env", 16, "-r", "astute", "--level", "nodes=46")
@@ -196,10 +196,7 @@ class TestFuel9:
         )
         arguments = ("sync", "--env", 16, "--from", "nailgun", "--nailgun", mitaka.url, "--node", "46")
         result = cli(*arguments)
-        assert result.code == ExitCode.PARTIAL
-        assert "--accept-node" in result.out
-        assert get_values(cli, "astute", "46", env=16)["debug"] == "someone's"
-        assert cli(*arguments, "--accept-node").code == ExitCode.OK
+        assert result.code == ExitCode.OK
         assert get_values(cli, "astute", "46", env=16) == mitaka.get_deployment_data("46")
 
     def test_upload_that_removes_most_keys_is_withheld(self, cli: CommandLine, mitaka: Nailgun) -> None:

@@ -80,8 +80,8 @@ def test_override_in_a_changed_file_is_ambiguous(cli: CommandLine, nodes_dir: Pa
     for _ in range(2):
         result = cli("sync", "--env", 6, "--from", nodes_dir)
         assert result.code == ExitCode.PARTIAL, result.out
-        assert get_nova_values(cli, 6) == {}
-        assert "'nova'" in result.out
+        assert get_nova_values(cli, 6)["debug"] is False
+        assert "the override of nova.debug has ended" in result.out
         assert file.read_bytes() == before
 
 
@@ -107,7 +107,7 @@ def test_new_master_recognizes_the_overrides_by_their_markers(cli: CommandLine, 
         assert result.code == ExitCode.PARTIAL, result.out
         assert get_nova_values(cli, 6) == {}
         assert "overrides of nova.debug" in result.out
-        assert "overrides of added" in result.out
+        assert "the override of added has ended" in result.out
         assert snapshot_contents(nodes_dir) == before
 
 
@@ -120,9 +120,9 @@ def test_override_from_before_a_move_there_and_back_never_becomes_the_nodes_valu
     file = move_node(nodes_dir, 6, 5)
     file.write_text(file.read_text() + "extra: 1\n")
     run_config(cli, "rm-override", "astute", "1", "--all-keys", env=5)
-    result = cli("sync", "--env", 5, "--from", nodes_dir)
-    assert result.code == ExitCode.OK, result.out
+    assert cli("sync", "--env", 5, "--from", nodes_dir).code == ExitCode.PARTIAL
     assert get_nova_values(cli, 5)["debug"] is False
+    assert cli("sync", "--env", 5, "--from", nodes_dir, "--accept-configdb").code == ExitCode.OK
     assert yaml.safe_load(file.read_text())["nova"]["debug"] is False
 
 
@@ -140,7 +140,7 @@ def sync_until_configdb_fails(cli: CommandLine, nodes_dir: Path, write_count: in
 
 
 @pytest.mark.parametrize("has_etags", [True, False], ids=["etags", "no-etags"])
-@pytest.mark.parametrize("write_count", range(3))
+@pytest.mark.parametrize("write_count", range(2))
 class TestAfterAFailedFirstSync:
     """The next run must do what it would have done without the failed one."""
 
@@ -165,7 +165,7 @@ class TestAfterAFailedFirstSync:
         apply_override(cli, nodes_dir, "astute", "nova.debug")
         move_node(nodes_dir, 5, 6)
         sync_until_configdb_fails(cli, nodes_dir, write_count)
-        assert "disagree on 'nova'" in cli("sync", "--env", 6, "--from", nodes_dir).out
+        assert "the override of nova.debug has ended" in cli("sync", "--env", 6, "--from", nodes_dir).out
         result = cli("sync", "--env", 6, "--from", nodes_dir, f"--accept-{side}")
         assert result.code == ExitCode.OK, result.out
         assert get_nova_values(cli, 6)["debug"] is value
@@ -179,7 +179,8 @@ class TestAfterAFailedFirstSync:
         delete_local_records(cli)
         before = snapshot_contents(nodes_dir)
         result = cli("sync", "--env", 6, "--from", nodes_dir)
-        assert (result.code, snapshot_contents(nodes_dir)) == (ExitCode.PARTIAL, before), result.out
+        assert snapshot_contents(nodes_dir) == before, result.out
+        assert "extra" not in get_values(cli, "globals", "1", env=6)["glance"]
 
     def test_stage_takes_a_reinstalled_nodes_value_for_fuels_own(
         self, cli: CommandLine, nodes_dir: Path, write_count: int

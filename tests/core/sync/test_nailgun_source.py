@@ -18,9 +18,8 @@ from configdb_sync.core.sync.nailgun_source import (
     split_node_data,
 )
 from configdb_sync.core.sync.report import Report
-from configdb_sync.errors import AmbiguousError
 from configdb_sync.fuel.nodes.nailgun import NailgunNodes
-from tests.core.sync.master import Master, list_errors
+from tests.core.sync.master import Master
 
 KEYS = st.sampled_from("abcd")
 VALUES: Any = st.recursive(
@@ -100,20 +99,16 @@ def upload_from_nailgun(master: Master, data: dict[str, Any]) -> Report:
     return replace(master.build_run(), nodes=nodes, source=NailgunSource(nodes)).sync()
 
 
-def test_upload_keeps_the_own_value_below_an_override(master: Master) -> None:
+@pytest.mark.parametrize("has_records", [True, False])
+def test_upload_keeps_the_own_value_below_an_override(master: Master, *, has_records: bool) -> None:
     master.sync_override("astute", {"debug": True})
+    if not has_records:
+        master.lose_records()
     records = master.get_values("bookkeeping")
     report = upload_from_nailgun(master, master.read("astute") | {"debug": "new", "role": "new"})
     assert (report.problems, report.writes) == ((), 0)
     assert (master.get_values("astute")["debug"], master.get_values("astute")["role"]) == (False, "new")
     assert master.get_values("bookkeeping") == records
-
-
-def test_upload_does_not_replace_values_that_have_no_record(master: Master) -> None:
-    master.sync()
-    master.lose_records()
-    report = upload_from_nailgun(master, master.read("astute") | {"debug": True})
-    assert (list_errors(report), report.uploads) == ([AmbiguousError], 0)
 
 
 def test_files_replace_a_first_upload_without_doubt(master: Master) -> None:

@@ -39,7 +39,7 @@ KEEP, UNDO = ChangeHandling.KEEP, ChangeHandling.UNDO
 def test_rewritten_file_is_fuels_only_in_the_stages_that_follow_its_task(
     data_source: str, is_deploying: bool, stages: set[Stage]
 ) -> None:
-    source = SourceDocument(data_source, f"{data_source}.yaml", None, HieraReader().read(b"a: 1"), None, False)
+    source = SourceDocument(data_source, f"{data_source}.yaml", None, HieraReader().read(b"a: 1"))
     source = replace(source, is_deploying=is_deploying, evidence=Evidence(is_base_file=data_source == "astute"))
     assert {stage for stage in (None, *Stage) if is_written_by_deployment(source, stage)} == stages
 
@@ -59,7 +59,7 @@ def test_file_that_is_not_rewritten_is_fuels_only_if_it_is_globals_and_was_due(
     content = replace_marker(b"a: 1\n", Marker((("a",),)))
     file = NodeFile(f"{data_source}.yaml", "", content, "sha256", mode=0o600, owner=0, group=0)
     record = Record("digest", ("before the edit" if is_edited else file.sha256,))
-    source = SourceDocument(data_source, file.path, file, HieraReader().read(content), record, False)
+    source = SourceDocument(data_source, file.path, file, HieraReader().read(content), record)
     source = replace(source, evidence=Evidence(has_new_inputs=has_new_inputs))
     assert {stage for stage in (None, *Stage) if is_written_by_deployment(source, stage)} == stages
 
@@ -123,7 +123,7 @@ def test_restore_brings_back_a_secret_that_was_just_deleted(master: Master) -> N
 
 def test_restore_does_not_write_stored_values_that_the_file_may_never_have_had(master: Master) -> None:
     master.sync()
-    master.records.delete("1", master.records.load("1"))
+    master.lose_records()
     master.client.put_values(*master.locate("globals"), master.read("globals") | {"use_syslog": "other"})
     assert master.sync().uploads == 1
     master.sync(node_changes=UNDO)
@@ -276,4 +276,4 @@ def test_copy_of_an_override_in_globals_has_the_base_files_own_value_below_it(
         is_rewritten=True, is_globals=True, base_overrides=[{"key": state}], load_fuel_values=lambda: [base_values]
     )
     file, record = HieraReader().read(text), Record("", (), {"key": state})
-    assert derive_node_values(file, record, None, {}, evidence=evidence).values == base_values
+    assert derive_node_values(file, record, evidence).values == base_values

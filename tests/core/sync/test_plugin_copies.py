@@ -22,7 +22,7 @@ NODE_WITH_COPY = NodeData(NODE, tuple(VALUES), VALUES, ledger=Ledger(plugin_copi
 
 
 def build_document(data_source: str, values: dict[str, Any], **overridden: OverriddenKey) -> LoadedDocument:
-    source = SourceDocument(data_source, f"{data_source}.yaml", None, None, Record("", (), overridden), False)
+    source = SourceDocument(data_source, f"{data_source}.yaml", None, None, Record("", (), overridden))
     return LoadedDocument(source, NodeValues(values, ""))
 
 

@@ -38,9 +38,7 @@ def test_overrides_are_undone_after_a_purge(master: Master) -> None:
     values = master.read("globals")
     master.set_overrides("globals", {"glance": values["glance"] | {"rates": []}, "admin_password": "CANARY-new"})
     master.sync()
-    published_record = master.get_values("bookkeeping")["globals"]
     purge_records(master.storage, master.database, ["globals"])
-    assert master.get_values("bookkeeping")["globals"] != published_record
     master.set_overrides("globals", {})
     assert master.sync().problems == ()
     assert master.read("globals") == values

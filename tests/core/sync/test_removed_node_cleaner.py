@@ -101,7 +101,7 @@ def test_own_values_below_overrides_are_kept_with_their_record(master: Master) -
 
 def test_new_master_keeps_the_own_values_below_overrides(master: Master) -> None:
     master.sync_override("astute", {"debug": True})
-    master.records.delete("1", master.records.load("1"))
+    master.lose_records()
     build_cleaner(master).forget(remove_overrides=True)
     assert master.get_values("astute") == {"debug": False}
 

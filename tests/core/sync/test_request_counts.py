@@ -24,8 +24,6 @@ pytestmark = pytest.mark.slow
 NODES = ("1", "2", "3")
 FILES = {f"plugins__{name}": f"{name}: 1\n" for name in "abc"}
 FILES_PER_NODE = len(FILES) + 2  # Every node also has astute and globals.
-DOCUMENTS_PER_NODE = FILES_PER_NODE + 1
-"""One for each file, and one for the records."""
 EMPTY_DATA_SOURCES = 13
 """The number of default data sources for which no node has a file."""
 DEBUG_OFF = "debug: false"
@@ -93,11 +91,11 @@ def test_first_run_reads_nothing_from_a_new_environment(cli: CommandLine, nodes_
     assert sync(cli, nodes_dir, "--parallel", 1).code == ExitCode.OK
     file_count, environment_requests = FILES_PER_NODE * len(NODES), 9
     assert count_requests(cli) == {
-        "PUT values": file_count + len(NODES),  # The files, and each node's records.
+        "PUT values": file_count,
         "GET values?effective": file_count,
         "other": environment_requests,
     }
-    assert len(cli.requests) <= 2 * DOCUMENTS_PER_NODE * len(NODES) + environment_requests
+    assert len(cli.requests) <= 2 * FILES_PER_NODE * len(NODES) + environment_requests
 
 
 def test_idle_run_without_etags_reads_only_effective_data(cli: CommandLine, nodes_dir: Path) -> None:
@@ -116,7 +114,7 @@ def test_idle_run_without_etags_reads_only_effective_data(cli: CommandLine, node
 def test_run_with_etags_reads_each_node_with_one_request(cli: CommandLine, nodes_dir: Path) -> None:
     sync(cli, nodes_dir)
     assert count_requests(cli) == {
-        "PUT values": DOCUMENTS_PER_NODE * len(NODES),
+        "PUT values": FILES_PER_NODE * len(NODES),
         "GET etags": len(NODES),
         "other": 9,
     }

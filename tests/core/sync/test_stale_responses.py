@@ -218,5 +218,5 @@ def test_new_master_without_etags_distrusts_empty_values(cloud: Cloud) -> None:
     cloud.close()
     delete_local_records(cloud.command_line)
     files = snapshot_contents(cloud.root)
-    assert "ConfigDB returned no values of astute" in str(cloud.env.sync())
+    assert "the node's own values are lost; it was not synced" in str(cloud.env.sync())
     assert (snapshot_contents(cloud.root), cloud.call_api("GET", 1, "values")) == (files, {})

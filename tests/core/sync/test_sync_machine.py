@@ -81,13 +81,12 @@ class SyncMachine(RuleBasedStateMachine):
         self.nodes_dir = self.directory / "trees"
         self.numbers = itertools.count(1000)
         self.node_texts: dict[tuple[str, str], NodeText] = {}
-        self.has_lost_records, self.keeps_digests = False, True
+        self.has_lost_records = False
         self.env = dict.fromkeys(NODES, ENV)
         self.moved_nodes: set[str] = set()  # No complete run has seen them in their new environment.
         self.synced_files: dict[str, list[bytes | None]] = {}  # Each node's files after the last complete run.
         self.accepted_overrides: set[str] = set()  # The user has made these values a node's own.
         self.has_disputed_values = False  # A node has moved since, so its two environments may disagree on them.
-        self.is_in_sync = True  # The last run wrote all current overrides.
         self.are_overrides_recognizable = True  # Every written value can still be recognized as an override.
 
     def teardown(self) -> None:
@@ -279,7 +278,6 @@ class SyncMachine(RuleBasedStateMachine):
             )
         ):
             assert get_value(self.get_overrides(node, source), parse_key(key)) == value
-        self.mark_overrides_changed()
 
     def find_block(self, node: str, source: str) -> Any:
         """Return the ``block`` that a nested key would go into. A file without one copies that of globals."""
@@ -292,13 +290,6 @@ class SyncMachine(RuleBasedStateMachine):
         if self.get_overrides(node, source):
             result = self.command_line("config", "rm-override", *self.get_address_options(node, source), "--all-keys")
             assert result.code == ExitCode.OK, result.err
-        self.mark_overrides_changed()
-
-    def mark_overrides_changed(self) -> None:
-        """Update the model: files are outdated, and unrecorded overrides in them can no longer be recognized."""
-        self.is_in_sync = False
-        if self.has_lost_records and not self.keeps_digests:
-            self.are_overrides_recognizable = False
 
     def remove_all_overrides(self) -> None:
         for node, source in self.node_texts:
@@ -330,7 +321,7 @@ class SyncMachine(RuleBasedStateMachine):
         if self.has_disputed_values:
             self.follow_disputed_values()
         self.accepted_overrides.update(OVERRIDE_VALUE.findall(repr([text.values for text in self.node_texts.values()])))
-        self.has_lost_records, self.is_in_sync, self.are_overrides_recognizable = False, True, True
+        self.has_lost_records, self.are_overrides_recognizable = False, True
         self.moved_nodes, self.synced_files = set(), {node: self.read_files(node) for node in NODES}
         self.check_files_and_values()
 
@@ -404,7 +395,6 @@ class SyncMachine(RuleBasedStateMachine):
 
     @rule(failpoint=st.sampled_from(sorted(failpoints.RUN_NAMES)), count=st.integers(1, 4))
     def kill_run(self, failpoint: str, count: int) -> None:
-        self.is_in_sync = False
         wait_for_child(fork(self.sync_all_environments, f"{failpoint}:{count}"))
 
     @precondition(lambda self: self.is_environment_synced)
@@ -430,20 +420,11 @@ class SyncMachine(RuleBasedStateMachine):
             wait_for_child(process_id)
 
     @precondition(lambda self: set(self.env.values()) == {ENV})
-    @rule(keeps_digests=st.booleans())
-    def lose_records(self, *, keeps_digests: bool) -> None:
+    @rule()
+    def lose_records(self) -> None:
         delete_local_records(self.command_line)
-        self.keeps_digests = keeps_digests and (self.keeps_digests or not self.has_lost_records)
         self.has_lost_records = True
-        self.are_overrides_recognizable = self.are_overrides_recognizable and (keeps_digests or self.is_in_sync)
         self.forget_original_texts()
-        if not keeps_digests and self.is_environment_synced:
-            for node in NODES:
-                if self.get_values(node, "bookkeeping"):
-                    result = self.command_line(
-                        "config", "del", *self.get_address_options(node, "bookkeeping"), "--all-keys"
-                    )
-                    assert result.code == ExitCode.OK, result.err
 
     def forget_original_texts(self) -> None:
         """Stop expecting the original bytes of files that contain overrides: without local records, they are lost."""
@@ -457,14 +438,13 @@ class SyncMachine(RuleBasedStateMachine):
     @rule(
         node=st.sampled_from(NODES),
         key=st.sampled_from(["flat", "block", "block.x", "block.y", "added"]),
-        keeps_digests=st.booleans(),
         side=st.sampled_from(["node", "configdb"]),
     )
-    def edit_after_losing_records(self, node: str, key: str, *, keeps_digests: bool, side: str) -> None:
+    def edit_after_losing_records(self, node: str, key: str, side: str) -> None:
         """The node edits a file with an override. Then the user accepts a side and removes the override."""
         self.add_override(node, "globals", key)
         self.run_to_completion()
-        self.lose_records(keeps_digests=keeps_digests)
+        self.lose_records()
         self.node_changes_leaf(node, "globals")
         self.run_to_completion(side)
         self.remove_all_overrides()
@@ -475,9 +455,9 @@ class SyncMachine(RuleBasedStateMachine):
         node=st.sampled_from(NODES),
         source=st.sampled_from(SOURCES),
         key=st.sampled_from(["flat", "block", "block.x", "block.y", None]),
-        lost_records=st.sampled_from(["none", "local", "all"]),
+        loses_records=st.booleans(),
     )
-    def stored_values_are_deleted(self, node: str, source: str, key: str | None, lost_records: str) -> None:
+    def stored_values_are_deleted(self, node: str, source: str, key: str | None, *, loses_records: bool) -> None:
         """Someone deletes a key, or all, from ConfigDB's values. No value in the file may be lost because of that.
 
         Without a local record, the values below overrides are gone. The user keeps the overrides in their place.
@@ -489,8 +469,8 @@ class SyncMachine(RuleBasedStateMachine):
         file_values = NodeText(path.read_text()).values
         selection = ("--all-keys",) if key is None else ("--key", key)
         assert has_succeeded(self.command_line("config", "del", *self.get_address_options(node, source), *selection))
-        if lost_records != "none":
-            self.lose_records(keeps_digests=lost_records == "local")
+        if loses_records:
+            self.lose_records()
             self.sync()
             self.remove_overrides(node, source)
             self.sync()
@@ -512,7 +492,6 @@ class SyncMachine(RuleBasedStateMachine):
             return error_response if "/nodes/" in request.path and next(request_counter) >= success_count else None
 
         self.command_line.interceptor = intercept
-        self.is_in_sync = False
         self.sync_all_environments()
         self.command_line.interceptor = None
 
@@ -535,7 +514,7 @@ def test_accepted_side_that_removes_all_keys_still_needs_approval(request: pytes
     machine.create_nodes()
     machine.node_rewrites_file("2", "globals", "block")
     machine.run_to_completion()
-    machine.lose_records(keeps_digests=False)
+    machine.lose_records()
     machine.node_rewrites_file("2", "globals", "flat")
     machine.run_to_completion()
     assert list(machine.get_values("2", "globals")) == ["flat"]

@@ -11,7 +11,6 @@ from hypothesis import strategies as st
 from configdb_sync.basics.common.jsonvalues import ABSENT
 from configdb_sync.core.sync.decision import Accept, derive_node_values
 from configdb_sync.core.sync.origin import Evidence
-from configdb_sync.core.sync.three_way_merge import resolve_by_leaves
 from configdb_sync.infrastructure.store.records import OverriddenKey, Record
 from tests.core.sync.fake_files import FakeFile
 
@@ -32,7 +31,7 @@ def build_overridden_key(node_value: Any, *written_values: Any) -> OverriddenKey
 
 def recover_node_values(file: dict[str, Any], overridden: dict[str, OverriddenKey], is_rewritten: bool = True) -> Any:
     record = Record("digest", ("sha256",), overridden)
-    return derive_node_values(FakeFile(file), record, None, {}, evidence=Evidence(is_rewritten)).values
+    return derive_node_values(FakeFile(file), record, Evidence(is_rewritten)).values
 
 
 def recover_node_value(overridden_key: OverriddenKey, file_value: Any, is_rewritten: bool = True) -> Any:
@@ -101,11 +100,9 @@ def test_missing_leaf_that_an_override_removed_is_of_unknown_origin() -> None:
     """U36: either Fuel has dropped it, or the file still shows the override."""
     record = Record("digest", ("sha256",), {"k": build_overridden_key({"a": 1, "b": 2}, {"b": 2, "q": 0})})
     file, evidence = FakeFile({"k": {"b": 2}}), Evidence(is_rewritten=True)
-    node_values = derive_node_values(file, record, None, {}, evidence=evidence)
+    node_values = derive_node_values(file, record, evidence)
     assert (node_values.values, node_values.unknown_leaves) == ({"k": {"a": 1, "b": 2}}, {("k", "a"): ABSENT})
-    assert (
-        derive_node_values(file, record, None, {}, evidence=evidence, accept_unknown=Accept.NODE).values == file.values
-    )
+    assert derive_node_values(file, record, evidence, Accept.NODE).values == file.values
     removed_a = build_overridden_key({"a": 1, "b": 2}, {"b": 2})
     assert recover_node_value(removed_a, {"b": 2, "c": 3}) == {"a": 1, "b": 2, "c": 3}
 
@@ -154,41 +151,6 @@ def test_key_missing_after_an_unconfirmed_write_keeps_the_nodes_value() -> None:
     assert recover_node_values({"k": 7}, {"k": build_overridden_key(5, 6, ABSENT)}) == {"k": 7}
 
 
-@pytest.mark.slow
-@given(documents, documents)
-def test_stored_and_effective_leaves_resolve_to_the_stored_value(stored: dict[str, Any], extra: dict[str, Any]) -> None:
-    effective = {**stored, **extra}
-    for file in (stored, effective):
-        result = resolve_by_leaves(file, stored, effective)
-        ambiguous_additions = [key for key in extra if key not in stored]
-        assert set(result.ambiguous_keys) <= (set(ambiguous_additions) if file is stored else set())
-        assert dict(result.values) == stored
-
-
-def test_unknown_leaf_is_ambiguous_and_keeps_its_stored_value() -> None:
-    stored = {"nova": {"debug": False, "workers": 4}, "same": 1, "gone": 2}
-    effective = {"nova": {"debug": True, "workers": 4}, "same": 1, "gone": 2}
-    file = {"nova": {"debug": True, "workers": 8}, "same": 1, "new": 3}
-    result = resolve_by_leaves(file, stored, effective)
-    assert sorted(result.ambiguous_keys) == ["gone", "new", "nova"]
-    assert result.values == stored
-
-
-def test_block_mixing_stored_and_effective_leaves_is_resolved() -> None:
-    stored, effective = {"b": {"x": 1, "y": 1}}, {"b": {"x": 2, "y": 2}}
-    assert resolve_by_leaves({"b": {"x": 1, "y": 2}}, stored, effective).ambiguous_keys == ()
-
-
-@pytest.mark.parametrize(
-    ("stored_value", "file_value", "node_value"),
-    [(5, {"ours": 1, "new": 2}, {"new": 2}), (5, {}, {}), ({"deleted": 1}, {"ours": 1}, {})],
-    ids=["added-leaf", "emptied", "deleted-leaf"],
-)
-def test_edit_of_an_overriding_mapping_is_ambiguous(stored_value: Any, file_value: Any, node_value: Any) -> None:
-    resolution = resolve_by_leaves({"k": file_value}, {"k": stored_value}, {"k": {"ours": 1, "deleted": 1}})
-    assert (resolution.ambiguous_keys, resolution.node_values) == (("k",), {"k": node_value})
-
-
 def test_scalar_that_replaces_a_mapping_becomes_the_nodes_own_value() -> None:
     node_value, written_value = {"x": {"p": 1}, "y": 1}, {"x": {"p": 2}, "y": 2}
     for scalar in (5, "text", ["p"], None):
@@ -198,18 +160,9 @@ def test_scalar_that_replaces_a_mapping_becomes_the_nodes_own_value() -> None:
         }
 
 
-def test_type_mismatch_is_ambiguous_unless_the_file_matches_stored_or_effective_data() -> None:
-    """The arguments are the file, the stored values and the effective data."""
-    assert resolve_by_leaves({"k": {"a": 1}}, {"k": {"a": 2}}, {"k": 5}).ambiguous_keys == ("k",)
-    assert resolve_by_leaves({"k": {"a": 2}}, {"k": {"a": 2}}, {"k": 5}).ambiguous_keys == ()
-    assert resolve_by_leaves({"k": 1}, {"k": {"a": 2}}, {"k": {"a": 3}}).ambiguous_keys == ("k",)
-    assert resolve_by_leaves({"k": {"a": 1}}, {"k": 5}, {"k": {"a": 1, "b": 2}}).ambiguous_keys == ()
-
-
 @pytest.mark.slow
 @given(optional_values, optional_values, optional_values, optional_values)
 def test_any_file_value_can_be_resolved(node_value: Any, before: Any, after: Any, file_value: Any) -> None:
     value = recover_node_value(build_overridden_key(node_value, before, after), file_value)
     if file_value is ABSENT and before is not ABSENT and after is not ABSENT:
         assert value is ABSENT
-    resolve_by_leaves(*({} if item is ABSENT else {"k": item} for item in (file_value, node_value, after)))

@@ -16,6 +16,7 @@ from configdb_sync.errors import StateError
 from configdb_sync.infrastructure.store.bootstrap import open_store
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.records import (
+    EMPTY_RECORD,
     OverriddenKey,
     Record,
     RecordStore,
@@ -67,7 +68,7 @@ def test_records_are_scoped_by_source_environment_and_node(database: Database) -
     assert not RecordStore(database, "source-b", 1, "req-2").load("7")
     assert not RecordStore(database, "source-a", 2, "req-2").load("7")
     store.save("7", {"astute": Record("v2", ("f",))})
-    store.delete("7", ["globals"])
+    store.save("7", {"globals": EMPTY_RECORD})
     assert store.load("7") == {"astute": Record("v2", ("f",))}
     assert store.load("8") == {"astute": Record("w", ("f",))}
 
