@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     from configdb_sync.core.deploy.plan import RolloutPlan
     from configdb_sync.core.deploy.report import RolloutReport
     from configdb_sync.core.sync.plan import Plan
-    from configdb_sync.core.sync.report import ProgressListener, Report
+    from configdb_sync.core.sync.report.outcome import ProgressListener, Report
 
 Side = Literal["node", "configdb"]
 """The side that wins when a change is ambiguous."""

@@ -16,7 +16,7 @@ from configdb_sync.core.inventory.nodes import Inventory, Node
 from configdb_sync.core.inventory.selection import Names, parse_names, parse_selection
 from configdb_sync.core.overrides.replacement import Replacement, replace_node
 from configdb_sync.core.overrides.results import OverrideStatus
-from configdb_sync.core.sync.forget import ExistingNodes, ForgetResult, RemovedNodeCleaner
+from configdb_sync.core.sync.cleanup.removed_nodes import ExistingNodes, ForgetResult, RemovedNodeCleaner
 from configdb_sync.errors import SettingsError
 from configdb_sync.operations.findings.lifecycle import record_deletion, record_forgotten_nodes
 from configdb_sync.operations.findings.store import FindingStore

@@ -54,7 +54,7 @@ from configdb_sync.core.queries.explanation import Explanation
 from configdb_sync.core.queries.results import Comparison, LookupResult, MissingKeyError, SearchResult
 from configdb_sync.core.queries.stored_keys import StoredKey
 from configdb_sync.core.sync.plan import Plan
-from configdb_sync.core.sync.report import Report
+from configdb_sync.core.sync.report.outcome import Report
 from configdb_sync.errors import (
     BusyError,
     ConfigDBError,

@@ -51,8 +51,8 @@ from configdb_sync.core.deploy.show.report_text import (
 from configdb_sync.core.deploy.verify.health import HealthWait
 from configdb_sync.core.deploy.verify.stability import SETTLE_SECONDS
 from configdb_sync.core.overrides.rules import Failure
-from configdb_sync.core.sync.render.outputs import ProblemOutput
-from configdb_sync.core.sync.report import Report
+from configdb_sync.core.sync.report.outcome import Report
+from configdb_sync.core.sync.report.outputs import ProblemOutput
 from configdb_sync.errors import SettingsError
 
 _MIN_WAIT_LINE_SECONDS, _MAX_WAIT_LINE_SECONDS = 4, 15

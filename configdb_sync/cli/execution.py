@@ -22,8 +22,8 @@ from configdb_sync.basics.common.stages import Stage
 from configdb_sync.cli.help import add_options_to_suggestions, replace_parameter_names_in_error
 from configdb_sync.cli.output import create_progress, format_json, show_escaped_lines
 from configdb_sync.core.sync.plan import Plan
-from configdb_sync.core.sync.render.formats import build_output, detect_format, render_result
-from configdb_sync.core.sync.report import Report
+from configdb_sync.core.sync.report.formats import build_output, detect_format, render_result
+from configdb_sync.core.sync.report.outcome import Report
 from configdb_sync.core.sync.stages import (
     DEFAULT_POLICY,
     FailureKind,

@@ -31,8 +31,8 @@ from configdb_sync.core.history.versions import VersionDiff
 from configdb_sync.core.overrides.expiry import format_time
 from configdb_sync.core.overrides.rules import Change, Rule
 from configdb_sync.core.sync.diff import LeafChange
-from configdb_sync.core.sync.render.outputs import LeafChangeOutput, ReportOutput, convert_leaf_change
-from configdb_sync.core.sync.render.plan_lines import format_leaf_change
+from configdb_sync.core.sync.report.outputs import LeafChangeOutput, ReportOutput, convert_leaf_change
+from configdb_sync.core.sync.report.plan_lines import format_leaf_change
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 
 

@@ -45,9 +45,9 @@ from configdb_sync.cli.override_options import dry_run_option
 from configdb_sync.cli.override_output import format_override_status, format_rule_change, show_errors_or_next_step
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.core.overrides.results import OverrideOutput
-from configdb_sync.core.sync.forget import ForgetResult, RemovedNode
-from configdb_sync.core.sync.render.outputs import ProblemOutput
-from configdb_sync.core.sync.report import get_plan_exit_code
+from configdb_sync.core.sync.cleanup.removed_nodes import ForgetResult, RemovedNode
+from configdb_sync.core.sync.report.outcome import get_plan_exit_code
+from configdb_sync.core.sync.report.outputs import ProblemOutput
 
 _CHANGE_SETTINGS = (*CONNECTION_SETTINGS, "tenant", "wait")
 

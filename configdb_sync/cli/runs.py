@@ -27,8 +27,8 @@ from configdb_sync.cli.options import (
     with_session,
 )
 from configdb_sync.cli.output import create_progress, output_option, show_message, show_note
-from configdb_sync.core.sync.render.outputs import PlanOutput, ReportOutput
-from configdb_sync.core.sync.report import get_plan_exit_code
+from configdb_sync.core.sync.report.outcome import get_plan_exit_code
+from configdb_sync.core.sync.report.outputs import PlanOutput, ReportOutput
 from configdb_sync.errors import SettingsError
 
 _FORMATS = ("text", "json", "markdown")

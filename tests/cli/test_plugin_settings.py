@@ -14,7 +14,7 @@ from configdb_sync.api.wiring import session
 from configdb_sync.api.wiring.runs import SyncJob
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.stages import Stage
-from configdb_sync.core.sync.run_options import RunOptions
+from configdb_sync.core.sync.options import RunOptions
 from configdb_sync.fuel.plugin.fuel_settings import Master
 from tests.fuel.nailgun.conftest import create_small_nailgun
 from tests.support.clocks import ManualClock

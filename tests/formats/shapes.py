@@ -31,7 +31,7 @@ from configdb_sync.core.overrides.file import FileContent
 from configdb_sync.core.overrides.ledger import Ledger
 from configdb_sync.core.overrides.rules import RuleSet
 from configdb_sync.core.overrides.tracking.states import TrackedNode
-from configdb_sync.core.sync.render.outputs import ReportOutput
+from configdb_sync.core.sync.report.outputs import ReportOutput
 from configdb_sync.infrastructure.store import keyring
 from configdb_sync.infrastructure.store.bootstrap import STORE_TABLES
 from configdb_sync.infrastructure.store.records import _StoredRecord

@@ -11,7 +11,7 @@ from configdb_sync.api.wiring.sources import get_provider, list_nailgun_nodes, o
 from configdb_sync.core.inventory.discovery import select_in_source
 from configdb_sync.core.inventory.nodes import Node, UnknownNodeError, is_node_id, select_nodes
 from configdb_sync.core.inventory.selection import Selection
-from configdb_sync.core.sync.run_options import RunOptions
+from configdb_sync.core.sync.options import RunOptions
 from configdb_sync.errors import UnknownNameError
 
 

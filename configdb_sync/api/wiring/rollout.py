@@ -41,7 +41,7 @@ from configdb_sync.core.overrides.editor import ChangeRequest
 from configdb_sync.core.overrides.expiry import parse_duration
 from configdb_sync.core.overrides.rules import Failure
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
-from configdb_sync.core.sync.report import Report
+from configdb_sync.core.sync.report.outcome import Report
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.fuel.nailgun.roster import FAILED_STATUSES
 from configdb_sync.fuel.plugin.fuel_settings import build_no_nailgun_error

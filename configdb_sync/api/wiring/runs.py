@@ -25,13 +25,13 @@ from configdb_sync.core.inventory.selection import Selection
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary
 from configdb_sync.core.overrides.tracking.recorders import SyncTracker, log_tracking_errors
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
-from configdb_sync.core.sync.decision import Accept
+from configdb_sync.core.sync.decide.decision import Accept
 from configdb_sync.core.sync.limits import Deadline, get_stage_limit
+from configdb_sync.core.sync.options import ChangeHandling, RunOptions
 from configdb_sync.core.sync.plan import Plan
-from configdb_sync.core.sync.render.text import render_plan_text, render_report_text
-from configdb_sync.core.sync.report import NullListener, ProgressListener, Report, RunProgress
+from configdb_sync.core.sync.report.outcome import NullListener, ProgressListener, Report, RunProgress
+from configdb_sync.core.sync.report.text import render_plan_text, render_report_text
 from configdb_sync.core.sync.run import Run, RunSession
-from configdb_sync.core.sync.run_options import ChangeHandling, RunOptions
 from configdb_sync.core.sync.stages import FailureKind
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.fuel.nailgun.roster import Roster

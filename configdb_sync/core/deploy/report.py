@@ -17,7 +17,7 @@ from configdb_sync.core.deploy.noop_changes import PropertyChange, extract_chang
 from configdb_sync.core.deploy.plan import Batch, RolloutPlan
 from configdb_sync.core.overrides.derived_values import GLOBALS_TASK
 from configdb_sync.core.overrides.rules import Failure
-from configdb_sync.core.sync.report import Report
+from configdb_sync.core.sync.report.outcome import Report
 from configdb_sync.errors import ConfigDBSyncError, NodeError, UnsafeError
 from configdb_sync.fuel.nailgun.model import MASTER_UID
 from configdb_sync.fuel.nailgun.transactions import FINAL_STATUSES, TaskRun, TaskStatus

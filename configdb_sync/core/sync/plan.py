@@ -15,7 +15,7 @@ from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.ledger import KeyDigest
 from configdb_sync.core.overrides.warnings import OverrideWarning
-from configdb_sync.core.sync.decision import FileAction
+from configdb_sync.core.sync.decide.decision import FileAction
 from configdb_sync.core.sync.diff import LeafChange
 from configdb_sync.errors import ConfigDBSyncError, PlanChangedError
 from configdb_sync.infrastructure.store.approvals import UnsafeChange, hash_unsafe_changes

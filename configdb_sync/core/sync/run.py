@@ -26,19 +26,19 @@ from configdb_sync.core.overrides.tracking.observations import KeyTracker
 from configdb_sync.core.overrides.tracking.pending import digest_files
 from configdb_sync.core.overrides.tracking.states import KeyCheck
 from configdb_sync.core.overrides.warnings import OverrideWarning
-from configdb_sync.core.sync.apply import apply_node
-from configdb_sync.core.sync.file_source import FileSource
-from configdb_sync.core.sync.fingerprint import encode_fingerprint
+from configdb_sync.core.sync.decide.rendered_rules import RunRules, find_orphan_warnings
 from configdb_sync.core.sync.limits import Deadline
-from configdb_sync.core.sync.node_overrides import RunRules, find_orphan_warnings
-from configdb_sync.core.sync.node_work import DocumentSource, RunContext
+from configdb_sync.core.sync.node_steps import NodePlanner
+from configdb_sync.core.sync.options import RunOptions
 from configdb_sync.core.sync.owners import NoOwners, Owners
 from configdb_sync.core.sync.plan import NodePlan, Plan, pin_plan, sort_node_plans
-from configdb_sync.core.sync.planner import NodePlanner
-from configdb_sync.core.sync.remote_environment import RemoteEnvironment
-from configdb_sync.core.sync.render.formats import render_for_storage
-from configdb_sync.core.sync.report import NodeReport, NullListener, ProgressListener, Report, RunProgress
-from configdb_sync.core.sync.run_options import RunOptions
+from configdb_sync.core.sync.read.configdb_environment import RemoteEnvironment
+from configdb_sync.core.sync.read.fingerprint import encode_fingerprint
+from configdb_sync.core.sync.read.from_files import FileSource
+from configdb_sync.core.sync.report.formats import render_for_storage
+from configdb_sync.core.sync.report.outcome import NodeReport, NullListener, ProgressListener, Report, RunProgress
+from configdb_sync.core.sync.write.apply import apply_node
+from configdb_sync.core.sync.write.file_content import DocumentSource, RunContext
 from configdb_sync.errors import BusyError, ConfigDBError, ConfigDBSyncError, NodeError, OutOfTimeError
 from configdb_sync.fuel.nailgun.roster import Roster
 from configdb_sync.fuel.nodes.node_files import Nodes, NodeSnapshot

@@ -1,7 +1,7 @@
 """Presents Nailgun's deployment data as read-only node files (U21).
 
 Each node has one file, ``astute.yaml``, with the content that Fuel 9 would upload, serialized as JSON.
-``core.sync.nailgun_source`` splits it into the data sources of the Fuel 10 layout.
+``core.sync.read.from_nailgun`` splits it into the data sources of the Fuel 10 layout.
 """
 
 from __future__ import annotations

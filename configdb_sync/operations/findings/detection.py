@@ -17,8 +17,8 @@ from configdb_sync.core.overrides.tracking.progress import DeploymentSummary
 from configdb_sync.core.overrides.tracking.states import KeyState, State
 from configdb_sync.core.sync.diff import LeafChange
 from configdb_sync.core.sync.plan import NodePlan, Plan
-from configdb_sync.core.sync.render.plan_lines import format_leaf_change
-from configdb_sync.core.sync.report import NodeReport
+from configdb_sync.core.sync.report.outcome import NodeReport
+from configdb_sync.core.sync.report.plan_lines import format_leaf_change
 from configdb_sync.errors import (
     AccessError,
     BusError,

@@ -17,9 +17,9 @@ from configdb_sync.core.deploy.journal import OpenBatch, RolloutJournal
 from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.core.overrides.rules import Failure
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary
+from configdb_sync.core.sync.options import ChangeHandling, RunOptions
 from configdb_sync.core.sync.plan import Plan
-from configdb_sync.core.sync.report import NodeReport, Report
-from configdb_sync.core.sync.run_options import ChangeHandling, RunOptions
+from configdb_sync.core.sync.report.outcome import NodeReport, Report
 from configdb_sync.errors import DoubtError
 from configdb_sync.infrastructure.store.runs import RunStore
 from configdb_sync.operations.findings.detection import (

@@ -26,8 +26,7 @@ from configdb_sync.core.overrides.storage import OverrideStorage
 from configdb_sync.core.overrides.tracking.states import KeyState, State
 from configdb_sync.core.queries.results import SearchResult
 from configdb_sync.core.queries.search import KeyMatch, parse_pattern
-from configdb_sync.core.sync.effective_leaves import list_leaves, read_levels, restrict_overrides
-from configdb_sync.core.sync.render.outputs import ReportOutput
+from configdb_sync.core.sync.report.outputs import ReportOutput
 from configdb_sync.errors import ConfigDBSyncError, NotFoundError, SettingsError
 from configdb_sync.infrastructure.store.records import load_fqdns
 from configdb_sync.infrastructure.store.runs import StoredRun
@@ -36,6 +35,7 @@ from configdb_sync.operations.findings.model import Finding
 from configdb_sync.operations.findings.store import FORGOTTEN, FindingStore
 from configdb_sync.operations.status import environment_lists, overview, queries, representations
 from configdb_sync.operations.status.documents import DocumentReader
+from configdb_sync.operations.status.effective_leaves import list_leaves, read_levels, restrict_overrides
 from configdb_sync.operations.status.errors import StatusNotFoundError
 from configdb_sync.operations.status.file_states import (
     OverrideProgress,

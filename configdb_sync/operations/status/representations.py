@@ -19,12 +19,12 @@ from configdb_sync.core.overrides.results import OverrideOutput
 from configdb_sync.core.overrides.tracking.progress import KeyProgress
 from configdb_sync.core.overrides.tracking.states import State
 from configdb_sync.core.queries.explanation import Explanation
-from configdb_sync.core.sync.effective_leaves import Leaf
-from configdb_sync.core.sync.render.outputs import ProblemOutput, ReportOutput, UnsafeChangeOutput
+from configdb_sync.core.sync.report.outputs import ProblemOutput, ReportOutput, UnsafeChangeOutput
 from configdb_sync.infrastructure.store.runs import DIED, RUNNING, RunNode, StoredRun
 from configdb_sync.infrastructure.store.sync_states import NodeRow, SyncState
 from configdb_sync.operations.findings.model import StoredFinding
 from configdb_sync.operations.findings.store import WatchRound
+from configdb_sync.operations.status.effective_leaves import Leaf
 from configdb_sync.operations.status.queries import EnvironmentHoldings, SourceOwner, VersionChanges
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.representations import Body, Count, DataSourceView, SelfLink

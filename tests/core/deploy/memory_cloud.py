@@ -51,7 +51,7 @@ from configdb_sync.core.overrides.tracking.pending import digest_files
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.core.sync.plan import EnvironmentChange, NodePlan
-from configdb_sync.core.sync.report import NodeReport, Report
+from configdb_sync.core.sync.report.outcome import NodeReport, Report
 from configdb_sync.errors import NodeError
 from configdb_sync.fuel.nailgun.client import NailgunClient
 from configdb_sync.fuel.nodes.option_survey import OptionSurveyor

@@ -14,7 +14,7 @@ from configdb_sync.core.deploy.plan import RolloutPlan
 from configdb_sync.core.deploy.report import DegradedClusterError, RolloutFailedError, ServiceStoppedError
 from configdb_sync.core.deploy.verify.probe import PROBE_ITEM, CommandProbe
 from configdb_sync.core.sync.plan import NodePlan
-from configdb_sync.core.sync.report import NodeReport, Report
+from configdb_sync.core.sync.report.outcome import NodeReport, Report
 from configdb_sync.errors import BusyError, DamagedStateError, PlanChangedError, SettingsError, UnsafeError
 from configdb_sync.infrastructure.store.schema import ROLLOUTS
 from tests.core.deploy.memory_cloud import BAD, OPTION, SERVICE, TITLE, BeforeBatch, MemoryCloud

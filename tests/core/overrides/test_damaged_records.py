@@ -17,8 +17,8 @@ from configdb_sync.basics.common.jsonvalues import ABSENT, compress_json, decomp
 from configdb_sync.basics.hiera.writer import OriginalText
 from configdb_sync.core.overrides.ledger import Ledger
 from configdb_sync.core.overrides.rules import DamagedRulesError, RuleSet
-from configdb_sync.core.sync import apply
-from configdb_sync.core.sync.node_work import DocumentWork, PreparedWrite, prepare_write
+from configdb_sync.core.sync.write import apply
+from configdb_sync.core.sync.write.file_content import DocumentWork, PreparedWrite, prepare_write
 from configdb_sync.errors import NodeFileError, UnknownOriginError
 from configdb_sync.infrastructure.store.records import LOST_RECORD, OverriddenKey, Record, decode_record, encode_record
 from configdb_sync.infrastructure.store.schema import FINGERPRINTS, RECORDS

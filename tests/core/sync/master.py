@@ -20,9 +20,9 @@ from configdb_sync.core.overrides.ledger import Ledger
 from configdb_sync.core.overrides.rules import Change, Rule
 from configdb_sync.core.overrides.storage import OverrideStorage
 from configdb_sync.core.sync.limits import Deadline
-from configdb_sync.core.sync.report import NullListener, Report, RunProgress
+from configdb_sync.core.sync.options import RunOptions
+from configdb_sync.core.sync.report.outcome import NullListener, Report, RunProgress
 from configdb_sync.core.sync.run import Run, RunSession
-from configdb_sync.core.sync.run_options import RunOptions
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.fuel.nailgun.model import NailgunNode
 from configdb_sync.fuel.nailgun.roster import Roster

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from configdb_sync.basics.common.stages import Stage
-from configdb_sync.core.sync import debug_log
+from configdb_sync.core.sync.report import debug_log
 from tests.core.overrides.conftest import cloud, empty_cloud, server_settings
 from tests.core.sync.helpers import delete_local_records
 from tests.support.cloud import Cloud

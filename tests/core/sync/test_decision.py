@@ -12,14 +12,14 @@ from hypothesis import strategies as st
 from configdb_sync.basics.common.jsonvalues import hash_document
 from configdb_sync.basics.hiera.marker import Marker
 from configdb_sync.configdb.client.level_merge import merge_levels
-from configdb_sync.core.sync.decision import (
+from configdb_sync.core.sync.attribute.origin import Evidence
+from configdb_sync.core.sync.decide.decision import (
     Decision,
     FileAction,
     decide_document,
     derive_node_values,
     get_keys_overridden_after_write,
 )
-from configdb_sync.core.sync.origin import Evidence
 from configdb_sync.infrastructure.store.records import Record, decode_record, encode_record
 from tests.core.sync.fake_files import FakeFile
 

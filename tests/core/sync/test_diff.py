@@ -16,7 +16,7 @@ from configdb_sync.core.sync.diff import (
     diff_documents,
     diff_new_document,
 )
-from configdb_sync.core.sync.render.plan_lines import format_leaf_change
+from configdb_sync.core.sync.report.plan_lines import format_leaf_change
 from tests.core.overrides.builders import NODE_1, build_data, build_rule, render_rules
 
 MASKER = Masker(b"k" * 32)

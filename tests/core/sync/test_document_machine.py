@@ -33,18 +33,24 @@ from configdb_sync.configdb.client.level_merge import merge_levels
 from configdb_sync.core.inventory.keys import get_value, is_overlapping
 from configdb_sync.core.overrides.ledger import KeyDigest, Ledger, compute_digest
 from configdb_sync.core.overrides.rules import NO_RULES
-from configdb_sync.core.sync.decision import (
+from configdb_sync.core.sync.attribute.lost_records import NodeRecords, attach_record
+from configdb_sync.core.sync.attribute.origin import Evidence
+from configdb_sync.core.sync.decide.decision import (
     Accept,
     Decision,
     FileAction,
     decide_document,
 )
-from configdb_sync.core.sync.file_source import FileSource
-from configdb_sync.core.sync.lost_records import NodeRecords, attach_record
-from configdb_sync.core.sync.node_work import DocumentWork, PreparedWrite, RunContext, SourceDocument, prepare_write
-from configdb_sync.core.sync.origin import Evidence
-from configdb_sync.core.sync.remote_node import RemoteNode
-from configdb_sync.core.sync.run_options import RunOptions
+from configdb_sync.core.sync.options import RunOptions
+from configdb_sync.core.sync.read.configdb_node import RemoteNode
+from configdb_sync.core.sync.read.from_files import FileSource
+from configdb_sync.core.sync.write.file_content import (
+    DocumentWork,
+    PreparedWrite,
+    RunContext,
+    SourceDocument,
+    prepare_write,
+)
 from configdb_sync.errors import AmbiguousError
 from configdb_sync.fuel.nodes.node_files import NodeFile
 from configdb_sync.infrastructure.store.records import EMPTY_RECORD, NewerRecord, Record, decode_record, encode_record

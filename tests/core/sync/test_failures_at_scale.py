@@ -14,7 +14,7 @@ import yaml
 from configdb_sync import Workspace
 from configdb_sync.basics.hiera.documents import HieraDocument
 from configdb_sync.basics.hiera.marker import Marker, replace_marker
-from configdb_sync.core.sync.render.formats import render_for_storage
+from configdb_sync.core.sync.report.formats import render_for_storage
 from configdb_sync.fuel.nodes.node_files import NodeFile
 from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse
 from tests.core.sync.helpers import delete_local_records

@@ -14,7 +14,7 @@ from configdb_sync.basics.hiera.documents import HieraReader
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.rules import Scope
 from configdb_sync.core.overrides.warnings import OverrideWarning, WarningKind
-from configdb_sync.core.sync.fingerprint import NodeFingerprint, decode_fingerprint, encode_fingerprint
+from configdb_sync.core.sync.read.fingerprint import NodeFingerprint, decode_fingerprint, encode_fingerprint
 from tests.core.sync.helpers import (
     run_config,
     set_override,

@@ -11,13 +11,13 @@ from hypothesis import strategies as st
 
 from configdb_sync.basics.common.jsonvalues import is_json_equal
 from configdb_sync.basics.hiera.layouts import Layout
-from configdb_sync.core.sync.nailgun_source import (
+from configdb_sync.core.sync.read.from_nailgun import (
     NailgunSource,
     detect_release_layout,
     find_common_keys,
     split_node_data,
 )
-from configdb_sync.core.sync.report import Report
+from configdb_sync.core.sync.report.outcome import Report
 from configdb_sync.fuel.nodes.nailgun import NailgunNodes
 from tests.core.sync.master import Master
 

@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 
 from configdb_sync.basics.common.jsonvalues import ABSENT
-from configdb_sync.core.sync.origin import Evidence, RetiredSecret, find_origin
-from configdb_sync.core.sync.three_way_merge import OverriddenLeaf
+from configdb_sync.core.sync.attribute.origin import Evidence, RetiredSecret, find_origin
+from configdb_sync.core.sync.attribute.overridden_leaves import OverriddenLeaf
 from configdb_sync.infrastructure.store.records import OverriddenKey
 
 KEY = ("key",)

@@ -9,9 +9,9 @@ import pytest
 from configdb_sync.core.overrides.ledger import Ledger, PluginCopy, compute_digest
 from configdb_sync.core.overrides.node_data import NodeData
 from configdb_sync.core.overrides.rules import Rule
-from configdb_sync.core.sync.decision import Accept, NodeValues
-from configdb_sync.core.sync.node_work import LoadedDocument, SourceDocument
-from configdb_sync.core.sync.plugin_copies import follow_copies
+from configdb_sync.core.sync.attribute.plugin_copies import follow_copies
+from configdb_sync.core.sync.decide.decision import Accept, NodeValues
+from configdb_sync.core.sync.write.file_content import LoadedDocument, SourceDocument
 from configdb_sync.infrastructure.store.records import OverriddenKey, Record
 from tests.core.overrides.builders import NODE, build_rule, render_rules
 

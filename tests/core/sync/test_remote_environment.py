@@ -15,8 +15,8 @@ from configdb_sync.basics.common.names import (
     format_component_name,
 )
 from configdb_sync.configdb.client.client import ConfigDBClient
-from configdb_sync.core.sync.remote_environment import RemoteEnvironment
-from configdb_sync.core.sync.run_options import RunOptions
+from configdb_sync.core.sync.options import RunOptions
+from configdb_sync.core.sync.read.configdb_environment import RemoteEnvironment
 from configdb_sync.errors import ConfigDBError, EnvironmentMismatchError, NewerFormatError, UnsupportedError
 
 ENV = 5

@@ -17,9 +17,9 @@ from configdb_sync import errors
 from configdb_sync.basics.common.clock import SystemClock
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.names import MAX_NAME_LENGTH, format_component_name
+from configdb_sync.core.sync.decide.unsafe_changes import find_excessive_loss
 from configdb_sync.core.sync.limits import CircuitBreaker
-from configdb_sync.core.sync.report import get_run_exit_code
-from configdb_sync.core.sync.safety_checks import find_excessive_loss
+from configdb_sync.core.sync.report.outcome import get_run_exit_code
 from configdb_sync.infrastructure.store.approvals import UnsafeChange, hash_unsafe_changes
 from configdb_sync.infrastructure.store.lease import acquire_file_lock
 

@@ -12,8 +12,8 @@ import pytest
 from configdb_sync import errors
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.core.sync.plan import EnvironmentChange, NodePlan
-from configdb_sync.core.sync.render.formats import render_for_storage
-from configdb_sync.core.sync.report import NodeReport, Report
+from configdb_sync.core.sync.report.formats import render_for_storage
+from configdb_sync.core.sync.report.outcome import NodeReport, Report
 from configdb_sync.errors import SettingsError
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.lease import Lease

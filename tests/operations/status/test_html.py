@@ -16,7 +16,7 @@ from hypothesis import strategies as st
 from jinja2 import UndefinedError
 
 from configdb_sync.core.overrides.tracking.states import State
-from configdb_sync.core.sync.render.outputs import ProblemOutput
+from configdb_sync.core.sync.report.outputs import ProblemOutput
 from configdb_sync.operations.status.history import StampedCache
 from configdb_sync.operations.status.render import html
 from configdb_sync.operations.status.render.links import Links

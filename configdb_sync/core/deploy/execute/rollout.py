@@ -23,7 +23,7 @@ from configdb_sync.core.deploy.verify.probe import PROBE_ITEM, CommandProbe
 from configdb_sync.core.overrides.editor import ChangeRequest
 from configdb_sync.core.overrides.rules import Change, Failure
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
-from configdb_sync.core.sync.report import Report
+from configdb_sync.core.sync.report.outcome import Report
 from configdb_sync.errors import ConfigDBSyncError
 
 

@@ -28,7 +28,7 @@ from configdb_sync.basics.common.package import __version__
 from configdb_sync.basics.common.wording import format_count
 from configdb_sync.basics.hiera.keys import format_printable_key
 from configdb_sync.core.overrides.tracking.states import DeploymentState, State
-from configdb_sync.core.sync.render.outputs import ProblemOutput
+from configdb_sync.core.sync.report.outputs import ProblemOutput
 from configdb_sync.errors import identify_cause
 from configdb_sync.operations.findings.model import NEXT_COMMANDS
 from configdb_sync.operations.status.render.links import Links, Navigation, format_environment_title, quote_level

@@ -1,0 +1,1 @@
+"""Delete what syncs have stored about nodes and tenants that are gone."""

@@ -1,0 +1,456 @@
+"""Read an environment's levels and data sources from ConfigDB, and create those that are missing (U6)."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from functools import partial
+
+from configdb_sync.basics.common import formats
+from configdb_sync.basics.common.jsonvalues import EMPTY_DIGEST, Document, Json, is_json_equal
+from configdb_sync.basics.common.masking import Path
+from configdb_sync.basics.common.names import (
+    BOOKKEEPING_DATA_SOURCE,
+    LevelPath,
+    format_bookkeeping_component_name,
+    format_component_name,
+    format_extra_component_name,
+)
+from configdb_sync.basics.settings.parsers import DEFAULT_LEVELS, Levels
+from configdb_sync.configdb.client import addresses, changes
+from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.configdb.client.model import (
+    OVERRIDES,
+    VALUES,
+    Component,
+    Definition,
+    DocumentAddress,
+    Etags,
+    StoredEnvironment,
+)
+from configdb_sync.core.inventory.nodes import Node, get_innermost_value
+from configdb_sync.core.inventory.storage import add_to_index
+from configdb_sync.core.overrides.secrets import add_secret_fields, read_secret_fields
+from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.sync.decide.decision import LevelDocuments
+from configdb_sync.core.sync.options import RunOptions
+from configdb_sync.core.sync.owners import NoOwners, Owners
+from configdb_sync.core.sync.plan import EnvironmentChange
+from configdb_sync.errors import ConfigDBError, ConfigDBSyncError, EnvironmentMismatchError, NodeError, UnsupportedError
+
+_LCM_DIRECTORY_SOURCES = frozenset({"override", "plugins"})
+"""Data sources in which fuel-plugin-lcm stores all files of a directory. It always creates both."""
+
+
+class RemoteEnvironment:
+    """One run's view of an environment in ConfigDB. Thread-safe."""
+
+    def __init__(
+        self,
+        client: ConfigDBClient,
+        options: RunOptions,
+        owners: Owners | None = None,
+        secret_fields: frozenset[Path] = frozenset(),
+    ) -> None:
+        self._client = client
+        self._environment_id = options.environment
+        self._addresses = options.addresses
+        self._level_names = tuple(name for name, _ in options.levels)
+        self._recorded_levels: Levels | None = None
+        self._default_tenant = self._tenant = options.tenant
+        self._owners: Owners = owners or NoOwners()
+        self._registered_definitions: dict[str, int] | None = None
+        self._component_names: dict[int, str] = {}
+        self._bookkeeping_id: int | None = None
+        self._root_bookkeeping: Document = {}
+        self._unstored_secret_fields = secret_fields
+        self._bookkeeping_unsupported = False
+        self._lock = threading.Lock()
+        self._environment: StoredEnvironment | None = None
+        self._definitions: dict[str, Definition] = {}
+        self._creation_errors: dict[str, ConfigDBError] = {}
+        self._was_missing = False
+        self._is_newly_created = False
+        self._missing_sources: set[str] = set()
+        self._outer_documents: dict[tuple[LevelPath, int, str], dict[str, Json]] = {}
+        self._level_owners: dict[str, str] = {}
+        self._etags: dict[LevelPath, dict[int, Etags] | None] = {}
+
+    def load(self) -> None:
+        """Read the environment.
+
+        Raises ``EnvironmentMismatchError`` if its levels differ from the settings, or if fuel-plugin-lcm filled it.
+        """
+        self._environment = self._client.get_environment(self._environment_id)
+        self._was_missing = self._environment is None
+        if self._environment is None:
+            self._tenant = self._owners.get_home_tenant(self._environment_id, None, self._default_tenant)
+            return
+        stored_names = self._environment.levels
+        is_prefix = stored_names == self._level_names[: len(stored_names)]
+        if not is_prefix and not self._client.has_levels(self._environment, self._level_names):
+            raise EnvironmentMismatchError(
+                f"environment {self._environment_id} has the hierarchy levels {_format_level_names(stored_names)},"
+                f" but the settings have {_format_level_names(self._level_names)}; nothing was changed",
+                hint="set `levels` to the environment's levels, outermost first; the default is 'nodes=%{uid}'",
+            )
+        self._load_definitions(self._environment)
+        self._reject_lcm_environment()
+        recorded_tenant = None
+        if self._bookkeeping_id is not None:
+            self._root_bookkeeping = self._client.get_values(self._environment_id, (), self._bookkeeping_id)
+            formats.ENVIRONMENT_BOOKKEEPING.check(self._root_bookkeeping)
+            if isinstance(self._root_bookkeeping.get("tenant"), str):
+                recorded_tenant = self._root_bookkeeping["tenant"]
+            self._load_recorded_levels(addresses.read_recorded_levels(self._root_bookkeeping))
+        self._tenant = self._owners.get_home_tenant(self._environment_id, recorded_tenant, self._default_tenant)
+
+    def _reject_lcm_environment(self) -> None:
+        """Raise ``EnvironmentMismatchError`` if the environment has the directory documents of fuel-plugin-lcm (U31).
+
+        A sync would ignore their overrides, or take the file names in ``override/node`` for keys. An environment with
+        bookkeeping has passed this check, so data sources with these names were added for files since.
+        """
+        if self._bookkeeping_id is None and self._definitions.keys() >= _LCM_DIRECTORY_SOURCES:
+            raise EnvironmentMismatchError(
+                f"fuel-plugin-lcm filled environment {self._environment_id} in ConfigDB: its data sources 'override'"
+                " and 'plugins' hold whole directories, which cannot be synced; nothing was changed",
+                hint="use another ConfigDB, as docs/how-to/migrate-from-lcm.md describes",
+            )
+
+    def _load_recorded_levels(self, recorded_levels: Levels | None) -> None:
+        """Adopt the recorded level templates. Raises ``EnvironmentMismatchError`` if the settings have other ones.
+
+        With other templates, nodes would lose their overrides (U6).
+        """
+        self._recorded_levels = recorded_levels
+        if recorded_levels is not None and not self._addresses.starts_with(recorded_levels):
+            raise EnvironmentMismatchError(
+                f"environment {self._environment_id} stores its nodes at {addresses.format_levels(recorded_levels)},"
+                f" but the settings have {addresses.format_levels(self._addresses.levels)}; nothing was changed",
+                hint=f"set `levels` to '{addresses.format_levels(recorded_levels)}'; to start over with new levels,"
+                f" run `configdb-sync config del --env {self._environment_id} -r {BOOKKEEPING_DATA_SOURCE}"
+                " --key levels`",
+            )
+
+    def _store_level_templates(self) -> None:
+        """Store the level templates for later runs and commands. The default templates need no record."""
+        levels = self._addresses.levels
+        is_recorded = (
+            levels == DEFAULT_LEVELS if self._recorded_levels is None else len(self._recorded_levels) == len(levels)
+        )
+        if self._bookkeeping_id is None or is_recorded:
+            return
+        root = DocumentAddress(self._environment_id, (), BOOKKEEPING_DATA_SOURCE, self._bookkeeping_id, innermost=False)
+        changes.update_document(
+            self._client, root, lambda bookkeeping: addresses.with_recorded_levels(bookkeeping, levels)
+        )
+        self._recorded_levels = levels
+
+    def store_secret_fields(self) -> None:
+        """Store the secret fields that Nailgun reported, before any of their values. Raises ``ConfigDBError``."""
+        fields = self._unstored_secret_fields - read_secret_fields(self._root_bookkeeping)
+        if fields and self._bookkeeping_id is not None:
+            root = DocumentAddress(
+                self._environment_id, (), BOOKKEEPING_DATA_SOURCE, self._bookkeeping_id, innermost=False
+            )
+            changes.update_document(self._client, root, partial(add_secret_fields, fields=fields))
+            self._unstored_secret_fields = frozenset()
+
+    def _load_definitions(self, environment: StoredEnvironment, components: Sequence[Component] | None = None) -> None:
+        """Cache the environment's data sources, the ID of its bookkeeping data source, and the names of components."""
+        all_components = self._client.list_components() if components is None else components
+        definitions = self._client.get_definitions(environment, all_components)
+        self._component_names = {component.id: component.name for component in all_components}
+        bookkeeping_definition = definitions.get(BOOKKEEPING_DATA_SOURCE)
+        bookkeeping_component = format_bookkeeping_component_name(self._environment_id)
+        if (
+            bookkeeping_definition is not None
+            and self._get_component_name(bookkeeping_definition) == bookkeeping_component
+        ):
+            self._bookkeeping_id = bookkeeping_definition.id
+            definitions = {
+                name: definition for name, definition in definitions.items() if name != BOOKKEEPING_DATA_SOURCE
+            }
+        self._definitions = definitions
+
+    def _get_component_name(self, definition: Definition) -> str | None:
+        return None if definition.component_id is None else self._component_names.get(definition.component_id)
+
+    def check_owner_active(self, data_source: str) -> None:
+        """Raise ``ConfigDBSyncError`` if the data source's tenant is marked for deletion."""
+        self._owners.check(self._environment_id, data_source, self._tenant)
+
+    def register_with_owners(self) -> None:
+        """Register the environment's home tenant and the data sources in its component, if the environment exists."""
+        if self._environment is None:
+            return
+        component_name = self._format_home_component_name()
+        definition_ids = {
+            definition.name: definition.id
+            for definition in self._definitions.values()
+            if self._get_component_name(definition)
+            in {component_name, format_extra_component_name(definition.name, self._environment_id)}
+        }
+        if definition_ids != self._registered_definitions:
+            self._owners.register_definitions(self._environment_id, self._tenant, definition_ids)
+            self._registered_definitions = definition_ids
+
+    @property
+    def bookkeeping_id(self) -> int | None:
+        """The ID of the bookkeeping data source, or None if the environment does not have one yet."""
+        return self._bookkeeping_id
+
+    @property
+    def root_bookkeeping(self) -> Document:
+        """The environment's bookkeeping as ``load`` read it."""
+        return self._root_bookkeeping
+
+    @property
+    def overrides(self) -> OverrideStorage:
+        """The storage of rules and rendered overrides, for the data sources that currently exist."""
+        definitions = {name: definition.id for name, definition in self._definitions.items()}
+        if self._bookkeeping_id is not None:
+            definitions[BOOKKEEPING_DATA_SOURCE] = self._bookkeeping_id
+        return OverrideStorage(self._client, self._environment_id, definitions)
+
+    def index_nodes(
+        self, nodes: Collection[Node], data_sources: Sequence[Json], existing_ids: Collection[str] | None
+    ) -> None:
+        """Add or update nodes in the environment's index, unless it is up to date. See ``add_to_index``."""
+        update = partial(add_to_index, nodes=nodes, data_sources=data_sources, existing_ids=existing_ids)
+        if (
+            self._bookkeeping_id is not None
+            and nodes
+            and not is_json_equal(update(self._root_bookkeeping), self._root_bookkeeping)
+        ):
+            address = DocumentAddress(
+                self._environment_id, (), BOOKKEEPING_DATA_SOURCE, self._bookkeeping_id, innermost=False
+            )
+            changes.update_document(self._client, address, update)
+
+    @property
+    def exists(self) -> bool:
+        """Whether the environment currently exists in ConfigDB."""
+        return self._environment is not None
+
+    def has_levels(self, levels: LevelPath) -> bool:
+        """Return whether the environment's hierarchy is deep enough for these levels."""
+        return self._environment is not None and len(levels) <= len(self._environment.levels)
+
+    def may_have_documents(self, levels: LevelPath) -> bool:
+        """Return whether documents may exist at these levels.
+
+        An environment that this run created is assumed to be empty. If another client writes to it meanwhile, the
+        verification of the effective data detects that (U20).
+        """
+        return self.has_levels(levels) and not self._is_newly_created
+
+    def stop_assuming_empty(self) -> None:
+        """Stop assuming that a newly created environment is empty, because another client writes to it."""
+        with self._lock:
+            self._is_newly_created = False
+            self._etags.clear()
+
+    @property
+    def data_sources(self) -> tuple[str, ...]:
+        """The names of the environment's current data sources."""
+        return tuple(self._definitions)
+
+    def get_definition_id(self, data_source: str) -> int | None:
+        """Return the ID of a data source's resource definition, or None if there is none."""
+        definition = self._definitions.get(data_source)
+        return None if definition is None else definition.id
+
+    def reserve_levels(self, nodes: Iterable[Node]) -> None:
+        """Reserve the stored levels of nodes, whether or not this run processes them; see ``claim_level``."""
+        self._level_owners |= {get_innermost_value(node.levels): node.id for node in nodes}
+
+    def claim_level(self, levels: LevelPath, node_id: str) -> None:
+        """Reserve a node's level for this run. Raises ``NodeError`` if another node has reserved it.
+
+        ConfigDB identifies a document by its innermost level alone, so two nodes with the same value would overwrite
+        each other's documents.
+        """
+        name, value = levels[-1]
+        with self._lock:
+            owner_id = self._level_owners.setdefault(value, node_id)
+        if owner_id != node_id:
+            raise NodeError(
+                f"hierarchy level {name!r} is {value!r} for both this node and node {owner_id}; they would share data",
+                hint="the last level in `levels` must be unique for each node, like 'nodes=%{uid}'; if the other node"
+                " was removed or renamed, sync all nodes, or set `nailgun`",
+            )
+
+    def require_data_sources(self, data_sources: Iterable[str]) -> None:
+        """Note that the run needs these data sources. Those that do not exist become part of ``planned_change``."""
+        with self._lock:
+            self._missing_sources.update(name for name in data_sources if name not in self._definitions)
+
+    @property
+    def planned_change(self) -> EnvironmentChange:
+        """What must be created in ConfigDB. An environment is created only if it needs a data source."""
+        creates_environment = self._was_missing and bool(self._missing_sources)
+        return EnvironmentChange(
+            creates_environment, self._format_home_component_name(), tuple(sorted(self._missing_sources))
+        )
+
+    @property
+    def applied_change(self) -> EnvironmentChange:
+        """The part of ``planned_change`` that has been created so far."""
+        created_sources = tuple(sorted(name for name in self._missing_sources if name in self._definitions))
+        return EnvironmentChange(self._was_missing and self.exists, self._format_home_component_name(), created_sources)
+
+    def create_missing(self, data_sources: Collection[str]) -> None:
+        """Create the environment and the tenant's data sources if they are missing. Raises ``ConfigDBError``.
+
+        If the server cannot add a data source, the error is saved for ``check_created``.
+        """
+        with self._lock:
+            missing_sources = [
+                name for name in data_sources if name not in self._definitions and name not in self._creation_errors
+            ]
+            missing_sources = [name for name in missing_sources if self._has_active_owner(name)]
+            if self._environment is None:
+                self._create_environment(missing_sources)
+            elif len(self._environment.levels) < len(self._level_names):
+                self._environment = self._client.extend_levels(self._environment, self._level_names)
+            if self._bookkeeping_id is None and not self._bookkeeping_unsupported:
+                self._add_bookkeeping_component(self._get_environment())
+            if missing_sources and any(name not in self._definitions for name in missing_sources):
+                self._add_data_sources(self._get_environment(), missing_sources)
+            self._store_level_templates()
+            self.store_secret_fields()
+            self.register_with_owners()
+
+    def are_owners_active(self, data_sources: Iterable[str]) -> bool:
+        """Return whether all of the data sources belong to tenants that are not marked for deletion."""
+        return all(self._has_active_owner(name) for name in data_sources)
+
+    def _has_active_owner(self, data_source: str) -> bool:
+        try:
+            self.check_owner_active(data_source)
+        except ConfigDBSyncError:
+            return False
+        return True
+
+    def check_created(self, data_source: str) -> None:
+        """Raise the ``ConfigDBError`` that prevented the creation of a data source, if any."""
+        if data_source in self._creation_errors:
+            # Each node raises its own copy. A shared one would collect the frames of all nodes.
+            raise self._creation_errors[data_source].detach()
+
+    def _get_environment(self) -> StoredEnvironment:
+        assert self._environment is not None
+        return self._environment
+
+    def _format_home_component_name(self) -> str:
+        return format_component_name(self._tenant, self._environment_id)
+
+    def _create_environment(self, data_sources: Collection[str]) -> None:
+        """Create the environment with a component for these data sources and another for the bookkeeping."""
+        component = self._client.create_component(self._format_home_component_name(), list(data_sources))
+        bookkeeping_component = self._client.create_component(
+            format_bookkeeping_component_name(self._environment_id), [BOOKKEEPING_DATA_SOURCE]
+        )
+        component_ids = [component.id, bookkeeping_component.id]
+        self._environment = self._client.create_environment(self._environment_id, component_ids, self._level_names)
+        self._is_newly_created = self._environment.is_new
+        self._load_definitions(self._environment, [component, bookkeeping_component])
+        if self._bookkeeping_id is not None:
+            document = addresses.with_recorded_levels({"tenant": self._tenant}, self._addresses.levels)
+            self._client.put_values(
+                self._environment_id, (), self._bookkeeping_id, formats.ENVIRONMENT_BOOKKEEPING.stamp(document)
+            )
+            self._recorded_levels = self._addresses.levels
+
+    def _add_data_sources(self, environment: StoredEnvironment, data_sources: Collection[str]) -> None:
+        """Add data sources to the home component. Failures are saved for ``check_created``."""
+        if not self._client.get_capabilities().supports_updates:
+            self._add_extra_components(environment, data_sources)
+            return
+        try:
+            component = self._client.create_component(self._format_home_component_name(), list(data_sources))
+            if component.id not in environment.components:
+                self._environment = self._client.attach_component(environment, component.id)
+        except ConfigDBError as error:
+            self._creation_errors |= dict.fromkeys(data_sources, error.detach())
+            return
+        existing_names = {definition.name for definition in component.definitions}
+        for name in data_sources:
+            if name not in existing_names:
+                try:
+                    self._client.add_definition(component.id, name)
+                except ConfigDBError as error:
+                    self._creation_errors[name] = error.detach()
+        self._load_definitions(self._get_environment())
+
+    def _add_extra_components(self, environment: StoredEnvironment, data_sources: Collection[str]) -> None:
+        """Add data sources on a server that cannot change components; see ``has_extra_component``."""
+        for name in data_sources:
+            if name not in self._definitions:
+                self._client.create_component(format_extra_component_name(name, self._environment_id), [name])
+        self._load_definitions(environment)
+
+    def _add_bookkeeping_component(self, environment: StoredEnvironment) -> None:
+        # If the server cannot attach a component to an existing environment, only the local records are used.
+        try:
+            component = self._client.create_component(
+                format_bookkeeping_component_name(self._environment_id), [BOOKKEEPING_DATA_SOURCE]
+            )
+            self._environment = self._client.attach_component(environment, component.id)
+            self._load_definitions(self._environment)
+        except UnsupportedError:
+            self._bookkeeping_unsupported = True
+
+    def omit_shared_bookkeeping_etags(self, levels: LevelPath, etags: Mapping[int, Etags]) -> Mapping[int, Etags]:
+        """Return a level's ETags without the environment-wide bookkeeping, which changes whenever any node is added."""
+        if self._bookkeeping_id is None or self._bookkeeping_id not in etags:
+            return etags
+        bookkeeping_etags = etags[self._bookkeeping_id] if levels else Etags(EMPTY_DIGEST, EMPTY_DIGEST, EMPTY_DIGEST)
+        return {
+            **etags,
+            self._bookkeeping_id: Etags(bookkeeping_etags.values, bookkeeping_etags.overrides, EMPTY_DIGEST),
+        }
+
+    def get_outer_etags(self, levels: LevelPath) -> list[Mapping[int, Etags]] | None:
+        """Return the filtered ETags of each level above the node's, root first, or None if the server has none."""
+        outer_etags: list[Mapping[int, Etags]] = []
+        for depth in range(len(levels)):
+            with self._lock:
+                if levels[:depth] not in self._etags:
+                    self._etags[levels[:depth]] = self._client.get_etags(self._environment_id, levels[:depth])
+                etags = self._etags[levels[:depth]]
+            if etags is None:
+                return None
+            outer_etags.append(self.omit_shared_bookkeeping_etags(levels[:depth], etags))
+        return outer_etags
+
+    def get_outer_levels(self, definition_id: int, levels: LevelPath) -> tuple[LevelDocuments, ...]:
+        """Return a data source's documents at the levels above the node's, root first. They are cached for the run."""
+        read = partial(self._read_outer_document, definition_id)
+        return tuple((read(levels[:depth], VALUES), read(levels[:depth], OVERRIDES)) for depth in range(len(levels)))
+
+    def has_outer_overrides(self, definition_id: int, levels: LevelPath) -> bool:
+        """Return whether a data source has overrides at a level above the node's."""
+        return any(self._read_outer_document(definition_id, levels[:depth], OVERRIDES) for depth in range(len(levels)))
+
+    def _read_outer_document(self, definition_id: int, levels: LevelPath, kind: str) -> dict[str, Json]:
+        """Return a data source's values or overrides at an outer level. Each document is fetched at most once."""
+        if not self.may_have_documents(levels):
+            return {}
+        with self._lock:
+            if levels not in self._etags:
+                self._etags[levels] = self._client.get_etags(self._environment_id, levels)
+            etags = self._etags[levels]
+            document_etags = None if etags is None else etags.get(definition_id)
+            if document_etags is not None and document_etags.values == document_etags.overrides == EMPTY_DIGEST:
+                return {}
+            if (levels, definition_id, kind) not in self._outer_documents:
+                fetch = self._client.get_values if kind == VALUES else self._client.get_overrides
+                self._outer_documents[levels, definition_id, kind] = fetch(self._environment_id, levels, definition_id)
+            return self._outer_documents[levels, definition_id, kind]
+
+
+def _format_level_names(level_names: tuple[str, ...]) -> str:
+    return ", ".join(level_names) if level_names else "(none)"

@@ -1,0 +1,198 @@
+"""Read one node's documents from ConfigDB with as few requests as possible."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import cached_property
+from typing import Literal
+
+from configdb_sync.basics.common import formats
+from configdb_sync.basics.common.jsonvalues import EMPTY_DIGEST, Json, hash_document, is_json_equal
+from configdb_sync.basics.common.names import HIERARCHY_KEY, LevelPath
+from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.configdb.client.level_merge import merge_levels
+from configdb_sync.configdb.client.model import Etags
+from configdb_sync.core.overrides.ledger import Ledger
+from configdb_sync.core.sync.decide.decision import LevelDocuments
+from configdb_sync.core.sync.read.configdb_environment import RemoteEnvironment
+from configdb_sync.core.sync.read.fingerprint import compute_state_digest
+from configdb_sync.errors import StaleResponseError
+
+
+class RemoteNode:
+    """The documents at one node's level. A data source that does not exist reads as empty. Not thread-safe.
+
+    If the server supports ETags, one request provides the digests of all documents. Otherwise each document is fetched.
+    Methods raise ``ConfigDBError``.
+    """
+
+    def __init__(
+        self, client: ConfigDBClient, remote: RemoteEnvironment, environment_id: int, levels: LevelPath
+    ) -> None:
+        self._client = client
+        self._remote = remote
+        self._environment_id = environment_id
+        self.levels = levels
+        self._may_have_documents = remote.may_have_documents(levels)
+        self._etags = client.get_etags(environment_id, levels) if self._may_have_documents else None
+        self._cache: dict[tuple[str, str], dict[str, Json]] = {}
+        self._inferred_etags: dict[str, Etags] = {}
+
+    def compute_fingerprint_state(self, files_digest: str, etags: Mapping[int, Etags] | None = None) -> str | None:
+        """Return the state digest for the node's fingerprint, or None if the server provides no ETags.
+
+        ``etags`` are those at the node's level, and default to the ones read at the start.
+        """
+        node_etags = self._etags if etags is None else etags
+        outer_etags = self._remote.get_outer_etags(self.levels) if node_etags is not None else None
+        # A plan that rests on a stale document must not make later runs skip the node.
+        if node_etags is None or outer_etags is None or self._find_stale_source("overrides") is not None:
+            return None
+        return compute_state_digest(
+            files_digest, [*outer_etags, self._remote.omit_shared_bookkeeping_etags(self.levels, node_etags)]
+        )
+
+    def infer_digests_from_effective(self, data_source: str, synced_digest: str | None) -> None:
+        """On a server without ETags, try to infer a data source's digests from its effective data, with one request.
+
+        If the effective data is empty, nothing is stored at any level. If its digest equals ``synced_digest`` (that of
+        the last upload), the values are unchanged and have no overrides. Otherwise the documents are fetched later as
+        usual.
+        """
+        definition_id = self._remote.get_definition_id(data_source)
+        if definition_id is None or not self._may_have_documents or self._etags is not None:
+            return
+        # Until it is rendered, an override above the node's level does not show in the effective data.
+        if self._remote.has_outer_overrides(definition_id, self.levels):
+            return
+        effective = self._client.get_effective(self._environment_id, self.levels, definition_id)
+        digest = self._client.hash_document(effective)
+        if digest in (EMPTY_DIGEST, synced_digest):
+            self._inferred_etags[data_source] = Etags(digest, EMPTY_DIGEST, digest)
+
+    def _get_etags(self, data_source: str) -> Etags | None:
+        """Return a data source's digests at the node's level, or None if they are not known without a request."""
+        definition_id = self._remote.get_definition_id(data_source)
+        if definition_id is None or not self._may_have_documents:
+            return Etags(EMPTY_DIGEST, EMPTY_DIGEST, EMPTY_DIGEST)
+        return self._inferred_etags.get(data_source) if self._etags is None else self._etags.get(definition_id)
+
+    def get_values(self, data_source: str) -> dict[str, Json]:
+        """Return the values that the node uploaded last."""
+        return self._get_document(data_source, "values")
+
+    def get_overrides(self, data_source: str) -> dict[str, Json]:
+        """Return the overrides at the node's level."""
+        return self._get_document(data_source, "overrides")
+
+    def has_overrides(self, data_source: str) -> bool:
+        """Return whether a data source has overrides at the node's level or above."""
+        return bool(self.get_overrides(data_source)) or any(
+            overrides for _, overrides in self.get_outer_levels(data_source)
+        )
+
+    def _get_document(self, data_source: str, kind: Literal["values", "overrides"]) -> dict[str, Json]:
+        """Return the values or overrides at the node's level, fetching them only if they may be non-empty."""
+        if (data_source, kind) not in self._cache:
+            etags, definition_id = self._get_etags(data_source), self._remote.get_definition_id(data_source)
+            if definition_id is None or (etags and getattr(etags, kind) == EMPTY_DIGEST):
+                self._cache[data_source, kind] = {}
+            else:
+                fetch = self._client.get_values if kind == "values" else self._client.get_overrides
+                self._cache[data_source, kind] = fetch(self._environment_id, self.levels, definition_id)
+        return self._cache[data_source, kind]
+
+    @property
+    def has_etags(self) -> bool:
+        """Whether the server lists ETags, so that reading an empty document costs no request."""
+        return self._etags is not None
+
+    @cached_property
+    def ledger(self) -> Ledger:
+        """The record of the node's rendered overrides."""
+        definition_id = self._remote.bookkeeping_id
+        etags = self._etags.get(definition_id) if self._etags and definition_id is not None else None
+        if not self._may_have_documents or (etags and etags.overrides == EMPTY_DIGEST):
+            return Ledger()
+        return self._remote.overrides.read_ledger(self.levels)
+
+    @property
+    def hierarchy(self) -> Json:
+        """The node's hierarchy as an earlier run stored it, or None."""
+        return self._bookkeeping.get(HIERARCHY_KEY)
+
+    @cached_property
+    def _bookkeeping(self) -> dict[str, Json]:
+        """The node's bookkeeping document as it was stored before this run."""
+        definition_id = self._remote.bookkeeping_id
+        if definition_id is None or not self._may_have_documents or self._get_bookkeeping_digest() == EMPTY_DIGEST:
+            return {}
+        return formats.NODE_BOOKKEEPING.read(self._client.get_values(self._environment_id, self.levels, definition_id))
+
+    def _get_bookkeeping_digest(self) -> str | None:
+        """Return the digest of the node's bookkeeping document, or None if the server has not listed it."""
+        definition_id = self._remote.bookkeeping_id
+        etags = None if self._etags is None or definition_id is None else self._etags.get(definition_id)
+        return None if etags is None else etags.values
+
+    def store_hierarchy(self, hierarchy: Json) -> None:
+        """Store the node's hierarchy for lookups, unless it is unchanged. None keeps the stored one.
+
+        Releases before 0.1.2 kept digests of the records in the same document. They are dropped here, because those
+        releases would trust them after a downgrade.
+        """
+        definition_id = self._remote.bookkeeping_id
+        if definition_id is None or not self._remote.has_levels(self.levels):
+            return
+        hierarchy = self.hierarchy if hierarchy is None else hierarchy
+        content = {} if hierarchy is None else {HIERARCHY_KEY: hierarchy}
+        document = formats.NODE_BOOKKEEPING.stamp(content)
+        if self._get_bookkeeping_digest() != hash_document(document) and not is_json_equal(content, self._bookkeeping):
+            self._client.put_values(self._environment_id, self.levels, definition_id, document)
+
+    def confirm(self) -> None:
+        """Check the fetched values against their digests. Call this before any change.
+
+        They may decide what counts as the node's own values, so a stale copy would upload an override or drop a value
+        (R8, U18). Raises ``StaleResponseError``.
+        """
+        if not self._remote.may_have_documents(self.levels):
+            return
+        if (data_source := self._find_stale_source("values")) is not None:
+            raise StaleResponseError(f"ConfigDB's values of {data_source} do not match their digest")
+
+    def _find_stale_source(self, kind: Literal["values", "overrides"]) -> str | None:
+        """Return a data source whose fetched document of this kind does not match the digest that was listed for it."""
+        for (data_source, cached_kind), document in self._cache.items():
+            etags = self._get_etags(data_source) if cached_kind == kind else None
+            if etags is not None and getattr(etags, kind) != self._client.hash_document(document):
+                return data_source
+        return None
+
+    def get_outer_levels(self, data_source: str) -> tuple[LevelDocuments, ...]:
+        """Return the documents at the levels above the node's, root first."""
+        definition_id = self._remote.get_definition_id(data_source)
+        if definition_id is None or data_source in self._inferred_etags:
+            return ()
+        return self._remote.get_outer_levels(definition_id, self.levels)
+
+    @cached_property
+    def has_values(self) -> bool:
+        """Whether any values were uploaded for this node before this run."""
+        return any(self.get_values_digest(name) != EMPTY_DIGEST for name in self._remote.data_sources)
+
+    def get_values_digest(self, data_source: str) -> str:
+        """Return the digest of the stored values."""
+        etags = self._get_etags(data_source)
+        return self._client.hash_document(self.get_values(data_source)) if etags is None else etags.values
+
+    def get_effective(self, data_source: str) -> dict[str, Json]:
+        """Return the effective data before this run, merged locally in the same way as on the server."""
+        return merge_levels(
+            [*self.get_outer_levels(data_source), (self.get_values(data_source), self.get_overrides(data_source))]
+        )
+
+    def get_effective_digest(self, data_source: str) -> str:
+        """Return the digest of the effective data before this run."""
+        etags = self._get_etags(data_source)
+        return self._client.hash_document(self.get_effective(data_source)) if etags is None else etags.effective

@@ -1,0 +1,148 @@
+"""Upload Nailgun's deployment data instead of the nodes' files (U21). Nothing is written to the nodes.
+
+Such an upload does not change the records that are used as a merge base (U18); see ``docs/design/sync.md``. Nailgun
+returns one mapping per node, in which Newton's two files are already merged. If the files have been synced before, each
+key stays in the data source that it was in. Otherwise the keys that are equal on all nodes go to ``cluster``.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import replace
+from functools import cached_property
+
+from configdb_sync.basics.common import jsonvalues
+from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, is_json_equal
+from configdb_sync.basics.hiera.documents import HieraDocument, build_document_from_values
+from configdb_sync.basics.hiera.layouts import Layout, extract_facts
+from configdb_sync.core.inventory.keys import get_value
+from configdb_sync.core.overrides.ledger import compute_digest
+from configdb_sync.core.sync.decide.decision import NodeValues, compute_values_digest
+from configdb_sync.core.sync.read.configdb_node import RemoteNode
+from configdb_sync.core.sync.write.file_content import RunContext, SourceDocument
+from configdb_sync.errors import NodeError
+from configdb_sync.fuel.nodes.nailgun import ASTUTE_FILE, NailgunNodes, build_document_file
+from configdb_sync.fuel.nodes.node_files import NodeFile, NodeSnapshot
+
+_FUEL10_DATA_SOURCES = ("node", "cluster")
+"""The data sources of Newton's two base files."""
+
+
+class NailgunSource:
+    """A ``DocumentSource`` for Nailgun's deployment data."""
+
+    supports_writes = False
+    supports_fingerprints = False
+
+    def __init__(self, nodes: NailgunNodes) -> None:
+        self._nodes = nodes
+
+    @cached_property
+    def _common_keys(self) -> frozenset[str]:
+        return find_common_keys(self._nodes.data.values())
+
+    def prepare_snapshot(self, snapshot: NodeSnapshot, context: RunContext) -> NodeSnapshot:
+        """Split a node's data into the base files of its Fuel release."""
+        data = self.parse(snapshot.files[ASTUTE_FILE]).values
+        facts = extract_facts(Layout.FUEL9, {ASTUTE_FILE: data})
+        if detect_release_layout(data) is not Layout.FUEL10:
+            return snapshot
+        levels = context.options.addresses.resolve_facts(facts.scope)
+        remote = RemoteNode(context.client, context.remote, context.options.environment, levels)
+        # Only a sync of the files stores records. An earlier upload from Nailgun has merely guessed the split.
+        synced_sources = context.records.load_newer(snapshot.node_id)
+        previous_values = (remote.get_values(name) if name in synced_sources else {} for name in _FUEL10_DATA_SOURCES)
+        documents = split_node_data(data, self._common_keys, *previous_values)
+        values_by_path = {f"{name}.yaml": values for name, values in zip(_FUEL10_DATA_SOURCES, documents, strict=True)}
+        files = {path: build_document_file(path, values) for path, values in values_by_path.items()}
+        return replace(snapshot, files=files)
+
+    def parse(self, file: NodeFile) -> HieraDocument:
+        """Parse a file from ``build_document_file``, which always holds a JSON object."""
+        return build_document_from_values(jsonvalues.loads(file.content))
+
+    def derive_values(
+        self, source: SourceDocument, remote: RemoteNode, _context: RunContext, /
+    ) -> tuple[NodeValues, tuple[str, ...]]:
+        """Return Nailgun's data, but keep the stored values of keys that are overridden in the node's file.
+
+        If the records are lost, those are the only copy of the node's own values.
+        """
+        data_source, document = source.data_source, source.document
+        if document is None:
+            raise NodeError("Nailgun has no data for this file")
+        synced_keys = [entry for entry in remote.ledger.synced if entry.data_source == data_source]
+        stored = remote.get_values(data_source) if synced_keys else {}
+        overridden_keys = {key[0] for key, _, digest in synced_keys if digest != compute_digest(get_value(stored, key))}
+        values: dict[str, Json] = {key: value for key, value in document.values.items() if key not in overridden_keys}
+        values |= {key: stored[key] for key in overridden_keys if key in stored}
+        node_values = NodeValues(values, compute_values_digest(values, document))
+        if node_values.digest == document.digest:
+            return node_values, ()
+        keys_text = ", ".join(sorted(overridden_keys))
+        note = f"{data_source}: kept the node's own values of {keys_text}, which are overridden in its file"
+        return node_values, (note,)
+
+
+PER_NODE_FACTS = frozenset({"uid", "fqdn"})
+"""Keys that belong to the node even if the environment has only one node."""
+
+_RELEASE_PATTERN = re.compile(r"(?:.*-)?(?P<major>[0-9]{1,3})\.[0-9.]+")
+_FUEL10_MAJOR_VERSION = 10
+
+
+def detect_release_layout(data: Document) -> Layout:
+    """Return the file layout of an environment's release.
+
+    ``openstack_version`` (such as ``mitaka-9.0``) takes precedence over the master's ``fuel_version``, because a newer
+    master deploys older environments with their original tasks.
+    """
+    for name in ("openstack_version", "fuel_version"):
+        value = data.get(name)
+        match = _RELEASE_PATTERN.fullmatch(value) if isinstance(value, str) else None
+        if match:
+            return Layout.FUEL10 if int(match["major"]) >= _FUEL10_MAJOR_VERSION else Layout.FUEL9
+    return Layout.FUEL9
+
+
+def find_common_keys(node_documents: Iterable[Document]) -> frozenset[str]:
+    """Return the top-level keys that all nodes have with equal values."""
+    documents = list(node_documents)
+    if not documents:
+        return frozenset()
+    first, others = documents[0], documents[1:]
+    return frozenset(
+        key
+        for key, value in first.items()
+        if key not in PER_NODE_FACTS and all(is_json_equal(value, other.get(key, ABSENT)) for other in others)
+    )
+
+
+def split_node_data(
+    data: Document, common_keys: Collection[str], previous_node: Document, previous_cluster: Document
+) -> tuple[dict[str, Json], dict[str, Json]]:
+    """Split a node's data into the values of the data sources ``node`` and ``cluster``.
+
+    ``previous_node`` and ``previous_cluster`` are the values last uploaded from the node's files, if any.
+    ``common_keys`` are the keys that are equal on all nodes. A mapping that was in both files is split recursively, and
+    its new keys go to ``node``, which takes precedence.
+    """
+    node_values: dict[str, Json] = {}
+    cluster_values: dict[str, Json] = {}
+    for key, value in data.items():
+        if key in previous_node and key in previous_cluster:
+            node_values[key], cluster_values[key] = _split_value(value, previous_node[key], previous_cluster[key])
+        elif key not in previous_node and (key in previous_cluster or key in common_keys):
+            cluster_values[key] = value
+        else:
+            node_values[key] = value
+    return node_values, cluster_values
+
+
+def _split_value(value: Json, node_value: Json, cluster_value: Json) -> tuple[Json, Json]:
+    """Split the value of a key that both files had into the parts for ``node`` and ``cluster``."""
+    if all(isinstance(item, Mapping) for item in (value, node_value, cluster_value)):
+        return split_node_data(value, (), node_value, cluster_value)
+    # If both files had the same value, update both. Otherwise Nailgun shows only the node's, so keep the cluster's.
+    return value, value if is_json_equal(node_value, cluster_value) else cluster_value

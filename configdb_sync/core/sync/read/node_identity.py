@@ -1,0 +1,148 @@
+"""Identify a node by its base files (U4), and determine its levels and data sources (U7).
+
+A run must not write anything that changes a node's identity (U18). The next run would reject the node, and so could
+never remove the override.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+
+from configdb_sync.basics.common.jsonvalues import Document, Json
+from configdb_sync.basics.common.names import LevelPath, format_names
+from configdb_sync.basics.hiera.data_source_config import list_data_sources
+from configdb_sync.basics.hiera.data_sources import DataSource
+from configdb_sync.basics.hiera.layouts import Layout, NodeFacts, extract_facts, would_change_layout
+from configdb_sync.core.inventory.nodes import Node
+from configdb_sync.core.overrides.rules import Rule
+from configdb_sync.core.overrides.warnings import OverrideWarning, WarningKind
+from configdb_sync.core.sync.decide.decision import Decision, FileAction
+from configdb_sync.core.sync.options import RunOptions
+from configdb_sync.errors import ConfigDBSyncError, EnvironmentMismatchError, NodeError, NodeFileError
+from configdb_sync.fuel.nailgun.roster import Roster
+from configdb_sync.fuel.nodes.node_files import NodeSnapshot
+
+
+@dataclass(frozen=True)
+class NodeIdentifier:
+    """Checks and interprets the facts of nodes, using the run's options and, if available, Nailgun's roster.
+
+    ``load_nailgun_data`` is as in ``RunContext``.
+    """
+
+    options: RunOptions
+    roster: Roster | None = None
+    load_nailgun_data: Callable[[str], Sequence[Document] | None] = lambda _: ()
+
+    def check(self, snapshot: NodeSnapshot, facts: NodeFacts, layout: Layout) -> None:
+        """Raise ``NodeError`` or ``EnvironmentMismatchError`` if the facts contradict where the node was found."""
+        base_files = " and ".join(layout.base_files)
+        if facts.uid != snapshot.node_id:
+            raise NodeError(
+                f"the node's files have uid {facts.uid}, but they were read from node {snapshot.node_id}",
+                hint="restore the node's own files; nothing was changed",
+                file=base_files,
+            )
+        if facts.environment != self.options.environment:
+            raise EnvironmentMismatchError(
+                f"the node belongs to environment {facts.environment} (fact deployment_id),"
+                f" not {self.options.environment}",
+                hint=f"sync the node with `configdb-sync sync --env {facts.environment}`",
+                file=base_files,
+            )
+        if self.roster is not None:
+            self.roster.check_node_identity(facts.uid, facts.fqdn)
+            if facts.fqdn is not None and facts.hostname != facts.fqdn.partition(".")[0]:
+                raise NodeError(
+                    f"the node's files have the hostname {facts.hostname}, but Nailgun knows it as {facts.fqdn}",
+                    hint="remove the key `hostname`, which Fuel does not write; nothing was changed",
+                    file=base_files,
+                )
+
+    def build_node(
+        self, facts: NodeFacts, levels: LevelPath, rules: Iterable[Rule]
+    ) -> tuple[Node, list[OverrideWarning]]:
+        """Return the node that rules are matched against, and a warning if its files have other roles than Nailgun.
+
+        Anyone who controls a node can edit its files, so its name and roles come from Nailgun if that is available.
+        """
+        node = Node.from_facts(facts, levels)
+        if self.roster is None:
+            return node, []
+        denied_roles = self._find_false_primary_roles(node, rules)
+        roles, unassigned, omitted = self.roster.check_roles(node.id, node.roles, denied_roles)
+        node = replace(node, name=self.roster.by_id[node.id].name, roles=roles)
+        differences = [
+            f"{verb} {format_names(names)}" for verb, names in (("add", unassigned), ("omit", omitted)) if names
+        ]
+        message = (
+            f"the roles in the node's files differ from Nailgun's: they {' and '.join(differences)}; overrides follow"
+            " Nailgun's roles; find out who changed the files, and redeploy the node"
+        )
+        return node, [OverrideWarning(WarningKind.ROLE_MISMATCH, ("roles",), message)] if differences else []
+
+    def _find_false_primary_roles(self, node: Node, rules: Iterable[Rule]) -> list[str]:
+        """Return the primary roles that a node's files claim, and that Nailgun would not deploy to it.
+
+        That request is slow, so only the roles that a rule names are checked. Raises ``NodeError`` if it fails.
+        """
+        named_roles = {rule.scope.name for rule in rules if rule.scope.kind == "role"}
+        roles = [role for role in node.roles if role.startswith("primary-") and role in named_roles]
+        documents = self.load_nailgun_data(node.id) if roles else ()
+        if documents is None:
+            raise NodeError(
+                f"Nailgun failed to confirm that the node is {format_names(roles)}, for which there are overrides",
+                hint="check that Nailgun is running, and try again; nothing was changed",
+            )
+        return [role for role in roles for data in documents if role not in data.get("roles", roles)]
+
+    def list_data_sources(self, layout: Layout, facts: Mapping[str, Json]) -> tuple[DataSource, ...]:
+        """Return the data sources of a node with these facts. Raises ``SettingsError`` for an invalid entry."""
+        return list_data_sources(layout, facts, self.options.data_sources)
+
+    def identify(
+        self, layout: Layout, base_documents: Mapping[str, Document]
+    ) -> tuple[NodeFacts, LevelPath, tuple[str, ...]]:
+        """Return the facts, the levels and the data source names of a node with these base files."""
+        facts = extract_facts(layout, base_documents)
+        data_source_names = tuple(source.name for source in self.list_data_sources(layout, facts.scope))
+        return facts, self.options.addresses.resolve_facts(facts.scope), data_source_names
+
+
+@dataclass(frozen=True)
+class IdentityGuard:
+    """Prevents a run from changing a node's identity.
+
+    ``base`` has the values of the node's base files, by path. ``identify`` computes the identity from such values.
+    """
+
+    layout: Layout
+    base: Mapping[str, Document] = field(repr=False)
+    identify: Callable[[Mapping[str, Document]], object]
+
+    def check(self, path: str, decision: Decision) -> None:
+        """Raise ``NodeFileError`` if writing the file would change the node's identity or its apparent Fuel release."""
+        if decision.file_action is FileAction.CREATE and would_change_layout(path, self.layout):
+            raise NodeFileError(
+                "the file has overrides but was not created, because the node would then seem to run another Fuel"
+                " release",
+                hint="remove these overrides, and override a file that the node has instead",
+            )
+        if (
+            decision.file_action is not FileAction.NONE
+            and path in self.base
+            and not self._is_identity_preserved(path, decision)
+        ):
+            raise NodeFileError(
+                "the file was not written, because an override changes the node's identity (uid, deployment_id, fqdn,"
+                " hostname, a hierarchy level or the list of data sources)",
+                hint="remove the override",
+            )
+
+    def _is_identity_preserved(self, path: str, decision: Decision) -> bool:
+        try:
+            new_identity = self.identify({**self.base, path: decision.target})
+            return new_identity == self.identify({**self.base, path: decision.node_values.values})
+        except ConfigDBSyncError:
+            return False

@@ -1,1 +1,0 @@
-"""Render plans and reports as text, Markdown and JSON."""

@@ -1,0 +1,330 @@
+"""The report of a run, and the exit code that follows from it (U14)."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
+from datetime import datetime
+from typing import Protocol
+
+from configdb_sync.basics.common.clock import Clock
+from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
+from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.core.overrides.tracking.observations import NodeObservation
+from configdb_sync.core.overrides.tracking.progress import DeploymentSummary
+from configdb_sync.core.sync.decide.decision import FileAction
+from configdb_sync.core.sync.plan import DocumentChange, EnvironmentChange, NodePlan, Plan
+from configdb_sync.core.sync.read.fingerprint import NodeFingerprint
+from configdb_sync.errors import (
+    AccessError,
+    BusyError,
+    ConfigDBError,
+    ConfigDBSyncError,
+    DoubtError,
+    EnvironmentMismatchError,
+    OutOfTimeError,
+    PlanChangedError,
+    UnsafeError,
+)
+from configdb_sync.infrastructure.store.approvals import UnsafeChange, hash_unsafe_changes
+from configdb_sync.infrastructure.store.runs import DONE, FAILED, RunNode
+
+
+@dataclass(frozen=True)
+class NodeReport:
+    """The outcome for one node: its plan, and the parts of it that were applied.
+
+    Attributes:
+        fingerprint: Lets the next run skip the node. None unless the node is in sync.
+        transferred_bytes: The total size of the uploaded values and the written files.
+        observation: The keys that are or were overridden. None if the node has none, or was not examined.
+        pending_keys: Those of them that the run has left pending.
+        has_kept_changes: The files have changes that the run has neither uploaded nor undone.
+    """
+
+    plan: NodePlan
+    uploaded_sources: tuple[str, ...] = ()
+    written_sources: tuple[str, ...] = ()
+    problems: tuple[ConfigDBSyncError, ...] = ()
+    fingerprint: NodeFingerprint | None = None
+    transferred_bytes: int = 0
+    observation: NodeObservation | None = None
+    pending_keys: frozenset[KeyPath] = frozenset()
+    has_kept_changes: bool = False
+
+    @property
+    def failures(self) -> tuple[ConfigDBSyncError, ...]:
+        """The problems other than doubts. A node without any has every override that is in force (F8)."""
+        return tuple(problem for problem in self.problems if not isinstance(problem, DoubtError))
+
+    @property
+    def journal_entry(self) -> RunNode:
+        """The summary that the run's journal stores."""
+        outcome = FAILED if self.failures else DONE
+        return RunNode(
+            self.plan.node, outcome, len(self.uploaded_sources), len(self.written_sources), len(self.failures)
+        )
+
+    @property
+    def applied_changes(self) -> tuple[DocumentChange, ...]:
+        """The plan's changes, reduced to what was actually uploaded and written."""
+        failed_sources = {problem.data_source for problem in self.failures}
+        has_node_failed = None in failed_sources  # A problem without a data source concerns the whole node.
+        changes = []
+        for change in self.plan.changes:
+            was_uploaded = change.data_source in self.uploaded_sources
+            was_written = change.data_source in self.written_sources
+            has_failed = change.data_source in failed_sources or has_node_failed
+            changes.append(
+                replace(
+                    change,
+                    digests=change.digests if was_uploaded else replace(change.digests, values=change.digests.stored),
+                    file_action=change.file_action if was_written else FileAction.NONE,
+                    updates_overrides=change.updates_overrides and not has_failed,
+                )
+            )
+        return tuple(changes)
+
+
+@dataclass(frozen=True)
+class Report:
+    """The outcome of a run.
+
+    Attributes:
+        environment_change: What the run created in ConfigDB.
+        planned_change: What the run had to create. None means the same as ``environment_change``.
+        fatal_error: The error that stopped the run before all nodes were processed.
+        unattempted_nodes: The IDs of the nodes that were not processed because of that error.
+        missing_ids, default_source: As in ``Plan``. A missing node is not a failure, because it may have been removed.
+        deployment: Which keys are deployed, after a ``post`` stage or a manual sync that changed overridden keys (U34).
+    """
+
+    run_id: str
+    environment: int
+    started_at: datetime
+    seconds: float
+    environment_change: EnvironmentChange
+    nodes: tuple[NodeReport, ...]
+    fatal_error: ConfigDBSyncError | None = None
+    unattempted_nodes: tuple[str, ...] = ()
+    stage: str | None = None
+    planned_change: EnvironmentChange | None = None
+    missing_ids: tuple[str, ...] = ()
+    default_source: str | None = None
+    deployment: DeploymentSummary | None = None
+
+    @property
+    def changed_keys(self) -> set[tuple[str, KeyPath]]:
+        """The node IDs and the overridden keys whose values in the files the run has changed."""
+        return {
+            (node.plan.node, entry.key)
+            for node in self.nodes
+            for entry in (node.observation.keys if node.observation else ())
+            if entry.changed_sources
+        }
+
+    @property
+    def uploads(self) -> int:
+        """The number of uploaded documents."""
+        return sum(len(node.uploaded_sources) for node in self.nodes)
+
+    @property
+    def writes(self) -> int:
+        """The number of files that were written, created or removed."""
+        return sum(len(node.written_sources) for node in self.nodes)
+
+    @property
+    def transferred_bytes(self) -> int:
+        """The total size of the uploaded values and the written files."""
+        return sum(node.transferred_bytes for node in self.nodes)
+
+    @property
+    def is_idle(self) -> bool:
+        """Whether the run succeeded and had nothing to change."""
+        return not (self.problems or self.environment_change or any(node.plan.has_changes for node in self.nodes))
+
+    @property
+    def problems(self) -> tuple[ConfigDBSyncError, ...]:
+        """All errors, starting with the fatal one."""
+        fatal_errors = () if self.fatal_error is None else (self.fatal_error,)
+        return (*fatal_errors, *(problem for node in self.nodes for problem in node.problems))
+
+    @property
+    def failures(self) -> tuple[ConfigDBSyncError, ...]:
+        """The problems other than doubts."""
+        return tuple(problem for problem in self.problems if not isinstance(problem, DoubtError))
+
+    @property
+    def totals(self) -> dict[str, int | str]:
+        """The counts and the digest that the run's journal stores."""
+        return {
+            "nodes": len(self.nodes),
+            "uploads": self.uploads,
+            "writes": self.writes,
+            "problems": len({problem.cause_id for problem in self.problems}),
+            "bytes": self.transferred_bytes,
+            "digest": self.plan_digest,
+        }
+
+    @property
+    def unsafe_changes(self) -> tuple[UnsafeChange, ...]:
+        """The changes that were withheld as unsafe."""
+        return tuple(change for node in self.nodes for change in node.plan.unsafe_changes)
+
+    @property
+    def unsafe_digest(self) -> str | None:
+        """The digest that approves exactly the withheld changes, or None if there are none."""
+        return hash_unsafe_changes(self.unsafe_changes) if self.unsafe_changes else None
+
+    @property
+    def plan_digest(self) -> str:
+        """The digest that a plan of the same nodes would have had just before the run."""
+        change = self.environment_change if self.planned_change is None else self.planned_change
+        nodes = tuple(node.plan for node in self.nodes)
+        return Plan(self.environment, change, nodes).digest
+
+    @property
+    def exit_code(self) -> ExitCode:
+        """The exit code of ``sync``. Outside a deployment it shows doubts too, because the user can settle them now."""
+        return self._get_exit_code(self.problems) if self.stage is None else self.outcome
+
+    @property
+    def outcome(self) -> ExitCode:
+        """The result for the history and its alerts. Doubts have their own findings, and do not fail a run (F8)."""
+        return self._get_exit_code(self.failures)
+
+    def _get_exit_code(self, problems: Sequence[ConfigDBSyncError]) -> ExitCode:
+        if self.fatal_error is not None and not self.nodes:
+            return get_exit_code(self.fatal_error)
+        return get_run_exit_code(problems, successful_nodes=sum(not node.failures for node in self.nodes))
+
+
+_EXIT_PRIORITY: tuple[tuple[type[ConfigDBSyncError], ExitCode], ...] = (
+    (AccessError, ExitCode.ACCESS),
+    (ConfigDBError, ExitCode.CONFIGDB),
+    (BusyError, ExitCode.BUSY),
+    (PlanChangedError, ExitCode.CHANGED),
+    (OutOfTimeError, ExitCode.OUT_OF_TIME),
+)
+"""The errors that determine the exit code, most urgent first."""
+
+
+def get_run_exit_code(problems: Sequence[ConfigDBSyncError], *, successful_nodes: int) -> ExitCode:
+    """Return the exit code for a run's errors, based on the one that the operator must fix first."""
+    if not problems:
+        return ExitCode.OK
+    for error_class, code in _EXIT_PRIORITY:
+        if any(isinstance(problem, error_class) for problem in problems):
+            return code
+    mismatch_errors = [problem for problem in problems if isinstance(problem, EnvironmentMismatchError)]
+    if mismatch_errors and len(mismatch_errors) == len(problems) and not successful_nodes:
+        return ExitCode.ENVIRONMENT
+    if all(isinstance(problem, UnsafeError) for problem in problems):
+        return ExitCode.UNSAFE
+    return ExitCode.PARTIAL
+
+
+def get_plan_exit_code(plan: Plan, *, report_drift: bool = False) -> ExitCode:
+    """Return a plan's exit code. With ``report_drift``, a plan with changes and no problems returns ``DRIFT``."""
+    successful_nodes = sum(not node.problems for node in plan.nodes)
+    exit_code = get_run_exit_code(plan.problems, successful_nodes=successful_nodes)
+    return ExitCode.DRIFT if exit_code is ExitCode.OK and report_drift and plan.has_changes else exit_code
+
+
+class RunProgress:
+    """Collects the reports of a run's nodes. Another thread may build a report from them at any time."""
+
+    def __init__(self, run_id: str, environment: int, clock: Clock, stage: str | None = None) -> None:
+        self._run_id = run_id
+        self._environment = environment
+        self._stage = stage
+        self._clock = clock
+        self._started_at, self._start_monotonic = clock.now(), clock.monotonic()
+        self._node_ids: tuple[str, ...] = ()
+        self._get_applied_change: Callable[[], EnvironmentChange] = lambda: EnvironmentChange(False, "", ())
+        self._get_planned_change = self._get_applied_change
+        self._attempted_ids: set[str] = set()
+        self._reports: list[NodeReport] = []
+        self._fatal_error: ConfigDBSyncError | None = None
+        self._lock = threading.Lock()
+        self.missing_ids: tuple[str, ...] = ()
+
+    def start(
+        self,
+        node_ids: Sequence[str],
+        get_applied_change: Callable[[], EnvironmentChange],
+        get_planned_change: Callable[[], EnvironmentChange],
+    ) -> None:
+        """Set the nodes to process, and the functions that return the applied and planned environment changes."""
+        self._node_ids = tuple(node_ids)
+        self._get_applied_change = get_applied_change
+        self._get_planned_change = get_planned_change
+
+    def add_node(self, node_id: str, report: NodeReport) -> None:
+        """Add the report of a finished node."""
+        with self._lock:
+            self._attempted_ids.add(node_id)
+            self._reports.append(report)
+
+    def stop(self, error: ConfigDBSyncError) -> None:
+        """Record the error that stops the run. Only the first one is kept."""
+        with self._lock:
+            self._fatal_error = self._fatal_error or error
+
+    @property
+    def has_started(self) -> bool:
+        """Whether the run has got as far as its nodes."""
+        return bool(self._node_ids)
+
+    @property
+    def fatal_error(self) -> ConfigDBSyncError | None:
+        """The error that stopped the run, if any."""
+        return self._fatal_error
+
+    @property
+    def reports(self) -> tuple[NodeReport, ...]:
+        """The reports of the nodes that have finished."""
+        with self._lock:
+            return tuple(self._reports)
+
+    def build_report(self) -> Report:
+        """Return a report of the work done so far."""
+        reports = sorted(self.reports, key=lambda report: natural_sort_key(report.plan.node))
+        remaining_ids = sorted(
+            (node_id for node_id in self._node_ids if node_id not in self._attempted_ids), key=natural_sort_key
+        )
+        return Report(
+            run_id=self._run_id,
+            environment=self._environment,
+            started_at=self._started_at,
+            seconds=self._clock.monotonic() - self._start_monotonic,
+            environment_change=self._get_applied_change(),
+            nodes=tuple(reports),
+            fatal_error=self._fatal_error,
+            unattempted_nodes=tuple(remaining_ids) if self._fatal_error else (),
+            stage=self._stage,
+            planned_change=self._get_planned_change(),
+            missing_ids=self.missing_ids,
+        )
+
+
+class ProgressListener(Protocol):
+    """Receives the progress of a run."""
+
+    def on_start(self, node_count: int) -> None:
+        """Handle the start of a run over this many nodes."""
+
+    def on_node_done(self, node_id: str, problem_count: int, *, has_changes: bool) -> None:
+        """Handle a finished node, given its ID, its number of problems, and whether it needed changes."""
+
+
+class NullListener:
+    """Ignores the progress of a run."""
+
+    def on_start(self, node_count: int) -> None:
+        """Ignore the start of the run."""
+
+    def on_node_done(self, node_id: str, problem_count: int, *, has_changes: bool) -> None:
+        """Ignore the finished node."""
