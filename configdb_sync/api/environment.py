@@ -37,7 +37,8 @@ if TYPE_CHECKING:
     from configdb_sync.core.deploy.plan import RolloutPlan
     from configdb_sync.core.deploy.report import RolloutReport
     from configdb_sync.core.sync.plan import Plan
-    from configdb_sync.core.sync.report.outcome import ProgressListener, Report
+    from configdb_sync.core.sync.report.outcome import Report
+    from configdb_sync.core.sync.report.progress import ProgressListener
 
 Side = Literal["node", "configdb"]
 """The side that wins when a change is ambiguous."""
@@ -121,8 +122,7 @@ class Environment:
         options = runs.build_run_options(self.session.settings, self.id, accept=accept, node_changes=node_changes)
         selection, source = parse_selection(node, role), self._get_source_or_last_used()
         with runs.open_run(self.session, source, options, listener, selection=selection) as run:
-            plan = replace(run.plan(), default_source=self._format_default_source(source))
-        return runs.PrintablePlan(**vars(plan))
+            return replace(run.plan(), default_source=self._format_default_source(source))
 
     def sync(
         self,
@@ -173,7 +173,7 @@ class Environment:
         job.report_missed_stages()
         report = replace(report, deployment=job.summarize_deployment(report))
         job.update_dashboard_link()
-        return runs.PrintableReport(**vars(report))
+        return report
 
     def finish_new_nodes(self) -> list[str]:
         """Have the nodes that Fuel has just installed read their service options, and return those that have (U38).

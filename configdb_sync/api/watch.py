@@ -26,7 +26,8 @@ from configdb_sync.core.deploy.verify.health import HealthMonitor
 from configdb_sync.core.overrides.tracking.recorders import log_tracking_errors
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.overrides.view import OverrideView
-from configdb_sync.core.sync.report.outcome import ProgressListener, Report
+from configdb_sync.core.sync.report.outcome import Report
+from configdb_sync.core.sync.report.progress import ProgressListener
 from configdb_sync.core.sync.run import Run
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.fuel.plugin.dashboard_link import get_page_url, update_link

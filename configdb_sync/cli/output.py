@@ -34,7 +34,7 @@ from configdb_sync.configdb.client import typed
 from configdb_sync.errors import SettingsError
 
 if TYPE_CHECKING:
-    from configdb_sync.core.sync.report.outcome import ProgressListener
+    from configdb_sync.core.sync.report.progress import ProgressListener
 
 F = TypeVar("F", bound=Callable[..., Any])
 

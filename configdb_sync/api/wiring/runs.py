@@ -25,13 +25,12 @@ from configdb_sync.core.inventory.selection import Selection
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary
 from configdb_sync.core.overrides.tracking.recorders import SyncTracker, log_tracking_errors
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
-from configdb_sync.core.sync.decide.decision import Accept
 from configdb_sync.core.sync.limits import Deadline, get_stage_limit
-from configdb_sync.core.sync.options import ChangeHandling, RunOptions
-from configdb_sync.core.sync.plan import Plan
-from configdb_sync.core.sync.report.outcome import NullListener, ProgressListener, Report, RunProgress
-from configdb_sync.core.sync.report.text import render_plan_text, render_report_text
-from configdb_sync.core.sync.run import Run, RunSession
+from configdb_sync.core.sync.locked_run import RunSession
+from configdb_sync.core.sync.options import Accept, ChangeHandling, RunOptions
+from configdb_sync.core.sync.report.outcome import Report
+from configdb_sync.core.sync.report.progress import NullListener, ProgressListener, RunProgress
+from configdb_sync.core.sync.run import Run
 from configdb_sync.core.sync.stages import FailureKind
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.fuel.nailgun.roster import Roster
@@ -47,20 +46,6 @@ _REFRESH_SECONDS = 120.0
 """The time to allow for reading a large environment's history."""
 _POST_LIMITS: Mapping[str, Any] = {"mco_attempts": 1, "mco_timeout": 10.0}
 _ACCEPT_BY_NAME = {None: Accept.NEITHER, "node": Accept.NODE, "configdb": Accept.CONFIGDB}
-
-
-class PrintablePlan(Plan):
-    """A plan whose ``str`` is what ``configdb-sync plan`` prints."""
-
-    def __str__(self) -> str:
-        return "\n".join(render_plan_text(self))
-
-
-class PrintableReport(Report):
-    """A report whose ``str`` is what ``configdb-sync sync`` prints."""
-
-    def __str__(self) -> str:
-        return "\n".join(render_report_text(self, brief=True))
 
 
 def build_run_options(
@@ -136,14 +121,14 @@ def open_run(
         closing(session.open_registry(connections=options.parallel + 1)) as registry,
     ):
         yield Run(
-            session.run_id,
-            client,
-            node_source.nodes,
-            database,
-            session.masker.with_secrets(fields=_fetch_secret_fields(session, node_source.roster)),
-            options,
-            NullListener() if listener is None else listener,
-            session.clock,
+            run_id=session.run_id,
+            client=client,
+            nodes=node_source.nodes,
+            database=database,
+            masker=session.masker.with_secrets(fields=_fetch_secret_fields(session, node_source.roster)),
+            options=options,
+            listener=NullListener() if listener is None else listener,
+            clock=session.clock,
             owners=TaskOwners(registry, session.clock, session.author),
             roster=node_source.roster,
             source=node_source.source,

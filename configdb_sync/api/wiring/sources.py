@@ -24,10 +24,10 @@ from configdb_sync.basics.settings.loader import Settings
 from configdb_sync.core.inventory.discovery import iter_environment_ids
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.sync.options import RunOptions
+from configdb_sync.core.sync.read.context import DocumentSource
 from configdb_sync.core.sync.read.from_files import FileSource
 from configdb_sync.core.sync.read.from_nailgun import NailgunSource
 from configdb_sync.core.sync.stages import format_note_log_line
-from configdb_sync.core.sync.write.file_content import DocumentSource
 from configdb_sync.errors import ConfigDBError, EnvironmentMismatchError, NailgunError, NodeError, SettingsError
 from configdb_sync.fuel.mcollective.bus_settings import BusLimits, BusSettings, read_config
 from configdb_sync.fuel.nailgun.client import NailgunClient

@@ -68,7 +68,8 @@ class CopiedValue(NamedTuple):
 class PluginCopy(NamedTuple):
     """A value that appeared in a plugin's file while the same key of ``input_source`` was overridden with it.
 
-    ``is_whole_block`` means that the rest of the input's top-level key came with it. See ``core.sync.attribute.plugin_copies``.
+    ``is_whole_block`` means that the rest of the input's top-level key came with it. See
+    ``core.sync.attribute.plugin_copies``.
     """
 
     data_source: str

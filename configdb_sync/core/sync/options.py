@@ -12,7 +12,14 @@ from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.data_source_config import check_entries
 from configdb_sync.basics.settings.parsers import DEFAULT_LEVELS, Levels
 from configdb_sync.configdb.client.addresses import Addresses
-from configdb_sync.core.sync.decide.decision import Accept
+
+
+class Accept(Enum):
+    """The side that wins where a file and ConfigDB differ, and a run cannot tell which is right."""
+
+    NEITHER = "neither"
+    NODE = "node"
+    CONFIGDB = "configdb"
 
 
 class ChangeHandling(Enum):

@@ -9,16 +9,27 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
+from enum import Enum
+from typing import Any
 
 from configdb_sync.basics.common.jsonvalues import dumps_canonical
 from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.basics.hiera.data_sources import NodeMap
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.ledger import KeyDigest
 from configdb_sync.core.overrides.warnings import OverrideWarning
-from configdb_sync.core.sync.decide.decision import FileAction
 from configdb_sync.core.sync.diff import LeafChange
 from configdb_sync.errors import ConfigDBSyncError, PlanChangedError
 from configdb_sync.infrastructure.store.approvals import UnsafeChange, hash_unsafe_changes
+
+
+class FileAction(Enum):
+    """What a run does to a node's file."""
+
+    NONE = "none"
+    REPLACE = "replace"
+    CREATE = "create"
+    REMOVE = "remove"
 
 
 @dataclass(frozen=True)
@@ -114,6 +125,42 @@ class NodePlan:
     def examined_sources(self) -> tuple[str, ...]:
         """The data sources that were compared with ConfigDB. Empty if the node was skipped or failed as a whole."""
         return (*self.unchanged_sources, *(change.data_source for change in self.changes))
+
+
+@dataclass
+class PlanBuilder:
+    """Collects one node's plan while its documents are examined."""
+
+    node: str
+    fqdn: str | None
+    undeclared_files: tuple[str, ...]
+    notes: list[str]
+    problems: list[ConfigDBSyncError]
+    changes: list[DocumentChange] = field(default_factory=list)
+    unchanged_sources: list[str] = field(default_factory=list)
+    unsafe_changes: list[UnsafeChange] = field(default_factory=list)
+    warnings: list[OverrideWarning] = field(default_factory=list)
+    inventory_node: Node | None = None
+    failed_override_files: list[str] = field(default_factory=list)
+    doubtful_secret_files: list[str] = field(default_factory=list)
+    uses_hiera_backend: bool = False
+
+    @classmethod
+    def from_node_map(cls, node_id: str, fqdn: str | None, node_map: NodeMap) -> PlanBuilder:
+        """Return a builder that starts with the notes and errors from mapping the node's files to data sources."""
+        notes = [f"{name}: {note}" for name, note in node_map.notes.items()]
+        return cls(
+            node_id,
+            fqdn,
+            node_map.undeclared,
+            notes,
+            [error.with_context(node=node_id) for error in node_map.errors.values()],
+        )
+
+    def build(self) -> NodePlan:
+        """Return the plan."""
+        fields: Any = {name: tuple(value) if isinstance(value, list) else value for name, value in vars(self).items()}
+        return NodePlan(**fields)
 
 
 @dataclass(frozen=True)

@@ -1,4 +1,4 @@
-"""The flow of a run: lock, read, plan, apply, report and record. See ``docs/design/sync.md``.
+"""The flow of a run: select the nodes, take each through its steps, and store the results.
 
 Nodes are read in sequence and processed in parallel, so only a few are in memory at a time (U13).
 """
@@ -7,18 +7,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
-from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
-from pathlib import Path
 from typing import TypeVar
 
 from configdb_sync.basics.common import failpoints
 from configdb_sync.basics.common.clock import Clock
-from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
-from configdb_sync.basics.common.jsonvalues import Document
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import natural_sort_key
-from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.core.inventory.nodes import Inventory, Node, get_innermost_value, select_nodes
 from configdb_sync.core.inventory.storage import find_missing_ids, load_inventory
 from configdb_sync.core.overrides.ledger import KeyDigest
@@ -26,61 +21,53 @@ from configdb_sync.core.overrides.tracking.observations import KeyTracker
 from configdb_sync.core.overrides.tracking.pending import digest_files
 from configdb_sync.core.overrides.tracking.states import KeyCheck
 from configdb_sync.core.overrides.warnings import OverrideWarning
-from configdb_sync.core.sync.decide.rendered_rules import RunRules, find_orphan_warnings
+from configdb_sync.core.sync.decide.override_warnings import find_orphan_warnings
 from configdb_sync.core.sync.limits import Deadline
-from configdb_sync.core.sync.node_steps import NodePlanner
-from configdb_sync.core.sync.options import RunOptions
+from configdb_sync.core.sync.node_steps import plan_node
 from configdb_sync.core.sync.owners import NoOwners, Owners
 from configdb_sync.core.sync.plan import NodePlan, Plan, pin_plan, sort_node_plans
+from configdb_sync.core.sync.read.active_rules import RunRules
 from configdb_sync.core.sync.read.configdb_environment import RemoteEnvironment
+from configdb_sync.core.sync.read.context import DocumentSource, RunContext, RunInputs
 from configdb_sync.core.sync.read.fingerprint import encode_fingerprint
 from configdb_sync.core.sync.read.from_files import FileSource
-from configdb_sync.core.sync.report.formats import render_for_storage
-from configdb_sync.core.sync.report.outcome import NodeReport, NullListener, ProgressListener, Report, RunProgress
+from configdb_sync.core.sync.report.outcome import NodeReport, Report
+from configdb_sync.core.sync.report.progress import NullListener, ProgressListener, RunProgress
+from configdb_sync.core.sync.report.text import PrintablePlan
 from configdb_sync.core.sync.write.apply import apply_node
-from configdb_sync.core.sync.write.file_content import DocumentSource, RunContext
 from configdb_sync.errors import BusyError, ConfigDBError, ConfigDBSyncError, NodeError, OutOfTimeError
-from configdb_sync.fuel.nailgun.roster import Roster
 from configdb_sync.fuel.nodes.node_files import Nodes, NodeSnapshot
-from configdb_sync.infrastructure.store.approvals import Approvals, UnsafeChange
+from configdb_sync.infrastructure.store.approvals import UnsafeChange
 from configdb_sync.infrastructure.store.database import Database
-from configdb_sync.infrastructure.store.lease import lock_environment
 from configdb_sync.infrastructure.store.records import RecordStore, load_fqdns
-from configdb_sync.infrastructure.store.runs import INTERRUPTED, Problem, RunInfo, RunJournal, RunStore
+from configdb_sync.infrastructure.store.runs import Problem, RunJournal
 
 T = TypeVar("T")
 
 
-@dataclass(frozen=True)
-class Run:
+@dataclass(frozen=True, kw_only=True)
+class Run(RunInputs):
     """One run over the nodes of an environment. ``plan`` and ``sync`` are identical until the first change.
 
     Attributes:
         masker: Its ``secret_fields`` are those that Nailgun reported for this run. A sync stores them.
         journal: Records each finished node and determines the order of the nodes.
         deadline: None for no time limit.
-        roster: Nailgun's list of nodes, or None if Nailgun is not configured.
         can_forget_nodes: Whether it can be proved that a node is gone, so that hints may suggest forgetting it.
         tracker: Is told what a sync leaves in the files for overridden keys (U34).
-        load_nailgun_data: As in ``RunContext``.
     """
 
     run_id: str
-    client: ConfigDBClient
-    nodes: Nodes
     database: Database
     masker: Masker
-    options: RunOptions
     listener: ProgressListener
     clock: Clock
     journal: RunJournal | None = None
     deadline: Deadline | None = None
     owners: Owners = field(default_factory=NoOwners)
-    roster: Roster | None = None
     source: DocumentSource = field(default_factory=FileSource)
     can_forget_nodes: bool = True
     tracker: KeyTracker | None = None
-    load_nailgun_data: Callable[[str], Sequence[Document] | None] = lambda _: ()
 
     @property
     def statuses(self) -> Mapping[str, str] | None:
@@ -95,18 +82,19 @@ class Run:
         """
         all_node_ids = list(self.nodes.list_ids())
         context, node_ids = self._create_context_and_select_nodes(all_node_ids)
-        planner = NodePlanner(context)
         plans: list[NodePlan] = []
         seen_digests: dict[str, frozenset[KeyDigest] | None] = {}
 
-        def plan_node(snapshot: NodeSnapshot | NodeError) -> NodePlan:
-            work = planner.plan_node(snapshot)
+        def preview_node(snapshot: NodeSnapshot | NodeError) -> NodePlan:
+            work = plan_node(context, snapshot)
             if work.rendering is not None and self.source.supports_writes:
                 digests = digest_files(work.rendering, work.files, work.unread_sources)
                 seen_digests[work.plan.node] = None if digests == work.rendering.data.ledger.synced else digests
             return work.plan
 
-        for node_id, outcome in process_nodes(self.nodes, node_ids, plan_node, context.deadline, self.options.parallel):
+        for node_id, outcome in process_nodes(
+            self.nodes, node_ids, preview_node, context.deadline, self.options.parallel
+        ):
             if isinstance(outcome, ConfigDBSyncError):
                 raise outcome
             self.listener.on_node_done(node_id, len(outcome.problems), has_changes=outcome.has_changes)
@@ -114,7 +102,7 @@ class Run:
         warnings = self._find_orphan_warnings(context, plans, all_node_ids)
         missing_ids = self._find_missing_ids(context, plans, node_ids)
         change = context.remote.planned_change
-        return Plan(
+        return PrintablePlan(
             self.options.environment, change, sort_node_plans(plans), warnings, missing_ids, seen_digests=seen_digests
         )
 
@@ -136,7 +124,6 @@ class Run:
             expected_plan = pin_plan(plan, options.plan_digest, approved_changes)
 
         context, node_ids = self._prepare_sync(approved_changes)
-        planner = NodePlanner(context)
         progress.start(node_ids, lambda: context.remote.applied_change, lambda: context.remote.planned_change)
         context.remote.register_with_owners()
         context.remote.store_secret_fields()
@@ -144,10 +131,12 @@ class Run:
         failpoints.hit("run-started")
 
         def sync_node(snapshot: NodeSnapshot | NodeError) -> NodeReport:
-            work = planner.plan_node(snapshot)
+            work = plan_node(context, snapshot)
             if expected_plan is not None:
                 expected_plan.check(work.plan)
-            return apply_node(context, work)
+            report = apply_node(work)
+            failpoints.hit("node-done")
+            return report
 
         for node_id, outcome in process_nodes(self.nodes, node_ids, sync_node, context.deadline, options.parallel):
             if isinstance(outcome, ConfigDBSyncError):
@@ -246,18 +235,15 @@ class Run:
             remote.reserve_levels(node for node in stored_nodes if self._may_still_own_level(node, node_ids))
         node_ids = [node_id for node_id in node_ids if node_id in selected_ids]
         self.listener.on_start(len(node_ids))
+        records = RecordStore(self.database, self.nodes.location, options.environment, self.run_id)
         context = RunContext(
-            client=self.client,
-            nodes=self.nodes,
+            run=self,
             remote=remote,
-            records=RecordStore(self.database, self.nodes.location, options.environment, self.run_id),
-            options=options,
-            deadline=Deadline(self.clock) if self.deadline is None else self.deadline,
+            records=records,
             rules=RunRules(remote.overrides, self.masker, remote.root_bookkeeping, self.clock.now()),
-            source=self.source,
+            deadline=Deadline(self.clock) if self.deadline is None else self.deadline,
+            fingerprints=records.load_fingerprints(),
             approved_changes=approved_changes,
-            roster=self.roster,
-            load_nailgun_data=self.load_nailgun_data,
         )
         return context, node_ids
 
@@ -289,130 +275,6 @@ class Run:
         return tuple(
             find_orphan_warnings(storage, inventory, context.rules, examined_nodes, node_ids, can_forget=can_forget)
         )
-
-
-@dataclass(frozen=True)
-class RunSession:
-    """Adds the environment's lock, the journal and the approvals to a run.
-
-    Attributes:
-        wait_seconds: How long to wait for another run to release the lock.
-        keep_runs: How many runs of the environment to keep in the history.
-        on_finished: Called with the report while the environment is still locked.
-    """
-
-    run: Run
-    info: RunInfo
-    state_directory: Path
-    deadline: Deadline
-    progress: RunProgress
-    wait_seconds: float = 240.0
-    keep_runs: int = 50
-    on_finished: Callable[[Run, Report], None] = lambda _run, _report: None
-
-    def sync(self) -> Report:
-        """Execute and record the run.
-
-        Raises ``BusyError`` if the lock is not released in time, and the errors of ``Run.sync``.
-        """
-        with self._lock_environment() as deadline:
-            journal = self._open_journal()
-            journal.begin()
-            try:
-                report = replace(self.run, journal=journal, deadline=deadline).sync(
-                    self.progress, self._load_approved_changes(deadline)
-                )
-            except ConfigDBSyncError as error:
-                exit_code = get_exit_code(error)
-                if self._is_invocation_error(exit_code):
-                    self._discard_run_record(journal)
-                else:
-                    self._record_aborted_run(journal, error, exit_code.name, exit_code)
-                raise
-            except BaseException:
-                self._record_aborted_run(
-                    journal, ConfigDBSyncError("the run was interrupted"), INTERRUPTED, ExitCode.INTERNAL
-                )
-                raise
-            if self._is_invocation_error(report.exit_code):
-                self._discard_run_record(journal)
-                return report
-            self._update_approvals(report)
-            self.on_finished(self.run, report)
-            self._record_finished_run(journal, report)
-            return report
-
-    def save_partial_report(self, report: Report) -> None:
-        """Record a run that has timed out, just before the process exits."""
-        self._record_finished_run(self._open_journal(), report)
-
-    @contextmanager
-    def _lock_environment(self) -> Iterator[Deadline]:
-        """Hold the environment's lock and lease. Yield a deadline that checks the lease before each step."""
-        run = self.run
-        with lock_environment(
-            run.database,
-            self.state_directory,
-            run.options.environment,
-            holder=run.run_id,
-            host=self.info.host,
-            wait=self.deadline.clamp_wait(self.wait_seconds),
-            clock=run.clock,
-        ) as lease:
-            yield self.deadline.with_guard(lease.check)
-
-    def _open_journal(self) -> RunJournal:
-        return RunJournal(self.run.database, self.info, self.run.clock, all_nodes=not self.run.options.is_narrowed)
-
-    def _load_approved_changes(self, deadline: Deadline) -> frozenset[UnsafeChange]:
-        """Return the approved unsafe changes. A digest that no run has reported yet is matched against a new plan."""
-        approvals, environment = Approvals(self.run.database, self.run.clock), self.run.options.environment
-        changes, unmatched_digests = approvals.list_approved(environment)
-        if unmatched_digests:
-            plan = replace(self.run, deadline=deadline, listener=NullListener()).plan()
-            if plan.unsafe_digest in unmatched_digests:
-                approvals.attach_changes(environment, plan.unsafe_changes)
-                changes |= frozenset(plan.unsafe_changes)
-        return changes
-
-    def _update_approvals(self, report: Report) -> None:
-        """Use up the approvals of the changes that were applied, and store the changes that were withheld."""
-        approvals, environment = Approvals(self.run.database, self.run.clock), self.run.options.environment
-        changed_documents = {
-            (node.plan.node, name) for node in report.nodes for name in (*node.uploaded_sources, *node.written_sources)
-        }
-        failed_documents = {(node.plan.node, problem.data_source) for node in report.nodes for problem in node.problems}
-        approvals.consume(environment, report.run_id, frozenset(changed_documents - failed_documents))
-        approvals.record_withheld(environment, report.run_id, report.unsafe_changes)
-
-    def _is_invocation_error(self, exit_code: ExitCode) -> bool:
-        """Return whether a manual run did nothing because of a wrong argument, such as a node, digest or environment.
-
-        Such a run is not recorded, because it would raise alerts and hide the outcome of the last real run.
-        """
-        options = self.run.options
-        if options.stage is not None:
-            return False
-        if exit_code is ExitCode.ENVIRONMENT:
-            return not RunStore(self.run.database, self.run.clock).list_sources(options.environment)
-        return exit_code in {ExitCode.USAGE, ExitCode.CHANGED} and not self.progress.has_started
-
-    def _discard_run_record(self, journal: RunJournal) -> None:
-        journal.discard()
-        self.run.owners.mark_run_finished(self.run.options.environment)
-
-    def _record_finished_run(self, journal: RunJournal, report: Report) -> None:
-        journal.finish(
-            report.outcome, report.totals, render_for_storage(report), self.run.nodes.list_ids(), self.keep_runs
-        )
-        self.run.owners.mark_run_finished(self.run.options.environment)
-
-    def _record_aborted_run(
-        self, journal: RunJournal, error: ConfigDBSyncError, outcome: str, exit_code: ExitCode
-    ) -> None:
-        self.progress.stop(error)
-        journal.abort(outcome, exit_code, render_for_storage(self.progress.build_report()))
-        self.run.owners.mark_run_finished(self.run.options.environment)
 
 
 def process_nodes(

@@ -18,7 +18,7 @@ from configdb_sync.basics.common.names import format_names, sanitize_line
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.common.wording import format_count, format_node_ids, format_problems, group_by_line
 from configdb_sync.core.overrides.derived_values import GLOBALS
-from configdb_sync.core.sync.decide.decision import FileAction
+from configdb_sync.core.sync.plan import FileAction
 from configdb_sync.core.sync.report.outcome import NodeReport, Report
 from configdb_sync.core.sync.report.plan_lines import find_shared_notes, format_warnings
 from configdb_sync.core.sync.report.text import summarize_outcome

@@ -17,8 +17,9 @@ from configdb_sync.basics.common.jsonvalues import ABSENT, compress_json, decomp
 from configdb_sync.basics.hiera.writer import OriginalText
 from configdb_sync.core.overrides.ledger import Ledger
 from configdb_sync.core.overrides.rules import DamagedRulesError, RuleSet
+from configdb_sync.core.sync.decide.decision import Decision
 from configdb_sync.core.sync.write import apply
-from configdb_sync.core.sync.write.file_content import DocumentWork, PreparedWrite, prepare_write
+from configdb_sync.core.sync.write.file_content import PreparedWrite, prepare_write
 from configdb_sync.errors import NodeFileError, UnknownOriginError
 from configdb_sync.infrastructure.store.records import LOST_RECORD, OverriddenKey, Record, decode_record, encode_record
 from configdb_sync.infrastructure.store.schema import FINGERPRINTS, RECORDS
@@ -166,10 +167,10 @@ def test_override_stays_removable_after_a_failed_sync_without_records(
     cloud.env.overrides.unset("nova.port", node=1)
     lose_local_records(cloud)
 
-    def fail_for_astute(work: DocumentWork) -> PreparedWrite:
-        if work.data_source == "astute":
+    def fail_for_astute(decision: Decision, inherited_marks: dict[str, Any]) -> PreparedWrite:
+        if decision.source.data_source == "astute":
             raise NodeFileError("failed")
-        return prepare_write(work)
+        return prepare_write(decision, inherited_marks)
 
     with monkeypatch.context() as patch:
         patch.setattr(apply, "prepare_write", fail_for_astute)

@@ -2,22 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from dataclasses import dataclass
+from configdb_sync.basics.common.jsonvalues import Document
+from configdb_sync.basics.hiera.documents import HieraReader
+from configdb_sync.basics.hiera.marker import Marker, replace_marker
+from configdb_sync.basics.hiera.writer import render_new_file
+from configdb_sync.core.sync.attribute.origin import Evidence
+from configdb_sync.core.sync.attribute.own_values import SourceDocument
+from configdb_sync.infrastructure.store.records import Record
 
-from configdb_sync.basics.common.jsonvalues import Json, hash_document, hash_value
-from configdb_sync.basics.hiera.marker import Marker
 
-
-@dataclass(frozen=True)
-class FakeFile:
-    values: Mapping[str, Json]
-    marker: Marker | None = None
-
-    @property
-    def key_digests(self) -> Mapping[str, str]:
-        return {key: hash_value(value) for key, value in self.values.items()}
-
-    @property
-    def digest(self) -> str:
-        return hash_document(self.values)
+def build_source(
+    values: Document | None, record: Record | None, *, marker: Marker | None = None, is_rewritten: bool = False
+) -> SourceDocument:
+    """Return a document with these values, or for None a missing one."""
+    document = None if values is None else HieraReader().read(replace_marker(render_new_file(values, {}), marker))
+    return SourceDocument("globals", "globals.yaml", None, document, record, evidence=Evidence(is_rewritten))

@@ -20,9 +20,11 @@ from configdb_sync.core.overrides.ledger import Ledger
 from configdb_sync.core.overrides.rules import Change, Rule
 from configdb_sync.core.overrides.storage import OverrideStorage
 from configdb_sync.core.sync.limits import Deadline
+from configdb_sync.core.sync.locked_run import RunSession
 from configdb_sync.core.sync.options import RunOptions
-from configdb_sync.core.sync.report.outcome import NullListener, Report, RunProgress
-from configdb_sync.core.sync.run import Run, RunSession
+from configdb_sync.core.sync.report.outcome import Report
+from configdb_sync.core.sync.report.progress import NullListener, RunProgress
+from configdb_sync.core.sync.run import Run
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.fuel.nailgun.model import NailgunNode
 from configdb_sync.fuel.nailgun.roster import Roster
@@ -150,14 +152,14 @@ class Master:
     def build_run(self, **options: Any) -> Run:
         """Return a run with these ``RunOptions``, which takes one node at a time."""
         run = Run(
-            f"req-{next(self._run_numbers)}",
-            self.client,
-            self.nodes,
-            self.database,
-            Masker(key=b"test"),
-            RunOptions(**{"environment": ENV, "parallel": 1, **options}),
-            NullListener(),
-            self.clock,
+            run_id=f"req-{next(self._run_numbers)}",
+            client=self.client,
+            nodes=self.nodes,
+            database=self.database,
+            masker=Masker(key=b"test"),
+            options=RunOptions(**{"environment": ENV, "parallel": 1, **options}),
+            listener=NullListener(),
+            clock=self.clock,
         )
         return replace(run, **self.run_fields)
 

@@ -12,16 +12,11 @@ from hypothesis import strategies as st
 from configdb_sync.basics.common.jsonvalues import hash_document
 from configdb_sync.basics.hiera.marker import Marker
 from configdb_sync.configdb.client.level_merge import merge_levels
-from configdb_sync.core.sync.attribute.origin import Evidence
-from configdb_sync.core.sync.decide.decision import (
-    Decision,
-    FileAction,
-    decide_document,
-    derive_node_values,
-    get_keys_overridden_after_write,
-)
+from configdb_sync.core.sync.attribute.own_values import derive_node_values
+from configdb_sync.core.sync.decide.decision import Decision, decide_document, get_keys_overridden_after_write
+from configdb_sync.core.sync.plan import FileAction
 from configdb_sync.infrastructure.store.records import Record, decode_record, encode_record
-from tests.core.sync.fake_files import FakeFile
+from tests.core.sync.fake_files import build_source
 
 
 def build_decision(
@@ -34,9 +29,8 @@ def build_decision(
     is_rewritten: bool = False,
 ) -> Decision:
     """Decide on a file with these values (None if it is missing), given the node's ``overrides`` in ConfigDB."""
-    parsed_file = None if file_values is None else FakeFile(file_values, marker)
-    node_values = derive_node_values(parsed_file, record, Evidence(is_rewritten))
-    return decide_document(parsed_file, node_values, outer_levels, overrides, record)
+    source = build_source(file_values, record, marker=marker, is_rewritten=is_rewritten)
+    return decide_document(derive_node_values(source), outer_levels, overrides)
 
 
 def build_record(decision: Decision, *, created: bool = False) -> Record:

@@ -33,24 +33,17 @@ from configdb_sync.configdb.client.level_merge import merge_levels
 from configdb_sync.core.inventory.keys import get_value, is_overlapping
 from configdb_sync.core.overrides.ledger import KeyDigest, Ledger, compute_digest
 from configdb_sync.core.overrides.rules import NO_RULES
-from configdb_sync.core.sync.attribute.lost_records import NodeRecords, attach_record
+from configdb_sync.core.sync.attribute.documents import derive_file_values
+from configdb_sync.core.sync.attribute.lost_records import attach_record
 from configdb_sync.core.sync.attribute.origin import Evidence
-from configdb_sync.core.sync.decide.decision import (
-    Accept,
-    Decision,
-    FileAction,
-    decide_document,
-)
-from configdb_sync.core.sync.options import RunOptions
+from configdb_sync.core.sync.attribute.own_values import SourceDocument
+from configdb_sync.core.sync.decide.decision import Decision, decide_document
+from configdb_sync.core.sync.options import Accept, RunOptions
+from configdb_sync.core.sync.plan import FileAction
+from configdb_sync.core.sync.read.active_rules import RunRules
 from configdb_sync.core.sync.read.configdb_node import RemoteNode
-from configdb_sync.core.sync.read.from_files import FileSource
-from configdb_sync.core.sync.write.file_content import (
-    DocumentWork,
-    PreparedWrite,
-    RunContext,
-    SourceDocument,
-    prepare_write,
-)
+from configdb_sync.core.sync.read.node import NodeRecords
+from configdb_sync.core.sync.write.file_content import PreparedWrite, prepare_write
 from configdb_sync.errors import AmbiguousError
 from configdb_sync.fuel.nodes.node_files import NodeFile
 from configdb_sync.infrastructure.store.records import EMPTY_RECORD, NewerRecord, Record, decode_record, encode_record
@@ -264,12 +257,10 @@ class DocumentMachine(RuleBasedStateMachine):
         remote = cast(RemoteNode, self.current_environment)
         source = SourceDocument(DATA_SOURCE, "globals.yaml", file, document, is_new_node=not remote.has_values)
         source = attach_record(source, self.load_records(), remote, is_stage=False)
-        source, record = replace(source, evidence=Evidence(source.is_rewritten)), source.record
-        context = SimpleNamespace(options=RunOptions(self.env, accept=accept), rules=RULES)
-        node_values, _ = FileSource().derive_values(source, remote, cast(RunContext, context))
-        decision = decide_document(document, node_values, (), self.current_environment.overrides, record)
-        work = DocumentWork(DATA_SOURCE, "globals.yaml", file, document, decision, record, None)
-        return decision, prepare_write(work)
+        source = replace(source, evidence=Evidence(source.is_rewritten))
+        node_values, _ = derive_file_values(source, remote, RunOptions(self.env, accept=accept), cast(RunRules, RULES))
+        decision = decide_document(node_values, (), self.current_environment.overrides)
+        return decision, prepare_write(decision, {})
 
     def save_record(self, record: Record) -> None:
         """Store a record as a run does. An empty record is deleted."""
@@ -329,7 +320,7 @@ class DocumentMachine(RuleBasedStateMachine):
         unknown_leaves = decision.node_values.unknown_leaves
         for path in decision.undecided_leaves:
             assert get_value(self.file_values, path) == get_value(previous_file_values, path)
-        if any(value is not ABSENT for value in unknown_leaves.values()) or decision.node_values.ambiguous_leaves:
+        if any(value is not ABSENT for value in unknown_leaves.values()) or decision.source.ambiguous_leaves:
             assert self.has_lost_records
             self.run_once(accept)
             self.check_values_after_accept(accept, unknown_leaves)

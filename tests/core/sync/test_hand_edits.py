@@ -14,9 +14,8 @@ from configdb_sync.basics.hiera.marker import Marker, replace_marker
 from configdb_sync.core.overrides.warnings import WarningKind
 from configdb_sync.core.sync.attribute.hand_edits import is_written_by_deployment
 from configdb_sync.core.sync.attribute.origin import Evidence
-from configdb_sync.core.sync.decide.decision import Accept, derive_node_values
-from configdb_sync.core.sync.options import ChangeHandling
-from configdb_sync.core.sync.write.file_content import SourceDocument
+from configdb_sync.core.sync.attribute.own_values import SourceDocument, derive_node_values
+from configdb_sync.core.sync.options import Accept, ChangeHandling
 from configdb_sync.errors import AmbiguousError, UnknownOriginError
 from configdb_sync.fuel.nodes.node_files import NodeFile
 from configdb_sync.infrastructure.store.records import OverriddenKey, Record
@@ -276,4 +275,5 @@ def test_copy_of_an_override_in_globals_has_the_base_files_own_value_below_it(
         is_rewritten=True, is_globals=True, base_overrides=[{"key": state}], load_fuel_values=lambda: [base_values]
     )
     file, record = HieraReader().read(text), Record("", (), {"key": state})
-    assert derive_node_values(file, record, evidence).values == base_values
+    source = SourceDocument("globals", "globals.yaml", None, file, record, evidence=evidence)
+    assert derive_node_values(source).values == base_values

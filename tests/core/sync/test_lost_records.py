@@ -6,8 +6,8 @@ from collections.abc import Callable
 
 import pytest
 
-from configdb_sync.core.sync.decide.decision import Accept
-from configdb_sync.core.sync.options import Stage
+from configdb_sync.basics.common.stages import Stage
+from configdb_sync.core.sync.options import Accept
 from configdb_sync.errors import AmbiguousError, UnknownOriginError
 from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse
 from configdb_sync.infrastructure.store.records import EMPTY_RECORD, LOST_RECORD, Record, mark_records_restored

@@ -9,9 +9,8 @@ import pytest
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.errors import UnreadableDocumentError
 from configdb_sync.core.overrides.rules import DamagedRulesError, Scope
-from configdb_sync.core.sync.decide.decision import Accept
 from configdb_sync.core.sync.decide.unsafe_changes import find_excessive_loss
-from configdb_sync.core.sync.options import ChangeHandling
+from configdb_sync.core.sync.options import Accept, ChangeHandling
 from configdb_sync.core.sync.owners import NoOwners
 from configdb_sync.core.sync.read.fingerprint import compute_files_digest
 from configdb_sync.core.sync.report.outcome import Report

@@ -9,10 +9,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from configdb_sync.basics.common.jsonvalues import ABSENT
-from configdb_sync.core.sync.attribute.origin import Evidence
-from configdb_sync.core.sync.decide.decision import Accept, derive_node_values
+from configdb_sync.core.sync.attribute.own_values import derive_node_values
+from configdb_sync.core.sync.options import Accept
 from configdb_sync.infrastructure.store.records import OverriddenKey, Record
-from tests.core.sync.fake_files import FakeFile
+from tests.core.sync.fake_files import build_source
 
 leaves = st.one_of(st.none(), st.booleans(), st.integers(0, 3), st.sampled_from(["a", "b"]))
 values = st.recursive(
@@ -31,7 +31,7 @@ def build_overridden_key(node_value: Any, *written_values: Any) -> OverriddenKey
 
 def recover_node_values(file: dict[str, Any], overridden: dict[str, OverriddenKey], is_rewritten: bool = True) -> Any:
     record = Record("digest", ("sha256",), overridden)
-    return derive_node_values(FakeFile(file), record, Evidence(is_rewritten)).values
+    return derive_node_values(build_source(file, record, is_rewritten=is_rewritten)).values
 
 
 def recover_node_value(overridden_key: OverriddenKey, file_value: Any, is_rewritten: bool = True) -> Any:
@@ -99,10 +99,10 @@ def test_block_rewritten_by_the_node_becomes_its_own_value() -> None:
 def test_missing_leaf_that_an_override_removed_is_of_unknown_origin() -> None:
     """U36: either Fuel has dropped it, or the file still shows the override."""
     record = Record("digest", ("sha256",), {"k": build_overridden_key({"a": 1, "b": 2}, {"b": 2, "q": 0})})
-    file, evidence = FakeFile({"k": {"b": 2}}), Evidence(is_rewritten=True)
-    node_values = derive_node_values(file, record, evidence)
+    source = build_source({"k": {"b": 2}}, record, is_rewritten=True)
+    node_values = derive_node_values(source)
     assert (node_values.values, node_values.unknown_leaves) == ({"k": {"a": 1, "b": 2}}, {("k", "a"): ABSENT})
-    assert derive_node_values(file, record, evidence, Accept.NODE).values == file.values
+    assert derive_node_values(source, Accept.NODE).values == source.file_values
     removed_a = build_overridden_key({"a": 1, "b": 2}, {"b": 2})
     assert recover_node_value(removed_a, {"b": 2, "c": 3}) == {"a": 1, "b": 2, "c": 3}
 

@@ -9,9 +9,9 @@ import pytest
 from configdb_sync.core.overrides.ledger import Ledger, PluginCopy, compute_digest
 from configdb_sync.core.overrides.node_data import NodeData
 from configdb_sync.core.overrides.rules import Rule
+from configdb_sync.core.sync.attribute.own_values import NodeValues, SourceDocument
 from configdb_sync.core.sync.attribute.plugin_copies import follow_copies
-from configdb_sync.core.sync.decide.decision import Accept, NodeValues
-from configdb_sync.core.sync.write.file_content import LoadedDocument, SourceDocument
+from configdb_sync.core.sync.options import Accept
 from configdb_sync.infrastructure.store.records import OverriddenKey, Record
 from tests.core.overrides.builders import NODE, build_rule, render_rules
 
@@ -21,9 +21,9 @@ COPY = PluginCopy(PLUGIN, ("nova", "workers"), "astute", compute_digest(8), is_w
 NODE_WITH_COPY = NodeData(NODE, tuple(VALUES), VALUES, ledger=Ledger(plugin_copies=frozenset({COPY})))
 
 
-def build_document(data_source: str, values: dict[str, Any], **overridden: OverriddenKey) -> LoadedDocument:
+def build_document(data_source: str, values: dict[str, Any], **overridden: OverriddenKey) -> NodeValues:
     source = SourceDocument(data_source, f"{data_source}.yaml", None, None, Record("", (), overridden))
-    return LoadedDocument(source, NodeValues(values, ""))
+    return NodeValues(source, values, "")
 
 
 @pytest.mark.parametrize(
@@ -42,7 +42,7 @@ def test_copy_follows_its_input_once_no_override_has_its_value(rules: list[Rule]
     if workers is None:
         assert (copies, corrected) == (frozenset({COPY}), {})
     else:
-        assert corrected[PLUGIN].node_values.values == {"nova": {"workers": workers}}
+        assert corrected[PLUGIN].values == {"nova": {"workers": workers}}
         assert copies == {COPY, COPY._replace(digest=compute_digest(workers))}
 
 

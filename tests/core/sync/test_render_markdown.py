@@ -14,9 +14,8 @@ from configdb_sync import errors
 from configdb_sync.basics.common.hints import shorten_message
 from configdb_sync.cli.output import format_json
 from configdb_sync.core.overrides.warnings import OverrideWarning, WarningKind
-from configdb_sync.core.sync.decide.decision import FileAction
 from configdb_sync.core.sync.diff import LeafChange
-from configdb_sync.core.sync.plan import Digests, DocumentChange, EnvironmentChange, NodePlan, Plan
+from configdb_sync.core.sync.plan import Digests, DocumentChange, EnvironmentChange, FileAction, NodePlan, Plan
 from configdb_sync.core.sync.report.formats import build_output, render_result
 from configdb_sync.core.sync.report.markdown import format_code, render_plan_markdown, render_report_markdown
 from configdb_sync.core.sync.report.outcome import NodeReport, Report

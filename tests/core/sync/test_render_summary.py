@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from configdb_sync.core.sync.decide.decision import FileAction
 from configdb_sync.core.sync.diff import LeafChange
-from configdb_sync.core.sync.plan import Digests, DocumentChange, EnvironmentChange, NodePlan, Plan
+from configdb_sync.core.sync.plan import Digests, DocumentChange, EnvironmentChange, FileAction, NodePlan, Plan
 from configdb_sync.core.sync.report.formats import render_result
 
 DIGESTS = Digests("f", "s", "e", "v", "t")

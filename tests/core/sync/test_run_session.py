@@ -12,9 +12,8 @@ from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.core.overrides.secrets import read_secret_fields
 from configdb_sync.core.overrides.tracking.states import NO_OVERRIDE, NOT_WRITTEN, KeyCheck
-from configdb_sync.core.sync.decide.decision import Accept
 from configdb_sync.core.sync.limits import Deadline
-from configdb_sync.core.sync.options import RunOptions
+from configdb_sync.core.sync.options import Accept, RunOptions
 from configdb_sync.core.sync.run import process_nodes
 from configdb_sync.errors import (
     AccessError,

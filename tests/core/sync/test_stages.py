@@ -14,8 +14,7 @@ from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.hints import shorten_message
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.sync.decide.decision import FileAction
-from configdb_sync.core.sync.plan import Digests, DocumentChange, EnvironmentChange, NodePlan
+from configdb_sync.core.sync.plan import Digests, DocumentChange, EnvironmentChange, FileAction, NodePlan
 from configdb_sync.core.sync.report.markdown import render_report_markdown
 from configdb_sync.core.sync.report.outcome import NodeReport, Report
 from configdb_sync.core.sync.stages import (

@@ -12,9 +12,8 @@ from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.core.overrides.node_data import RawAddress
 from configdb_sync.core.overrides.tracking.states import KeyState, State
 from configdb_sync.core.overrides.warnings import OverrideWarning, WarningKind
-from configdb_sync.core.sync.decide.decision import FileAction
 from configdb_sync.core.sync.diff import LeafChange
-from configdb_sync.core.sync.plan import Digests, DocumentChange, EnvironmentChange, NodePlan, Plan
+from configdb_sync.core.sync.plan import Digests, DocumentChange, EnvironmentChange, FileAction, NodePlan, Plan
 from configdb_sync.errors import (
     AccessError,
     AmbiguousError,

@@ -11,33 +11,33 @@ from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.keys import get_value, iter_leaves
 from configdb_sync.core.sync.attribute.origin import Evidence, RetiredSecret
 from configdb_sync.core.sync.attribute.overridden_leaves import iter_written_leaves, replace_leaves
+from configdb_sync.core.sync.attribute.own_values import NodeValues
 from configdb_sync.core.sync.read.configdb_node import RemoteNode
-from configdb_sync.core.sync.write.file_content import LoadedDocument
 
 _NODE_LISTS = frozenset({"nodes", "network_metadata"})
 """These blocks have no secrets. They grow with the cloud, so comparing them on every node would take quadratic time."""
 
 
-def collect_evidence(base_documents: Sequence[LoadedDocument], remote: RemoteNode, masker: Masker) -> Evidence:
+def collect_evidence(base_documents: Sequence[NodeValues], remote: RemoteNode, masker: Masker) -> Evidence:
     """Return the evidence that all computed files of a node share. Its loaders may raise ``ConfigDBError``."""
     has_new_inputs = any(
-        source.record and source.record.values_digest != node_values.digest and not node_values.is_changed_on_node
-        for source, node_values in base_documents
+        own.source.uploaded_digest not in {None, own.digest} and not own.is_changed_on_node for own in base_documents
     )
     return Evidence(
-        load_fuel_values=lambda: [node_values.values_in_file for _, node_values in base_documents],
-        base_overrides=[source.record.overridden for source, _ in base_documents if source.record],
+        load_fuel_values=lambda: [own.values_in_file for own in base_documents],
+        base_overrides=[own.source.record.overridden for own in base_documents if own.source.record],
         load_base_versions=partial(iter_versions, base_documents, remote),
         load_retired_secrets=cache(partial(_list_retired_secrets, base_documents, remote, masker)),
         load_overridden_secrets=cache(lambda: list(_iter_overridden_secrets(base_documents, masker))),
         has_new_inputs=has_new_inputs,
-        doubtful_base_keys=[key for _, node_values in base_documents for key in node_values.unknown_leaves],
+        doubtful_base_keys=[key for own in base_documents for key in own.unknown_leaves],
     )
 
 
-def iter_versions(documents: Iterable[LoadedDocument], remote: RemoteNode) -> Iterator[Document]:
+def iter_versions(documents: Iterable[NodeValues], remote: RemoteNode) -> Iterator[Document]:
     """Yield documents, old and new, with and without overrides. One may hold a copy of a secret in another."""
-    for source, node_values in documents:
+    for node_values in documents:
+        source = node_values.source
         yield node_values.values
         if remote.get_values_digest(source.data_source) not in {EMPTY_DIGEST, node_values.digest}:
             yield remote.get_values(source.data_source)
@@ -47,9 +47,10 @@ def iter_versions(documents: Iterable[LoadedDocument], remote: RemoteNode) -> It
             yield replace_leaves(node_values.values, edits, {})
 
 
-def _iter_overridden_secrets(documents: Sequence[LoadedDocument], masker: Masker) -> Iterator[tuple[KeyPath, str]]:
+def _iter_overridden_secrets(documents: Sequence[NodeValues], masker: Masker) -> Iterator[tuple[KeyPath, str]]:
     """Yield the key and the text of each secret that earlier runs wrote in place of one of Fuel's."""
-    for source, node_values in documents:
+    for node_values in documents:
+        source = node_values.source
         for key, state in source.record.overridden.items() if source.record else ():
             for path, _, _, written_value in iter_written_leaves(key, state):
                 own_value = get_value(node_values.values_in_file, path)
@@ -58,9 +59,7 @@ def _iter_overridden_secrets(documents: Sequence[LoadedDocument], masker: Masker
                     yield path, written_value
 
 
-def _list_retired_secrets(
-    documents: Sequence[LoadedDocument], remote: RemoteNode, masker: Masker
-) -> list[RetiredSecret]:
+def _list_retired_secrets(documents: Sequence[NodeValues], remote: RemoteNode, masker: Masker) -> list[RetiredSecret]:
     """Return the secrets that Fuel has replaced in these documents since the last run, or may have replaced."""
     successors = {
         old: new
@@ -72,10 +71,10 @@ def _list_retired_secrets(
 
 
 def _iter_replaced_leaves(
-    document: LoadedDocument, remote: RemoteNode
+    node_values: NodeValues, remote: RemoteNode
 ) -> Iterator[tuple[KeyPath, JsonOrAbsent, JsonOrAbsent]]:
     """Yield the path and the old and new own value of each changed leaf. If it is in doubt, the new one is absent."""
-    source, node_values = document
+    source = node_values.source
     values = node_values.values_in_file
     old_blocks = dict(node_values.values)
     if remote.get_values_digest(source.data_source) != node_values.digest:

@@ -30,12 +30,11 @@ from configdb_sync.core.overrides.ledger import Ledger, compute_digest
 from configdb_sync.core.overrides.rules import Rule
 from configdb_sync.core.sync.attribute.origin import Evidence, Origin, find_origin
 from configdb_sync.core.sync.attribute.overridden_leaves import OverriddenLeaf, replace_leaves
+from configdb_sync.core.sync.attribute.own_values import NodeValues, SourceDocument, compute_values_digest
 from configdb_sync.core.sync.attribute.plugin_copies import is_operator_file
-from configdb_sync.core.sync.decide.decision import NodeValues, compute_values_digest
-from configdb_sync.core.sync.decide.rendered_rules import RunRules
 from configdb_sync.core.sync.options import ChangeHandling, RunOptions
+from configdb_sync.core.sync.read.active_rules import RunRules
 from configdb_sync.core.sync.read.configdb_node import RemoteNode
-from configdb_sync.core.sync.write.file_content import SourceDocument
 from configdb_sync.errors import AmbiguousError
 from configdb_sync.infrastructure.store.records import Record
 
@@ -45,7 +44,7 @@ Leaves = Mapping[KeyPath, JsonOrAbsent]
 
 
 def handle_node_changes(
-    source: SourceDocument, node_values: NodeValues, remote: RemoteNode, options: RunOptions, rules: RunRules
+    node_values: NodeValues, remote: RemoteNode, options: RunOptions, rules: RunRules
 ) -> tuple[NodeValues, tuple[str, ...]]:
     """Return the values to upload, given what the run does with changes on the node, and notes for the plan.
 
@@ -62,6 +61,7 @@ def handle_node_changes(
 
     Raises ``AmbiguousError`` if the changes must be kept or undone, but ConfigDB no longer has what preceded them.
     """
+    source = node_values.source
     record, stored_digest = source.record, remote.get_values_digest(source.data_source)
     if is_written_by_deployment(source, options.stage):
         return _accept_deployed_file(source, node_values), ()

@@ -11,8 +11,8 @@ the marker says where the overrides are, and ConfigDB supplies the own values::
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
-from dataclasses import dataclass, replace
+from collections.abc import Collection
+from dataclasses import replace
 
 from configdb_sync.basics.common.jsonvalues import (
     ABSENT,
@@ -23,53 +23,22 @@ from configdb_sync.basics.common.jsonvalues import (
     is_json_equal,
 )
 from configdb_sync.basics.common.masking import Masker
-from configdb_sync.basics.hiera.documents import HieraDocument
 from configdb_sync.basics.hiera.keys import KeyPath
-from configdb_sync.basics.hiera.marker import Marker
 from configdb_sync.core.inventory.keys import get_value, is_overlapping
 from configdb_sync.core.overrides.ledger import compute_digest
 from configdb_sync.core.sync.attribute.hand_edits import format_masked_keys
-from configdb_sync.core.sync.attribute.origin import Evidence
 from configdb_sync.core.sync.attribute.overridden_leaves import (
     iter_written_changes,
     iter_written_leaves,
     replace_leaves,
 )
+from configdb_sync.core.sync.attribute.own_values import NodeValues, SourceDocument, compute_values_digest
 from configdb_sync.core.sync.attribute.plugin_copies import may_have_copies
-from configdb_sync.core.sync.decide.decision import Accept, NodeValues, compute_values_digest
-from configdb_sync.core.sync.options import RunOptions
+from configdb_sync.core.sync.options import Accept, RunOptions
 from configdb_sync.core.sync.read.configdb_node import RemoteNode
-from configdb_sync.core.sync.write.file_content import SourceDocument
+from configdb_sync.core.sync.read.node import NodeRecords
 from configdb_sync.errors import AmbiguousError
-from configdb_sync.infrastructure.store.records import NewerRecord, OverriddenKey, Record
-
-
-@dataclass(frozen=True)
-class NodeRecords:
-    """The records of one node's files, by data source.
-
-    Attributes:
-        local: Those of this environment and source.
-        newer: Those that were stored since, in another environment or from another source.
-    """
-
-    local: Mapping[str, Record]
-    newer: Mapping[str, NewerRecord]
-
-    def is_superseded(self, data_source: str) -> bool:
-        """Return whether a file may have been written since its local record.
-
-        Two directories with different environments may use the same node IDs, so their records are unrelated.
-        """
-        newer = self.newer.get(data_source)
-        return newer is not None and not (newer.is_other_environment and newer.is_other_source)
-
-    def has_own_overrides(self, data_source: str) -> bool:
-        """Return whether a file was last left with overrides of this environment."""
-        if self.is_superseded(data_source):
-            newer = self.newer[data_source]
-            return not newer.is_other_environment and bool(newer.record.overridden)
-        return data_source in self.local and bool(self.local[data_source].overridden)
+from configdb_sync.infrastructure.store.records import OverriddenKey, Record
 
 
 def attach_record(
@@ -237,27 +206,25 @@ def has_lost_own_values(source: SourceDocument, remote: RemoteNode) -> bool:
     return has_replaced_values and not remote.get_values(source.data_source)
 
 
-def remove_unrecorded_overrides(
-    document: HieraDocument, evidence: Evidence, options: RunOptions, masker: Masker
-) -> NodeValues:
+def remove_unrecorded_overrides(source: SourceDocument, options: RunOptions, masker: Masker) -> NodeValues:
     """Return the node's own values in a marked file that neither the records nor ConfigDB know (R8).
 
     Raises ``AmbiguousError`` unless the user accepts the file as it is, or restores it and Fuel has all the values.
     """
+    file_values, marker = source.file_values, source.marker
     if options.accept is Accept.NODE:
-        return NodeValues(document.values, document.digest)
-    marker = document.marker or Marker()
+        return NodeValues(source, file_values, compute_values_digest(file_values, source.document))
     is_restore = options.ambiguity_winner is Accept.CONFIGDB
     leaves: dict[KeyPath, JsonOrAbsent] = {}
     lost_paths = list(marker.keys)
     if is_restore:
         # An added key only has to go. A changed one needs its own value, which nobody but Fuel still has.
-        leaves = {path: evidence.get_fuel_value(path) for path in marker.changed}
+        leaves = {path: source.evidence.get_fuel_value(path) for path in marker.changed}
         lost_paths = [path for path, value in leaves.items() if value is ABSENT]
     if not lost_paths:
-        values = replace_leaves(document.values, leaves | dict.fromkeys(marker.added, ABSENT), document.values)
-        return NodeValues(values, compute_values_digest(values, document))
-    keys = format_masked_keys(lost_paths, masker.with_secrets_in([document.values]))
+        values = replace_leaves(file_values, leaves | dict.fromkeys(marker.added, ABSENT), file_values)
+        return NodeValues(source, values, compute_values_digest(values, source.document))
+    keys = format_masked_keys(lost_paths, masker.with_secrets_in([file_values]))
     command = f"`configdb-sync sync --env {options.environment} --accept-node`"
     remedy = (
         f"Fuel's values of these keys are unknown, so restore a backup, or run {command} and then deploy in Fuel"

@@ -12,7 +12,7 @@ person's edit of an overridden key is reported and discarded. Files do not name 
    such as ``globals.yaml``, so only the base files can say something about those.
 
 Where the evidence does not decide, the origin is unknown. That never stops a deployment (F8), so nothing here needs to
-guess. ``find_origin`` has the decision table. For the keys that are not overridden, see ``node_changes``.
+guess. ``find_origin`` has the decision table. For the keys that are not overridden, see ``hand_edits``.
 """
 
 from __future__ import annotations

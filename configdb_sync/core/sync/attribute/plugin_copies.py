@@ -24,8 +24,8 @@ from configdb_sync.core.overrides.node_data import Documents
 from configdb_sync.core.overrides.rendering import Rendering
 from configdb_sync.core.overrides.service_options import PRESENT, is_ensure_key
 from configdb_sync.core.sync.attribute.overridden_leaves import iter_written_leaves, replace_leaves
-from configdb_sync.core.sync.decide.decision import Accept, compute_values_digest
-from configdb_sync.core.sync.write.file_content import LoadedDocument
+from configdb_sync.core.sync.attribute.own_values import NodeValues, compute_values_digest
+from configdb_sync.core.sync.options import Accept
 from configdb_sync.infrastructure.store.records import OverriddenKey
 
 
@@ -46,8 +46,8 @@ def may_have_copies(data_source: str) -> bool:
 
 
 def follow_copies(
-    documents: Mapping[str, LoadedDocument], stored_values: Documents, rendering: Rendering, accept: Accept
-) -> tuple[frozenset[PluginCopy], dict[str, LoadedDocument]]:
+    documents: Mapping[str, NodeValues], stored_values: Documents, rendering: Rendering, accept: Accept
+) -> tuple[frozenset[PluginCopy], dict[str, NodeValues]]:
     """Return the copies for the node's ledger, and the documents whose own values change because an input has.
 
     Args:
@@ -58,7 +58,7 @@ def follow_copies(
     """
     own_values = {
         **rendering.data.values,
-        **{name: item.node_values.values_in_file for name, item in documents.items()},
+        **{name: item.values_in_file for name, item in documents.items()},
     }
     # A value that several inputs have is followed only once. Sorting makes the base file's entry the last one.
     new_copies = sorted(_find_new_copies(documents, stored_values), reverse=True)
@@ -71,7 +71,7 @@ def follow_copies(
     }
     # A corrected copy stays listed until the next run, in case this one is killed before it writes the file.
     ledger_copies = set(current_copies.values())
-    corrected: dict[str, LoadedDocument] = {}
+    corrected: dict[str, NodeValues] = {}
     for copy in current_copies.values():
         if copy.data_source not in documents or not _is_outdated(copy, rendering):
             continue
@@ -83,7 +83,7 @@ def follow_copies(
     return frozenset(ledger_copies), corrected
 
 
-def _find_new_copies(documents: Mapping[str, LoadedDocument], stored_values: Documents) -> Iterator[PluginCopy]:
+def _find_new_copies(documents: Mapping[str, NodeValues], stored_values: Documents) -> Iterator[PluginCopy]:
     """Yield the values that are new in a file, and that earlier runs wrote to the same key of another file.
 
     For example, a run has written ``storage.pg_num: 256`` to ``astute.yaml``. A plugin's task then saves
@@ -92,12 +92,12 @@ def _find_new_copies(documents: Mapping[str, LoadedDocument], stored_values: Doc
     """
     inputs = [
         (name, key, state)
-        for name, (source, _) in documents.items()
-        if source.record is not None
-        for key, state in source.record.overridden.items()
+        for name, own in documents.items()
+        if own.source.record is not None
+        for key, state in own.source.record.overridden.items()
     ]
     for name in filter(may_have_copies, stored_values):
-        before, after = stored_values[name], documents[name].node_values.values_in_file
+        before, after = stored_values[name], documents[name].values_in_file
         for input_source, key, state in inputs:
             if input_source == name or key not in after:
                 continue
@@ -150,11 +150,9 @@ def _is_outdated(copy: PluginCopy, rendering: Rendering) -> bool:
     return not _has_value(copy, rendering.effective, copy.input_source)
 
 
-def _replace_copy(
-    document: LoadedDocument, copy: PluginCopy, value: JsonOrAbsent, *, is_certain: bool
-) -> LoadedDocument:
+def _replace_copy(node_values: NodeValues, copy: PluginCopy, value: JsonOrAbsent, *, is_certain: bool) -> NodeValues:
     """Return the document with ``value`` as the node's own in place of a copy, which thereby becomes an override."""
-    source, node_values = document
+    source = node_values.source
     if not is_certain and source.document is not None:
         file_value = get_value(source.document.values, copy.key)
         node_values = replace(node_values, unknown_leaves={**node_values.unknown_leaves, copy.key: file_value})
@@ -167,4 +165,4 @@ def _replace_copy(
     if _has_value(copy, {copy.data_source: node_values.values}, copy.data_source):
         values = replace_leaves(node_values.values, {copy.key: value}, kept_blocks)
         node_values = replace(node_values, values=values, digest=compute_values_digest(values, source.document))
-    return LoadedDocument(source, node_values)
+    return node_values

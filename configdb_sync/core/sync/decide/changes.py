@@ -1,68 +1,80 @@
-"""Build the plan of one node from the decisions on its documents."""
+"""Decide on one document with the overrides that ConfigDB will have, and add its change to the node's plan."""
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
-from typing import Any
+from collections.abc import Callable
+from dataclasses import replace
 
 from configdb_sync.basics.common.jsonvalues import EMPTY_DIGEST
 from configdb_sync.basics.common.masking import Masker
-from configdb_sync.basics.hiera.data_sources import NodeMap
-from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.warnings import (
-    OverrideWarning,
-)
+from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.core.inventory.keys import is_overlapping
+from configdb_sync.core.overrides.rendering import Rendering
 from configdb_sync.core.sync.attribute.overridden_leaves import replace_leaves
-from configdb_sync.core.sync.decide.decision import Decision, FileAction
-from configdb_sync.core.sync.diff import DiffMemo, LeafChange, diff_documents, diff_new_document
-from configdb_sync.core.sync.plan import Digests, DocumentChange, NodePlan
+from configdb_sync.core.sync.attribute.own_values import NodeValues
+from configdb_sync.core.sync.decide.decision import Decision, decide_document
+from configdb_sync.core.sync.decide.unsafe_changes import check_safety
+from configdb_sync.core.sync.diff import DiffMemo, LeafChange, add_provenance, diff_documents, diff_new_document
+from configdb_sync.core.sync.plan import Digests, DocumentChange, FileAction
 from configdb_sync.core.sync.read.configdb_node import RemoteNode
-from configdb_sync.core.sync.write.file_content import SourceDocument
-from configdb_sync.errors import ConfigDBSyncError
-from configdb_sync.infrastructure.store.approvals import UnsafeChange
+from configdb_sync.core.sync.read.node import OpenNode
 
 
-@dataclass
-class PlanBuilder:
-    """Collects one node's plan while its documents are examined."""
-
-    node: str
-    fqdn: str | None
-    undeclared_files: tuple[str, ...]
-    notes: list[str]
-    problems: list[ConfigDBSyncError]
-    changes: list[DocumentChange] = field(default_factory=list)
-    unchanged_sources: list[str] = field(default_factory=list)
-    unsafe_changes: list[UnsafeChange] = field(default_factory=list)
-    warnings: list[OverrideWarning] = field(default_factory=list)
-    inventory_node: Node | None = None
-    failed_override_files: list[str] = field(default_factory=list)
-    doubtful_secret_files: list[str] = field(default_factory=list)
-    uses_hiera_backend: bool = False
-
-    @classmethod
-    def from_node_map(cls, node_id: str, fqdn: str | None, node_map: NodeMap) -> PlanBuilder:
-        """Return a builder that starts with the notes and errors from mapping the node's files to data sources."""
-        notes = [f"{name}: {note}" for name, note in node_map.notes.items()]
-        return cls(
-            node_id,
-            fqdn,
-            node_map.undeclared,
-            notes,
-            [error.with_context(node=node_id) for error in node_map.errors.values()],
-        )
-
-    def build(self) -> NodePlan:
-        """Return the plan."""
-        fields: Any = {name: tuple(value) if isinstance(value, list) else value for name, value in vars(self).items()}
-        return NodePlan(**fields)
+def decide_with_overrides(node: OpenNode, node_values: NodeValues, rendering: Rendering | None) -> Decision:
+    """Return what to upload and write for one document. Raises ``NodeFileError`` if that changes who the node is."""
+    source, remote = node_values.source, node.remote
+    # Nothing is stored yet, so the decision rests on the overrides that ConfigDB will have after this run.
+    overrides = remote.get_overrides(source.data_source)
+    if rendering is not None and rendering.is_changed(source.data_source):
+        overrides = rendering.update_document(source.data_source, overrides)
+    outer_levels = remote.get_outer_levels(source.data_source)
+    keys_in_force = _list_keys_in_force(node_values, rendering)
+    decision = decide_document(node_values, outer_levels, overrides, keys_in_force=keys_in_force)
+    if not node.supports_writes:
+        # There is no file to write: assume that it holds what is uploaded, whatever the overrides are.
+        return replace(decision, file_action=FileAction.NONE, target=source.file_values, overridden={})
+    node.guard.check(source.path, decision.file_action, node_values.values, decision.target)
+    return decision
 
 
-def build_document_change(
-    source: SourceDocument, remote: RemoteNode, decision: Decision, masker: Masker, memo: DiffMemo
-) -> DocumentChange:
+def _list_keys_in_force(node_values: NodeValues, rendering: Rendering | None) -> list[KeyPath]:
+    """Return the overridden keys at which a file may keep neither a change nor a value of unknown origin (F8)."""
+    source = node_values.source
+    if rendering is None or (not node_values.unknown_leaves and node_values.kept_values is None):
+        return []
+    keys = rendering.list_overridden_keys(source.data_source)
+    # If the recorded values lack a key, its rule goes to another file. A value that stayed here could hide it.
+    hiding_paths = [
+        path
+        for path in node_values.unknown_leaves
+        for rule in rendering.applied.get(path[0], ())
+        if rule.data_source is None and is_overlapping(rule.key, path)
+    ]
+    return [*keys, *hiding_paths]
+
+
+def add_change(
+    node: OpenNode, decision: Decision, rendering: Rendering | None, get_masker: Callable[[], Masker]
+) -> None:
+    """List a document in the node's plan as changed or unchanged. Raises ``UnsafeError`` if it is withheld."""
+    data_source = decision.source.data_source
+    updates_overrides = rendering is not None and rendering.is_changed(data_source)
+    uploads_values = node.remote.get_values_digest(data_source) != decision.node_values.digest
+    if not (uploads_values or updates_overrides or decision.file_action is not FileAction.NONE):
+        node.plan.unchanged_sources.append(data_source)
+        return
+    change = _build_document_change(node.remote, decision, get_masker(), node.context.diff_memo)
+    if rendering is not None:
+        file_changes = add_provenance(change.file_changes, data_source, rendering)
+        change = replace(change, file_changes=file_changes, updates_overrides=updates_overrides)
+    check_safety(node, decision, change)
+    node.plan.changes.append(change)
+
+
+def _build_document_change(remote: RemoteNode, decision: Decision, masker: Masker, memo: DiffMemo) -> DocumentChange:
     """Return the planned change to a document: the keys that differ in ConfigDB and in the file, and the digests."""
-    data_source, node_values = source.data_source, decision.node_values
+    source, node_values = decision.source, decision.node_values
+    data_source = source.data_source
     value_changes: tuple[LeafChange, ...] = ()
     file_changes: tuple[LeafChange, ...] = ()
     stored_digest = remote.get_values_digest(data_source)

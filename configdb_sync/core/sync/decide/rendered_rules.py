@@ -1,19 +1,17 @@
-"""The part of a run that renders override rules for a node and keeps its ledger (U32)."""
+"""Render the override rules on a node's own values, and note in its ledger what they make stale (U32)."""
 
 from __future__ import annotations
 
-import threading
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
-from datetime import datetime
 from itertools import product
 
-from configdb_sync.basics.common.jsonvalues import Document, JsonOrAbsent, hash_value, is_json_equal
-from configdb_sync.basics.common.masking import Masker
-from configdb_sync.basics.common.names import LevelPath, format_level_path, format_names
-from configdb_sync.basics.hiera.keys import KeyPath, format_key
-from configdb_sync.core.inventory.keys import get_value, is_prefix
-from configdb_sync.core.inventory.nodes import Inventory, Node, get_innermost_value
+from configdb_sync.basics.common.jsonvalues import is_json_equal
+from configdb_sync.basics.hiera import hierarchy
+from configdb_sync.basics.hiera.data_sources import SUFFIX
+from configdb_sync.basics.hiera.layers import LayerBuilder
+from configdb_sync.core.inventory.keys import get_value
+from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.derived_values import (
     GLOBALS,
     find_values_copied_to_globals,
@@ -22,88 +20,110 @@ from configdb_sync.core.overrides.derived_values import (
 )
 from configdb_sync.core.overrides.ledger import CopiedValue, HeldBackValue, Ledger
 from configdb_sync.core.overrides.node_data import Documents, NodeData
+from configdb_sync.core.overrides.node_services import find_missing_types
 from configdb_sync.core.overrides.rendering import Rendering, render
 from configdb_sync.core.overrides.rules import Rule, RuleSet, select_active_rules
-from configdb_sync.core.overrides.secrets import build_masker
-from configdb_sync.core.overrides.storage import OverrideStorage, check_rules_exist
 from configdb_sync.core.overrides.warnings import (
-    OverrideWarning,
-    WarningKind,
     find_changed_lists,
     find_held_back_values,
 )
+from configdb_sync.core.sync.attribute.documents import fetch_outdated_values
 from configdb_sync.core.sync.attribute.overridden_leaves import iter_written_changes
+from configdb_sync.core.sync.attribute.own_values import NodeValues
+from configdb_sync.core.sync.attribute.plugin_copies import follow_copies
+from configdb_sync.core.sync.node_log import log_step
+from configdb_sync.core.sync.options import Accept
+from configdb_sync.core.sync.read.node import OpenNode
 from configdb_sync.infrastructure.store.records import Record
 
 
-class RunRules:
-    """The override rules for one run. Expiry is evaluated at ``now`` for all nodes. Thread-safe."""
+def render_rules(
+    node: OpenNode, inventory_node: Node, data_sources: Collection[str], documents: Mapping[str, NodeValues]
+) -> tuple[RuleSet, Rendering | None]:
+    """Turn the rules into this node's override documents. The rendering is None if nothing is or was overridden.
 
-    def __init__(self, storage: OverrideStorage, masker: Masker, bookkeeping: Document, now: datetime) -> None:
-        self._storage = storage
-        self._lock = threading.Lock()
-        self.now = now
-        self.rule_set = storage.read_rules()
-        self.masker = build_masker(masker, bookkeeping, self.rule_set)
+    A rule names one leaf, but ConfigDB replaces whole top-level keys. So the rule ``db.port=3307`` on a file with
+    ``db: {host: a, port: 3306}`` is rendered as ``db: {host: a, port: 3307}``. If Fuel changes the host, that block
+    would hide the new one. Rules are therefore rendered in every run, on the values that it is about to upload.
 
-    def get_current_rules(self, ledger: Ledger) -> RuleSet:
-        """Return the rules to render for a node. Raises ``DamagedRulesError`` if the stored rules have been lost.
+    The node's *ledger* lists the blocks that came from rules, as opposed to raw overrides. Nothing is stored here.
+    """
+    rules, remote = node.context.rules, node.remote
+    records = {name: own.source.record for name, own in documents.items() if own.source.record}
+    has_overrides_in_files = any(record.overridden for record in records.values())
+    has_overrides = has_overrides_in_files or any(map(remote.has_overrides, documents))
 
-        If the node's ledger shows that another machine, such as a pipeline, has rendered a newer revision, the rules
-        are read again, so that this run does not revert it.
-        """
-        with self._lock:
-            if ledger.revision > self.rule_set.revision:
-                self._reload_rules(self._storage)
-            check_rules_exist(self.rule_set, ledger)
-            return self.rule_set
+    # Without ETags, even an empty ledger costs a request, so it is read only if something suggests that it exists.
+    ledger = Ledger()
+    if has_overrides or rules.rule_set.revision or remote.has_etags:
+        ledger = remote.ledger
+    rule_set = rules.get_current_rules(ledger)
+    active_rules = select_active_rules(rule_set.rules, inventory_node, rules.now)
+    if not (has_overrides or active_rules or _may_have_had_overrides(node, ledger)):
+        return rule_set, None
 
-    def has_secret_rule_ended(self, key: KeyPath, value: JsonOrAbsent) -> bool:
-        """Return whether a value is secret, and a rule that gave it to the key was removed, replaced or has expired."""
-        if self.masker.mask(key, value) == value:
-            return False
-        rule_set = self.rule_set
-        rules = [
-            rule
-            for rule in (*rule_set.rules, *rule_set.former_rules)
-            if is_prefix(rule.key, key) and is_json_equal(get_value(rule.target, key[len(rule.key) :]), value)
-        ]
-        rules_in_use = {*rule_set.rules, *rule_set.fallbacks}
-        active_scopes = {rule.scope for rule in rules if rule in rules_in_use and not rule.is_expired(self.now)}
-        return any(rule.scope not in active_scopes for rule in rules)
+    data = _collect_rendering_inputs(node, inventory_node, data_sources, documents, ledger)
+    # Only this run sees both the old and the new values, so it must note what the overrides make stale.
+    replaced_values = {
+        name: remote.get_values(name) for name, own in documents.items() if own.digest != remote.get_values_digest(name)
+    }
+    ledger = add_stale_values_to_ledger(data, replaced_values, records, active_rules)
+    return rule_set, render(replace(data, ledger=ledger), rule_set, rules.now)
 
-    def rerender_if_rules_changed(
-        self, storage: OverrideStorage, rendering: Rendering, revision: int, data_sources: Collection[str]
-    ) -> None:
-        """Render a node's overrides again if the rules have changed since ``revision``, which this run just wrote.
 
-        A pipeline that changed the rules may not have updated this node itself: renewing an expired rule writes nothing
-        if its block is still stored. If the new rendering differs, the run's verification of the effective data fails,
-        so the outdated file is not written.
-        """
-        with self._lock:
-            self._reload_rules(storage)
-            rule_set = self.rule_set
-        if rule_set.revision != revision:
-            ledger = storage.read_ledger(rendering.data.node.levels)
-            check_rules_exist(rule_set, ledger)
-            data = replace(rendering.data, rendered=rendering.overrides, ledger=ledger)
-            storage.write_rendering(render(data, rule_set, self.now), rule_set.revision, data_sources)
+def _may_have_had_overrides(node: OpenNode, ledger: Ledger) -> bool:
+    """Return whether a node needs a rendering so that the end of an override is recorded, and then deployed."""
+    if node.options.ambiguity_winner is Accept.CONFIGDB:
+        # After a restore, this run may take back an override that only the files remember.
+        return True
+    return ledger != Ledger() or bool(node.context.get_tracked_keys(node.id))
 
-    def _reload_rules(self, storage: OverrideStorage) -> None:
-        """Read the rules again. If their revision has changed, use them and mask the secrets that they add."""
-        rule_set = storage.read_rules()
-        if rule_set.revision != self.rule_set.revision:
-            self.rule_set, self.masker = rule_set, build_masker(self.masker, {}, rule_set)
 
-    def compute_digest(self, node: Node, rule_set: RuleSet | None = None) -> str:
-        """Return a digest of the rules that apply to a node, for its fingerprint."""
-        rule_set = rule_set or self.rule_set
-        rules = select_active_rules([*rule_set.rules, *rule_set.fallbacks], node, self.now)
-        # A new reason ends the warning about a changed list, and the fingerprint keeps the warnings.
-        digests = [rule.digest if rule.lists else rule.effect_digest for rule in rules]
-        failures = [repr(failure) for failure in rule_set.failures if node.id not in failure.allowed_ids]
-        return hash_value([*digests, *failures])
+def _collect_rendering_inputs(
+    node: OpenNode,
+    inventory_node: Node,
+    data_sources: Collection[str],
+    documents: Mapping[str, NodeValues],
+    ledger: Ledger,
+) -> NodeData:
+    """Return the node's documents as ConfigDB will have them after the upload, and Hiera's order of them."""
+    remote = node.remote
+    # A document that this run cannot read still decides where rules go, so its stored values stand in.
+    values = {name: documents[name].values if name in documents else remote.get_values(name) for name in data_sources}
+
+    # The order depends on the node's facts, which Puppet takes from the base files as they are.
+    base_values = {path.removesuffix(SUFFIX): document.values for path, document in node.base_documents.items()}
+    node_hierarchy = hierarchy.from_json(node.hierarchy or remote.hierarchy)
+    order = LayerBuilder(node.options.data_sources).order_sources(values | base_values, node_hierarchy)
+
+    levels_by_source = {
+        name: [*remote.get_outer_levels(name), (values[name], remote.get_overrides(name))] for name in data_sources
+    }
+    return NodeData.from_documents(
+        inventory_node,
+        order.hierarchy,
+        levels_by_source,
+        ledger,
+        gaps=order.gaps,
+        missing_types=find_missing_types(inventory_node, order.facts.scope, node_hierarchy.option_types),
+        can_render=node.context.remote.overrides.can_render,
+    )
+
+
+def follow_plugin_copies(
+    node: OpenNode, rule_set: RuleSet, rendering: Rendering, documents: Mapping[str, NodeValues]
+) -> tuple[Rendering, dict[str, NodeValues]]:
+    """Correct the overrides that plugins have copied. Return the new rendering, and the documents that changed."""
+    stored_values = fetch_outdated_values(documents, node.remote)
+    copies, corrected = follow_copies(documents, stored_values, rendering, node.options.accept)
+    for own in corrected.values():
+        log_step(node.id, own.source.path, "has a copy of an override that has since changed or ended")
+    data = rendering.data
+    if not corrected and copies == data.ledger.plugin_copies:
+        return rendering, {}
+    values = {**data.values, **{name: own.values for name, own in corrected.items()}}
+    data = replace(data, values=values, ledger=replace(data.ledger, plugin_copies=copies))
+    return render(data, rule_set, node.context.rules.now), corrected
 
 
 def add_stale_values_to_ledger(
@@ -160,44 +180,3 @@ def _find_copies_of_repeated_values(
         is_fuel_value = is_json_equal(get_value(data.values, path), rule.target)
         if was_fuel_value and not is_fuel_value and stored_values[data_source]:
             yield from find_values_copied_to_globals(data_source, rule.key, rule.target, {}, globals_values)
-
-
-def find_orphan_warnings(
-    storage: OverrideStorage,
-    inventory: Inventory,
-    rules: RunRules,
-    examined_nodes: Collection[Node],
-    node_ids: Collection[str],
-    *,
-    can_forget: bool,
-) -> Iterator[OverrideWarning]:
-    """Yield a warning for the overrides of each node that is not in the environment.
-
-    ``node_ids`` are all of the environment's nodes, and ``examined_nodes`` those that the run examined.
-    """
-    alternative = "`configdb-sync node forget`" if can_forget else "check that the node is running"
-    hint = f"use `configdb-sync node replace OLD NEW` or {alternative}"
-    for rule in rules.rule_set.rules:
-        if rule.scope.kind == "node" and rule.scope.name not in node_ids and not rule.is_expired(rules.now):
-            message = f"{rule} reaches no node; {hint}"
-            yield OverrideWarning(WarningKind.ORPHANED, rule.key, message, rule.scope, rule.data_source)
-    for levels in _list_abandoned_levels(inventory, examined_nodes, node_ids):
-        key_paths = sorted({override.key for override in storage.read_raw_overrides(levels)})
-        if key_paths:
-            subject = f"the raw overrides of {format_names(map(format_key, key_paths))} at {format_level_path(levels)}"
-            yield OverrideWarning(WarningKind.ORPHANED, key_paths[0], f"{subject} reach no node; {hint}", levels)
-
-
-def _list_abandoned_levels(
-    inventory: Inventory, examined_nodes: Collection[Node], node_ids: Collection[str]
-) -> Iterator[LevelPath]:
-    """Yield the stored levels of single nodes that belong to none of the environment's ``node_ids``."""
-    addresses = inventory.addresses
-    level_values = {node.id: get_innermost_value(node.levels) for node in (*inventory.nodes, *examined_nodes)}
-    occupied_values = {level_values.get(node_id) or addresses.get_level_value(node_id, None) for node_id in node_ids}
-    if None in occupied_values:
-        return  # Any raw override might belong to the node whose level is unknown.
-    for levels in (*(node.levels for node in inventory.nodes), *inventory.vacant_levels):
-        name, value = levels[-1]
-        if name == addresses.node_level and value not in occupied_values:
-            yield levels

@@ -1,17 +1,22 @@
-"""Detect changes that must be withheld because they remove too much (F5, S01) or have an unknown origin."""
+"""Withhold the changes that remove too many keys until the operator approves them (F5, S01)."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Mapping
 from dataclasses import replace
 
-from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json
-from configdb_sync.basics.common.names import format_names, sanitize_line
-from configdb_sync.basics.hiera.keys import KeyPath, format_key
-from configdb_sync.core.sync.decide.decision import Decision, compute_values_digest
+from configdb_sync.basics.common.jsonvalues import ABSENT, Document
+from configdb_sync.basics.common.names import sanitize_line
+from configdb_sync.core.inventory.nodes import Node
+from configdb_sync.core.overrides.rules import select_active_rules
+from configdb_sync.core.sync.attribute.documents import fetch_outdated_values
+from configdb_sync.core.sync.attribute.own_values import NodeValues, SourceDocument, compute_values_digest
+from configdb_sync.core.sync.decide.decision import Decision
+from configdb_sync.core.sync.node_log import log_step
+from configdb_sync.core.sync.options import ChangeHandling
 from configdb_sync.core.sync.plan import DocumentChange
-from configdb_sync.core.sync.write.file_content import LoadedDocument, SourceDocument
-from configdb_sync.errors import UnknownOriginError, UnsafeError, WithheldUploadError
+from configdb_sync.core.sync.read.node import OpenNode
+from configdb_sync.errors import UnsafeError, WithheldUploadError
 from configdb_sync.infrastructure.store.approvals import UnsafeChange
 
 _MAX_KEY_LENGTH = 200
@@ -26,51 +31,85 @@ def find_excessive_loss(before: Document, after: Document, max_share: float) -> 
     return ()
 
 
-def find_unsafe_change(
-    node_id: str,
-    change: DocumentChange,
-    decision: Decision,
-    *,
-    file_values: Document,
-    stored_values: Mapping[str, Json],
-    max_share: float,
-) -> UnsafeChange | None:
-    """Return an ``UnsafeChange`` if the change removes too many keys from ConfigDB or from the file.
+def check_safety(node: OpenNode, decision: Decision, change: DocumentChange) -> None:
+    """Raise ``UnsafeError`` and note it in the plan if a change removes too many keys, and is not approved.
 
-    ``stored_values`` is empty if nothing is uploaded. Keys that only an override added to the file do not count.
+    That covers both ConfigDB and the file. Keys that only an override added to the file do not count.
     """
-    removed_keys = find_excessive_loss(stored_values, decision.node_values.values, max_share)
-    total_keys = len(stored_values)
+    source, max_share = decision.source, node.options.unsafe_share
+    if source.document is None or _can_withhold_upload_alone(node, source):
+        return
+    before: Document = node.remote.get_values(source.data_source) if change.uploads_values else {}
+    removed_keys = find_excessive_loss(before, decision.node_values.values, max_share)
     if not removed_keys:
-        own_values = {
+        before = {
             key: value
-            for key, value in file_values.items()
+            for key, value in source.file_values.items()
             if key not in decision.overridden or decision.overridden[key].node_value is not ABSENT
         }
-        removed_keys, total_keys = find_excessive_loss(own_values, decision.target, max_share), len(own_values)
-    if not removed_keys:
-        return None
-    return UnsafeChange(
-        node_id,
-        change.data_source,
-        change.path,
+        removed_keys = find_excessive_loss(before, decision.target, max_share)
+    unsafe_change = UnsafeChange(
+        node.id,
+        source.data_source,
+        source.path,
         removed_keys,
-        total_keys,
+        len(before),
         before=f"{change.digests.file} {change.digests.stored}",
         after=f"{change.digests.values} {change.digests.target}",
     )
+    if removed_keys and unsafe_change not in node.context.approved_changes:
+        node.plan.unsafe_changes.append(unsafe_change)
+        raise _build_unsafe_error(unsafe_change)
 
 
-def withhold_shrunken_upload(
-    node_id: str, document: LoadedDocument, stored_values: Document, overridden_keys: Collection[str], max_share: float
-) -> tuple[LoadedDocument, UnsafeChange] | None:
+def _can_withhold_upload_alone(node: OpenNode, source: SourceDocument) -> bool:
+    """Return whether a file that has lost most keys still gets its overrides. A base file is damaged then (F8)."""
+    is_restore = node.options.node_changes is ChangeHandling.UNDO
+    return node.supports_writes and not source.evidence.is_base_file and not is_restore
+
+
+def withhold_shrunken_uploads(
+    node: OpenNode, inventory_node: Node, documents: Mapping[str, NodeValues]
+) -> dict[str, NodeValues]:
+    """Return the shrunken computed files with the values to store, and note in the plan which need approval."""
+    context, plan, remote = node.context, node.plan, node.remote
+    if plan.uses_hiera_backend and node.options.stage is not None:
+        return {}  # Puppet would deploy the old version that ConfigDB keeps.
+    shrunken_documents = {}
+    for name, stored_values in fetch_outdated_values(documents, remote).items():
+        own, source = documents[name], documents[name].source
+        if source.document is None or not _can_withhold_upload_alone(node, source):
+            continue
+        rules = select_active_rules(context.rules.rule_set.rules, inventory_node, context.rules.now)
+        overridden_keys = {rule.key[0] for rule in rules}.union(
+            remote.get_overrides(name), *(overrides for _, overrides in remote.get_outer_levels(name))
+        )
+        withheld = _withhold_shrunken_upload(node.id, own, stored_values, overridden_keys, node.options.unsafe_share)
+        if withheld is None:
+            continue
+        withheld_values, change = withheld
+        if change not in context.approved_changes or node.options.node_changes is ChangeHandling.KEEP:
+            log_step(node.id, source.path, "has lost too many keys to be uploaded without approval")
+            shrunken_documents[name] = withheld_values
+            plan.unsafe_changes.append(change)
+            plan.problems.append(_build_unsafe_error(change, is_upload_only=True))
+        else:
+            # The operator has reviewed this change, so it is no edit to show in the overview or to restore.
+            earlier_edits = source.values_before_edits
+            shrunken_documents[name] = replace(own, is_changed_on_node=False, values_before_edits=earlier_edits)
+    return shrunken_documents
+
+
+def _withhold_shrunken_upload(
+    node_id: str, node_values: NodeValues, stored_values: Document, overridden_keys: Collection[str], max_share: float
+) -> tuple[NodeValues, UnsafeChange] | None:
     """If a computed file has lost too many keys, return it with ConfigDB's old values, and the change to approve.
 
     The file itself stays as it is, and gets its overrides (F8). Rules are rendered on ConfigDB's values, so the
     top-level ``overridden_keys`` follow the file at once. An old block would otherwise return to the file with its old
     passwords.
     """
-    source, node_values = document
+    source = node_values.source
     file_values = node_values.values_in_file
     values = {key: value for key, value in stored_values.items() if key not in overridden_keys}
     values |= {key: value for key, value in file_values.items() if key in overridden_keys}
@@ -90,10 +129,10 @@ def withhold_shrunken_upload(
         is_changed_on_node=False,
         values_before_edits=edits,
     )
-    return LoadedDocument(source, withheld_values), change
+    return withheld_values, change
 
 
-def build_unsafe_error(change: UnsafeChange, *, is_upload_only: bool = False) -> UnsafeError:
+def _build_unsafe_error(change: UnsafeChange, *, is_upload_only: bool = False) -> UnsafeError:
     """Return the error for a change that is withheld as unsafe. With ``is_upload_only``, the file is still written."""
     keys_text = ", ".join(sanitize_line(key, _MAX_KEY_LENGTH) for key in change.removed_keys[:_MAX_LISTED_KEYS])
     if len(change.removed_keys) > _MAX_LISTED_KEYS:
@@ -105,27 +144,4 @@ def build_unsafe_error(change: UnsafeChange, *, is_upload_only: bool = False) ->
         node=change.node,
         file=change.path,
         data_source=change.data_source,
-    )
-
-
-def build_unknown_origin_error(
-    source: SourceDocument, masked_keys: Sequence[KeyPath], node_id: str, environment_id: int, *, has_secret: bool
-) -> UnknownOriginError:
-    """Return the error for the keys of a file that keep the value of an override that has ended."""
-    keys_text = sanitize_line(format_names(map(format_key, masked_keys)), _MAX_KEY_LENGTH)
-    command = f"configdb-sync sync --env {environment_id}"
-    alternative = f"revert it with `{command} --accept-configdb`"
-    if has_secret:
-        # Reverting could bring back a password that Fuel has retired, so the safe way comes first.
-        alternative = (
-            f"have Fuel write it again with `configdb-sync deploy --env {environment_id}`; use --accept-configdb only"
-            " if the earlier secret is still valid"
-        )
-    reason = "its record is lost" if source.ambiguous_leaves else "it may be Fuel's own by now"
-    return UnknownOriginError(
-        f"the override of {keys_text} has ended, but its value stays because {reason}",
-        hint=f"keep it with `{command} --accept-node`, or {alternative}",
-        node=node_id,
-        file=source.path,
-        data_source=source.data_source,
     )

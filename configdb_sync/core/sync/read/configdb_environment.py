@@ -32,7 +32,6 @@ from configdb_sync.core.inventory.nodes import Node, get_innermost_value
 from configdb_sync.core.inventory.storage import add_to_index
 from configdb_sync.core.overrides.secrets import add_secret_fields, read_secret_fields
 from configdb_sync.core.overrides.storage import OverrideStorage
-from configdb_sync.core.sync.decide.decision import LevelDocuments
 from configdb_sync.core.sync.options import RunOptions
 from configdb_sync.core.sync.owners import NoOwners, Owners
 from configdb_sync.core.sync.plan import EnvironmentChange
@@ -40,6 +39,10 @@ from configdb_sync.errors import ConfigDBError, ConfigDBSyncError, EnvironmentMi
 
 _LCM_DIRECTORY_SOURCES = frozenset({"override", "plugins"})
 """Data sources in which fuel-plugin-lcm stores all files of a directory. It always creates both."""
+
+
+LevelDocuments = tuple[Document, Document]
+"""A level's values and overrides."""
 
 
 class RemoteEnvironment:

@@ -13,8 +13,7 @@ from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.level_merge import merge_levels
 from configdb_sync.configdb.client.model import Etags
 from configdb_sync.core.overrides.ledger import Ledger
-from configdb_sync.core.sync.decide.decision import LevelDocuments
-from configdb_sync.core.sync.read.configdb_environment import RemoteEnvironment
+from configdb_sync.core.sync.read.configdb_environment import LevelDocuments, RemoteEnvironment
 from configdb_sync.core.sync.read.fingerprint import compute_state_digest
 from configdb_sync.errors import StaleResponseError
 

@@ -16,12 +16,7 @@ from configdb_sync.basics.common import jsonvalues
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, is_json_equal
 from configdb_sync.basics.hiera.documents import HieraDocument, build_document_from_values
 from configdb_sync.basics.hiera.layouts import Layout, extract_facts
-from configdb_sync.core.inventory.keys import get_value
-from configdb_sync.core.overrides.ledger import compute_digest
-from configdb_sync.core.sync.decide.decision import NodeValues, compute_values_digest
-from configdb_sync.core.sync.read.configdb_node import RemoteNode
-from configdb_sync.core.sync.write.file_content import RunContext, SourceDocument
-from configdb_sync.errors import NodeError
+from configdb_sync.core.sync.read.context import RunContext
 from configdb_sync.fuel.nodes.nailgun import ASTUTE_FILE, NailgunNodes, build_document_file
 from configdb_sync.fuel.nodes.node_files import NodeFile, NodeSnapshot
 
@@ -33,7 +28,6 @@ class NailgunSource:
     """A ``DocumentSource`` for Nailgun's deployment data."""
 
     supports_writes = False
-    supports_fingerprints = False
 
     def __init__(self, nodes: NailgunNodes) -> None:
         self._nodes = nodes
@@ -48,8 +42,7 @@ class NailgunSource:
         facts = extract_facts(Layout.FUEL9, {ASTUTE_FILE: data})
         if detect_release_layout(data) is not Layout.FUEL10:
             return snapshot
-        levels = context.options.addresses.resolve_facts(facts.scope)
-        remote = RemoteNode(context.client, context.remote, context.options.environment, levels)
+        remote = context.open_remote_node(context.run.options.addresses.resolve_facts(facts.scope))
         # Only a sync of the files stores records. An earlier upload from Nailgun has merely guessed the split.
         synced_sources = context.records.load_newer(snapshot.node_id)
         previous_values = (remote.get_values(name) if name in synced_sources else {} for name in _FUEL10_DATA_SOURCES)
@@ -61,28 +54,6 @@ class NailgunSource:
     def parse(self, file: NodeFile) -> HieraDocument:
         """Parse a file from ``build_document_file``, which always holds a JSON object."""
         return build_document_from_values(jsonvalues.loads(file.content))
-
-    def derive_values(
-        self, source: SourceDocument, remote: RemoteNode, _context: RunContext, /
-    ) -> tuple[NodeValues, tuple[str, ...]]:
-        """Return Nailgun's data, but keep the stored values of keys that are overridden in the node's file.
-
-        If the records are lost, those are the only copy of the node's own values.
-        """
-        data_source, document = source.data_source, source.document
-        if document is None:
-            raise NodeError("Nailgun has no data for this file")
-        synced_keys = [entry for entry in remote.ledger.synced if entry.data_source == data_source]
-        stored = remote.get_values(data_source) if synced_keys else {}
-        overridden_keys = {key[0] for key, _, digest in synced_keys if digest != compute_digest(get_value(stored, key))}
-        values: dict[str, Json] = {key: value for key, value in document.values.items() if key not in overridden_keys}
-        values |= {key: stored[key] for key in overridden_keys if key in stored}
-        node_values = NodeValues(values, compute_values_digest(values, document))
-        if node_values.digest == document.digest:
-            return node_values, ()
-        keys_text = ", ".join(sorted(overridden_keys))
-        note = f"{data_source}: kept the node's own values of {keys_text}, which are overridden in its file"
-        return node_values, (note,)
 
 
 PER_NODE_FACTS = frozenset({"uid", "fqdn"})

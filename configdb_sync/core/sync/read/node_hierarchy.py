@@ -12,7 +12,7 @@ from configdb_sync.basics.hiera.documents import HieraDocument
 from configdb_sync.basics.hiera.hierarchy import Hierarchy, UnreadFile
 from configdb_sync.basics.hiera.layers import build_variables
 from configdb_sync.basics.hiera.layouts import NodeFacts
-from configdb_sync.core.sync.decide.changes import PlanBuilder
+from configdb_sync.core.sync.plan import PlanBuilder
 from configdb_sync.core.sync.read.configdb_node import RemoteNode
 from configdb_sync.errors import DocumentError
 from configdb_sync.fuel.nodes.node_files import NodeFile, NodeSnapshot

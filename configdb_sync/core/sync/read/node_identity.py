@@ -6,7 +6,7 @@ never remove the override.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 
 from configdb_sync.basics.common.jsonvalues import Document, Json
@@ -17,23 +17,17 @@ from configdb_sync.basics.hiera.layouts import Layout, NodeFacts, extract_facts,
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.rules import Rule
 from configdb_sync.core.overrides.warnings import OverrideWarning, WarningKind
-from configdb_sync.core.sync.decide.decision import Decision, FileAction
-from configdb_sync.core.sync.options import RunOptions
+from configdb_sync.core.sync.plan import FileAction
+from configdb_sync.core.sync.read.context import RunInputs
 from configdb_sync.errors import ConfigDBSyncError, EnvironmentMismatchError, NodeError, NodeFileError
-from configdb_sync.fuel.nailgun.roster import Roster
 from configdb_sync.fuel.nodes.node_files import NodeSnapshot
 
 
 @dataclass(frozen=True)
 class NodeIdentifier:
-    """Checks and interprets the facts of nodes, using the run's options and, if available, Nailgun's roster.
+    """Checks and interprets the facts of nodes, using the run's options and, if available, Nailgun's roster."""
 
-    ``load_nailgun_data`` is as in ``RunContext``.
-    """
-
-    options: RunOptions
-    roster: Roster | None = None
-    load_nailgun_data: Callable[[str], Sequence[Document] | None] = lambda _: ()
+    run: RunInputs
 
     def check(self, snapshot: NodeSnapshot, facts: NodeFacts, layout: Layout) -> None:
         """Raise ``NodeError`` or ``EnvironmentMismatchError`` if the facts contradict where the node was found."""
@@ -44,15 +38,15 @@ class NodeIdentifier:
                 hint="restore the node's own files; nothing was changed",
                 file=base_files,
             )
-        if facts.environment != self.options.environment:
+        if facts.environment != self.run.options.environment:
             raise EnvironmentMismatchError(
                 f"the node belongs to environment {facts.environment} (fact deployment_id),"
-                f" not {self.options.environment}",
+                f" not {self.run.options.environment}",
                 hint=f"sync the node with `configdb-sync sync --env {facts.environment}`",
                 file=base_files,
             )
-        if self.roster is not None:
-            self.roster.check_node_identity(facts.uid, facts.fqdn)
+        if self.run.roster is not None:
+            self.run.roster.check_node_identity(facts.uid, facts.fqdn)
             if facts.fqdn is not None and facts.hostname != facts.fqdn.partition(".")[0]:
                 raise NodeError(
                     f"the node's files have the hostname {facts.hostname}, but Nailgun knows it as {facts.fqdn}",
@@ -68,11 +62,11 @@ class NodeIdentifier:
         Anyone who controls a node can edit its files, so its name and roles come from Nailgun if that is available.
         """
         node = Node.from_facts(facts, levels)
-        if self.roster is None:
+        if self.run.roster is None:
             return node, []
         denied_roles = self._find_false_primary_roles(node, rules)
-        roles, unassigned, omitted = self.roster.check_roles(node.id, node.roles, denied_roles)
-        node = replace(node, name=self.roster.by_id[node.id].name, roles=roles)
+        roles, unassigned, omitted = self.run.roster.check_roles(node.id, node.roles, denied_roles)
+        node = replace(node, name=self.run.roster.by_id[node.id].name, roles=roles)
         differences = [
             f"{verb} {format_names(names)}" for verb, names in (("add", unassigned), ("omit", omitted)) if names
         ]
@@ -89,7 +83,7 @@ class NodeIdentifier:
         """
         named_roles = {rule.scope.name for rule in rules if rule.scope.kind == "role"}
         roles = [role for role in node.roles if role.startswith("primary-") and role in named_roles]
-        documents = self.load_nailgun_data(node.id) if roles else ()
+        documents = self.run.load_nailgun_data(node.id) if roles else ()
         if documents is None:
             raise NodeError(
                 f"Nailgun failed to confirm that the node is {format_names(roles)}, for which there are overrides",
@@ -99,7 +93,7 @@ class NodeIdentifier:
 
     def list_data_sources(self, layout: Layout, facts: Mapping[str, Json]) -> tuple[DataSource, ...]:
         """Return the data sources of a node with these facts. Raises ``SettingsError`` for an invalid entry."""
-        return list_data_sources(layout, facts, self.options.data_sources)
+        return list_data_sources(layout, facts, self.run.options.data_sources)
 
     def identify(
         self, layout: Layout, base_documents: Mapping[str, Document]
@@ -107,7 +101,7 @@ class NodeIdentifier:
         """Return the facts, the levels and the data source names of a node with these base files."""
         facts = extract_facts(layout, base_documents)
         data_source_names = tuple(source.name for source in self.list_data_sources(layout, facts.scope))
-        return facts, self.options.addresses.resolve_facts(facts.scope), data_source_names
+        return facts, self.run.options.addresses.resolve_facts(facts.scope), data_source_names
 
 
 @dataclass(frozen=True)
@@ -121,18 +115,18 @@ class IdentityGuard:
     base: Mapping[str, Document] = field(repr=False)
     identify: Callable[[Mapping[str, Document]], object]
 
-    def check(self, path: str, decision: Decision) -> None:
-        """Raise ``NodeFileError`` if writing the file would change the node's identity or its apparent Fuel release."""
-        if decision.file_action is FileAction.CREATE and would_change_layout(path, self.layout):
+    def check(self, path: str, action: FileAction, own_values: Document, target: Document) -> None:
+        """Raise ``NodeFileError`` if writing ``target`` would change the node's identity or its apparent release."""
+        if action is FileAction.CREATE and would_change_layout(path, self.layout):
             raise NodeFileError(
                 "the file has overrides but was not created, because the node would then seem to run another Fuel"
                 " release",
                 hint="remove these overrides, and override a file that the node has instead",
             )
         if (
-            decision.file_action is not FileAction.NONE
+            action is not FileAction.NONE
             and path in self.base
-            and not self._is_identity_preserved(path, decision)
+            and not self._is_identity_preserved(path, own_values, target)
         ):
             raise NodeFileError(
                 "the file was not written, because an override changes the node's identity (uid, deployment_id, fqdn,"
@@ -140,9 +134,9 @@ class IdentityGuard:
                 hint="remove the override",
             )
 
-    def _is_identity_preserved(self, path: str, decision: Decision) -> bool:
+    def _is_identity_preserved(self, path: str, own_values: Document, target: Document) -> bool:
         try:
-            new_identity = self.identify({**self.base, path: decision.target})
-            return new_identity == self.identify({**self.base, path: decision.node_values.values})
+            new_identity = self.identify({**self.base, path: target})
+            return new_identity == self.identify({**self.base, path: own_values})
         except ConfigDBSyncError:
             return False

@@ -1,8 +1,4 @@
-"""Explain a run's decisions in the debug log: whose change a file was taken for, and what is done with it.
-
-A line has a node's ID, a file's path, counts and fixed text. It never has a value, a key or an error's message: a key
-can be a secret too, and masking it would take requests that a run without the log does not send.
-"""
+"""Explain a run's decisions in the debug log: whose change a file was taken for, and what is done with it."""
 
 from __future__ import annotations
 
@@ -10,16 +6,15 @@ import logging
 from collections import Counter
 
 from configdb_sync.basics.common.jsonvalues import EMPTY_DIGEST, is_json_equal
-from configdb_sync.basics.common.names import sanitize_line
 from configdb_sync.core.sync.attribute.hand_edits import is_written_by_deployment
 from configdb_sync.core.sync.attribute.origin import Origin
-from configdb_sync.core.sync.decide.decision import Decision, FileAction, NodeValues
+from configdb_sync.core.sync.attribute.own_values import NodeValues, SourceDocument
+from configdb_sync.core.sync.decide.decision import Decision
+from configdb_sync.core.sync.node_log import LOG, log_step
 from configdb_sync.core.sync.options import ChangeHandling, RunOptions
+from configdb_sync.core.sync.plan import FileAction
 from configdb_sync.core.sync.read.configdb_node import RemoteNode
-from configdb_sync.core.sync.write.file_content import LoadedDocument, RunContext, SourceDocument
-from configdb_sync.errors import ConfigDBSyncError
-
-_LOG = logging.getLogger("configdb_sync.core.sync")
+from configdb_sync.core.sync.read.node import OpenNode
 
 _ORIGIN_TEXTS = {
     Origin.OVERRIDE: "ours",
@@ -30,44 +25,32 @@ _ORIGIN_TEXTS = {
 }
 
 
-def log_step(node_id: str, *parts: str) -> None:
-    """Log a line about a node, with ``parts`` separated by colons. They are escaped, because paths come from nodes."""
-    if _LOG.isEnabledFor(logging.DEBUG):
-        _LOG.debug("node %s", sanitize_line(": ".join([node_id, *parts])))
-
-
-def log_failure(node_id: str, subject: str, error: ConfigDBSyncError) -> None:
-    """Log that the remaining steps for a file, or for all files, are skipped."""
-    log_step(node_id, subject, "stopped by an error, which the report describes", type(error).__name__)
-
-
-def log_attribution(node_id: str, loaded: LoadedDocument, remote: RemoteNode, context: RunContext) -> None:
+def log_attribution(node: OpenNode, node_values: NodeValues) -> None:
     """Log what has happened to a file since the last sync, and who is taken to have done it (U36)."""
-    if not _LOG.isEnabledFor(logging.DEBUG) or not context.source.supports_writes:
+    if not LOG.isEnabledFor(logging.DEBUG) or not node.supports_writes:
         return
-    source, node_values = loaded
+    source = node_values.source
     if source.file is None and (source.record is None or source.matches_record):
         return  # Most data sources have no file. The decision says so.
-    author = _describe_author(loaded, remote, context.options)
-    log_step(node_id, source.path, f"{_describe_file(source)}; {author}")
+    author = _describe_author(node_values, node.remote, node.options)
+    log_step(node.id, source.path, f"{_describe_file(source)}; {author}")
     if node_values.origins:
         counts = [f"{count} {_ORIGIN_TEXTS[origin]}" for origin, count in Counter(node_values.origins).items()]
-        log_step(node_id, source.path, "values of overridden keys", ", ".join(counts))
+        log_step(node.id, source.path, "values of overridden keys", ", ".join(counts))
 
 
-def log_decision(
-    node_id: str, source: SourceDocument, decision: Decision, stored_digest: str, context: RunContext
-) -> None:
-    """Log why a file is to be uploaded and written, or not. ``stored_digest`` is that of its values in ConfigDB."""
-    if not _LOG.isEnabledFor(logging.DEBUG):
+def log_decision(node: OpenNode, decision: Decision) -> None:
+    """Log why a file is to be uploaded and written, or not."""
+    if not LOG.isEnabledFor(logging.DEBUG):
         return
-    upload = _explain_upload(source, decision.node_values, stored_digest)
+    source = decision.source
+    upload = _explain_upload(source, decision.node_values, node.remote.get_values_digest(source.data_source))
     write = "no write, because this source has no files"
-    if context.source.supports_writes:
+    if node.supports_writes:
         write = _explain_write(source, decision)
-    log_step(node_id, source.path, f"{upload}; {write}")
+    log_step(node.id, source.path, f"{upload}; {write}")
     if doubt_count := len(decision.undecided_leaves):
-        log_step(node_id, source.path, "keys left alone on both sides until you accept one", str(doubt_count))
+        log_step(node.id, source.path, "keys left alone on both sides until you accept one", str(doubt_count))
 
 
 def _describe_file(source: SourceDocument) -> str:
@@ -82,9 +65,9 @@ def _describe_file(source: SourceDocument) -> str:
     return "changed, and has no marker"
 
 
-def _describe_author(loaded: LoadedDocument, remote: RemoteNode, options: RunOptions) -> str:
+def _describe_author(node_values: NodeValues, remote: RemoteNode, options: RunOptions) -> str:
     """Put into words what ``handle_node_changes`` has concluded about the node's own values."""
-    source, node_values = loaded
+    source = node_values.source
     if node_values.is_changed_on_node:
         author = "its new values are taken for a hand edit, because no running deployment accounts for them"
     elif source.unrecorded_keys:

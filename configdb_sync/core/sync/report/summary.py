@@ -5,9 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from configdb_sync.core.sync.decide.decision import FileAction
 from configdb_sync.core.sync.diff import LeafChange
-from configdb_sync.core.sync.plan import DocumentChange, NodePlan
+from configdb_sync.core.sync.plan import DocumentChange, FileAction, NodePlan
 from configdb_sync.core.sync.report.plan_lines import format_leaf_change
 
 RENDER_ACTION = "update the rendered overrides in ConfigDB"

@@ -8,9 +8,8 @@ from dataclasses import replace
 from configdb_sync.basics.common.names import Note, format_names, sanitize_line
 from configdb_sync.basics.common.wording import append_node_ids, format_count, format_node_ids, format_problems
 from configdb_sync.basics.hiera.keys import format_key
-from configdb_sync.core.sync.decide.decision import FileAction
 from configdb_sync.core.sync.diff import LeafChange
-from configdb_sync.core.sync.plan import DocumentChange, EnvironmentChange, NodePlan, Plan
+from configdb_sync.core.sync.plan import DocumentChange, EnvironmentChange, FileAction, NodePlan, Plan
 from configdb_sync.core.sync.report.outcome import Report
 from configdb_sync.core.sync.report.plan_lines import (
     collect_notes,
@@ -229,3 +228,17 @@ def _render_section(title: str, lines: Sequence[str]) -> Iterator[str]:
             yield f"  {sanitize_line(line)}"
         if len(lines) > MAX_SECTION_LINES:
             yield f"  ... and {len(lines) - MAX_SECTION_LINES} more; the JSON output lists all of them"
+
+
+class PrintablePlan(Plan):
+    """A plan whose ``str`` is what ``configdb-sync plan`` prints."""
+
+    def __str__(self) -> str:
+        return "\n".join(render_plan_text(self))
+
+
+class PrintableReport(Report):
+    """A report whose ``str`` is what ``configdb-sync sync`` prints."""
+
+    def __str__(self) -> str:
+        return "\n".join(render_report_text(self, brief=True))

@@ -5,14 +5,13 @@ A file is written only if ConfigDB's effective data matches the prediction in th
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from functools import partial
 
 from configdb_sync.basics.common import failpoints
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, dumps, is_json_equal
-from configdb_sync.basics.common.names import LevelPath
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client.client import ConfigDBClient
@@ -21,109 +20,117 @@ from configdb_sync.core.overrides.derived_values import GLOBALS
 from configdb_sync.core.overrides.ledger import Ledger
 from configdb_sync.core.overrides.node_data import Documents
 from configdb_sync.core.overrides.rendering import Rendering
-from configdb_sync.core.overrides.tracking.alike_nodes import digest_inputs
+from configdb_sync.core.overrides.rules import NO_RULES, RuleSet
 from configdb_sync.core.overrides.tracking.observations import NodeObservation, hash_key_digests, observe_keys
 from configdb_sync.core.overrides.tracking.pending import digest_files, list_pending_keys
-from configdb_sync.core.sync.decide.decision import Decision, FileAction
+from configdb_sync.core.sync.attribute.own_values import SourceDocument
+from configdb_sync.core.sync.decide.decision import Decision
+from configdb_sync.core.sync.node_log import log_failure, log_step
+from configdb_sync.core.sync.plan import FileAction, NodePlan
 from configdb_sync.core.sync.read.fingerprint import NodeFingerprint
-from configdb_sync.core.sync.report.debug_log import log_failure, log_step
+from configdb_sync.core.sync.read.node import OpenNode
 from configdb_sync.core.sync.report.outcome import NodeReport
-from configdb_sync.core.sync.write.file_content import (
-    DocumentWork,
-    NodeWork,
-    PreparedWrite,
-    RunContext,
-    encode_upload,
-    prepare_write,
-)
+from configdb_sync.core.sync.write.file_content import PreparedWrite, encode_upload, find_inherited_marks, prepare_write
 from configdb_sync.errors import ConfigDBSyncError, NodeFileError, UnexpectedResponseError
 from configdb_sync.infrastructure.store.records import EMPTY_RECORD, Record
 
 _MAX_LISTED_KEYS = 3
 
 
-def apply_node(context: RunContext, work: NodeWork) -> NodeReport:
+@dataclass(frozen=True)
+class NodeWork:
+    """One node's plan, and what it takes to apply it.
+
+    Attributes:
+        node: None if the node has failed, or was skipped.
+        decisions: The decision on each data source that could be planned.
+        rendering: The result of applying ``rule_set``, or None if the node has no overrides.
+    """
+
+    plan: NodePlan
+    node: OpenNode | None = None
+    decisions: Mapping[str, Decision] = field(default_factory=dict, repr=False)
+    rule_set: RuleSet = NO_RULES
+    rendering: Rendering | None = None
+
+    @property
+    def files(self) -> dict[str, Document]:
+        """The data in the node's files before the run, by data source."""
+        return {name: decision.source.file_values for name, decision in self.decisions.items()}
+
+    @property
+    def unread_sources(self) -> set[str]:
+        """The data sources that could not be planned."""
+        return {problem.data_source for problem in self.plan.problems if problem.data_source} - self.decisions.keys()
+
+
+def apply_node(work: NodeWork) -> NodeReport:
     """Apply as much of a node's work as possible, and report what failed.
 
     Errors that stop the whole run are raised; see ``CircuitBreaker``.
     """
-    applier = _NodeApplier(context, work)
+    if work.node is None:
+        return NodeReport(work.plan, problems=work.plan.problems)
+    applier = _NodeApplier(work.node, work)
     applier.upload()
     applier.store_overrides()
-    if context.source.supports_writes:
+    if work.node.supports_writes:
         applier.store_hierarchy()
     applier.verify_effective_data()
-    if context.source.supports_writes:
+    if work.node.supports_writes:
         applier.write_files()
         applier.record_synced_digests()
-    failpoints.hit("node-done")
     return applier.build_report()
 
 
-@dataclass
 class _NodeApplier:
-    """Applies one node's work step by step. A document that fails is removed from ``active_documents``."""
+    """Applies one node's work step by step. A document that fails is removed from ``active``."""
 
-    context: RunContext
-    work: NodeWork
-    active_documents: list[DocumentWork] = field(default_factory=list)
-    uploaded_sources: list[str] = field(default_factory=list)
-    written_sources: list[str] = field(default_factory=list)
-    problems: list[ConfigDBSyncError] = field(default_factory=list)
-    transferred_bytes: int = 0
-    is_ledger_changed: bool = False
-    etags: Mapping[int, Etags] | None = None
-    observation: NodeObservation | None = None
-    pending_keys: frozenset[KeyPath] = frozenset()
-
-    def __post_init__(self) -> None:
+    def __init__(self, node: OpenNode, work: NodeWork) -> None:
+        self.node = node
+        self.work = work
+        self.context = node.context
+        self.active = dict(work.decisions)
+        self.changes = {change.data_source: change for change in work.plan.changes}
+        self.uploaded_sources: list[str] = []
+        self.written_sources: list[str] = []
+        self.problems: list[ConfigDBSyncError] = []
+        self.transferred_bytes = 0
+        self.is_ledger_changed = False
+        self.etags: Mapping[int, Etags] | None = None
+        self.observation: NodeObservation | None = None
+        self.pending_keys: frozenset[KeyPath] = frozenset()
         # A record that is not the newest is saved even if it is unchanged, so that it becomes the newest.
         self._stored_records: dict[str, Record | None] = {
-            name: None if name in self.work.outdated_sources else record for name, record in self.work.records.items()
+            name: None if name in node.records.newer else record for name, record in node.records.local.items()
         }
-
-    @property
-    def node_id(self) -> str:
-        """The node's ID."""
-        return self.work.plan.node
-
-    @property
-    def _levels(self) -> LevelPath:
-        return () if self.work.remote is None else self.work.remote.levels
 
     def upload(self) -> None:
         """Create missing data sources, and upload the values that changed."""
-        self.active_documents = list(self.work.documents)
-        if not self.active_documents:
+        if not self.active:
             return
-        if any(document.change for document in self.active_documents) or not self.context.remote.exists:
-            try:
-                self.context.remote.create_missing(self.work.data_sources)
-                failpoints.hit("environment-created")
-                if self.work.remote is not None:
-                    self.work.remote.confirm()
-            except ConfigDBSyncError as error:
-                self._fail_documents(error)
-                return
         try:
+            if self.changes or not self.context.remote.exists:
+                self.context.remote.create_missing(tuple(self.node.node_map.sources))
+                failpoints.hit("environment-created")
+                self.node.remote.confirm()
             self._save_values_before_edits()
             self._record_stale_values()
         except ConfigDBSyncError as error:
-            self._fail_documents(error)
+            self._fail_documents(error, list(self.active))
             return
-        for document in self.active_documents.copy():
-            if document.change and document.change.uploads_values:
-                with self._catch_document_error(document, "upload"), self.context.deadline.time_step("upload"):
-                    self._upload_document(document)
-                    log_step(self.node_id, document.path, "uploaded")
-                    self.uploaded_sources.append(document.data_source)
+        for name, change in self.changes.items():
+            if change.uploads_values:
+                with self._catch_document_error(name, "upload"), self.context.deadline.time_step("upload"):
+                    self._upload_document(name)
+                    log_step(self.node.id, change.path, "uploaded")
+                    self.uploaded_sources.append(name)
 
     def store_overrides(self) -> None:
         """Store the rendered overrides that changed (U32)."""
-        rendering = self.work.rendering
-        if rendering is None or not self.active_documents:
+        rendering, data_sources = self.work.rendering, list(self.active)
+        if rendering is None or not data_sources:
             return
-        data_sources = [document.data_source for document in self.active_documents]
         try:
             with self.context.deadline.time_step("render"):
                 storage, revision = self.context.remote.overrides, self.work.rule_set.revision
@@ -131,26 +138,26 @@ class _NodeApplier:
                     self.is_ledger_changed = True
                     self.context.rules.rerender_if_rules_changed(storage, rendering, revision, data_sources)
         except ConfigDBSyncError as error:
-            affected_documents = [
-                document for document in self.active_documents if rendering.is_changed(document.data_source)
-            ]
-            self._fail_documents(error.with_context(phase="render"), affected_documents)
+            self._fail_documents(error.with_context(phase="render"), list(filter(rendering.is_changed, data_sources)))
+
+    def store_hierarchy(self) -> None:
+        """Store the node's hierarchy for lookups (U24)."""
+        if self.active:
+            try:
+                self.node.remote.store_hierarchy(self.node.complete_hierarchy())
+            except ConfigDBSyncError as error:
+                self._fail_documents(error, [])
 
     def record_synced_digests(self) -> None:
         """Store in the node's ledger the digests of the values that its files now have for overridden keys."""
         rendering = self.work.rendering
         if rendering is None:
             return
-        documents, before = self.work.documents, self.work.files
-        after = before | {
-            work.data_source: work.decision.target for work in documents if work.data_source in self.written_sources
-        }
-        observation = self._observe_node(rendering, before, after)
+        before = self.work.files
+        after = before | {name: self.work.decisions[name].target for name in self.written_sources}
+        self.observation = self._observe_node(rendering, before, after)
         synced_digests = digest_files(rendering, after, self.work.unread_sources)
-        stored = rendering.assume_stored(replace(rendering.data.ledger, synced=synced_digests))
-        self.pending_keys = list_pending_keys(stored)
-        inputs = digest_inputs(stored, (entry.key for entry in observation.keys))
-        self.observation = observation if self.work.unread_sources else observation._replace(inputs=inputs)
+        self.pending_keys = list_pending_keys(rendering.assume_stored(Ledger(synced=synced_digests)))
         try:
             self._update_ledger(partial(replace, synced=synced_digests))
         except ConfigDBSyncError as error:
@@ -158,22 +165,20 @@ class _NodeApplier:
 
     def _observe_node(self, rendering: Rendering, before: Documents, after: Documents) -> NodeObservation:
         """Return what the tracker needs to know about the node's files (U34)."""
-        failed_sources = self.work.unread_sources
-        unknown_keys = {
-            key for source, record in self.work.records.items() if source in failed_sources for key in record.overridden
-        }
+        failed_sources, records = self.work.unread_sources, self.node.records.local
+        unknown_keys = {key for source in failed_sources & records.keys() for key in records[source].overridden}
         unknown_keys.update(key for source in failed_sources for key in rendering.overrides.get(source, ()))
         unknown_keys.update(raw.address.key for raw in rendering.data.raw if raw.address.data_source in failed_sources)
-        tracked_keys = self.context.get_tracked_keys(self.node_id)
+        tracked_keys = self.context.get_tracked_keys(self.node.id)
         keys = observe_keys(
             rendering, before, after, tracked_keys, unknown_keys, list_edited_keys=self._list_edited_keys
         )
         # Before its first deployment, a node has no globals.yaml.
-        is_new = self.context.options.stage is Stage.PRE and GLOBALS not in {*before, *failed_sources}
-        return NodeObservation(self.node_id, keys, is_new)
+        is_new = self.node.options.stage is Stage.PRE and GLOBALS not in {*before, *failed_sources}
+        return NodeObservation(self.node.id, keys, is_new)
 
     def _list_edited_keys(self) -> list[KeyPath]:
-        return [key for work in self.work.documents for key in work.decision.node_values.values_before_edits]
+        return [key for decision in self.work.decisions.values() for key in decision.node_values.values_before_edits]
 
     def _record_stale_values(self) -> None:
         """Store in the ledger the values that overrides hold back, or that tasks have copied to other files.
@@ -193,51 +198,45 @@ class _NodeApplier:
             )
 
     def _update_ledger(self, update: Callable[[Ledger], Ledger]) -> None:
-        remote_node, remote_environment = self.work.remote, self.context.remote
-        if (
-            remote_node is not None
-            and remote_environment.bookkeeping_id is not None
-            and update(remote_node.ledger) != remote_node.ledger
-        ):
-            remote_environment.overrides.update_ledger(self._levels, update)
+        remote_node, remote_environment = self.node.remote, self.context.remote
+        if remote_environment.bookkeeping_id is not None and update(remote_node.ledger) != remote_node.ledger:
+            remote_environment.overrides.update_ledger(remote_node.levels, update)
             self.is_ledger_changed = True
 
-    def _upload_document(self, document: DocumentWork) -> None:
-        self.context.remote.check_created(document.data_source)
+    def _upload_document(self, data_source: str) -> None:
+        self.context.remote.check_created(data_source)
         failpoints.hit("before-upload")
-        client, address = self.context.client, self._get_address(document)
-        content = encode_upload(document)
-        client.put_values(address.env, address.levels, address.definition, content)
+        address, content = self._get_address(data_source), encode_upload(self.active[data_source].node_values)
+        self.context.run.client.put_values(address.env, address.levels, address.definition, content)
         self.transferred_bytes += len(content)
         failpoints.hit("after-upload")
 
-    def _get_address(self, document: DocumentWork) -> DocumentAddress:
-        definition_id = self.context.remote.get_definition_id(document.data_source)
+    def _get_address(self, data_source: str) -> DocumentAddress:
+        definition_id = self.context.remote.get_definition_id(data_source)
         if definition_id is None:
             raise UnexpectedResponseError("the data source was created, but ConfigDB does not list it")
-        return DocumentAddress(
-            self.context.options.environment, self._levels, document.data_source, definition_id, innermost=True
-        )
+        environment, levels = self.node.options.environment, self.node.remote.levels
+        return DocumentAddress(environment, levels, data_source, definition_id, innermost=True)
 
     def verify_effective_data(self) -> None:
         """Check that the effective data of each changed document matches the prediction (U10, U20)."""
-        changed_documents = [document for document in self.active_documents if document.change]
-        etags = None
-        if changed_documents:
-            try:
-                etags = self.etags = self.context.client.get_etags(self.context.options.environment, self._levels)
-            except ConfigDBSyncError as error:
-                self._fail_documents(error, changed_documents)
-                return
-        for document in changed_documents:
-            with self._catch_document_error(document, "verify"):
-                address = self._get_address(document)
+        client, changed_sources = self.context.run.client, [name for name in self.active if name in self.changes]
+        if not changed_sources:
+            return
+        try:
+            etags = self.etags = client.get_etags(self.node.options.environment, self.node.remote.levels)
+        except ConfigDBSyncError as error:
+            self._fail_documents(error, changed_sources)
+            return
+        for name in changed_sources:
+            with self._catch_document_error(name, "verify"):
+                address, decision = self._get_address(name), self.active[name]
                 # The plan rests on the same ETags, so they cannot confirm that an override is gone (R8).
                 document_etags = (
-                    None if etags is None or _may_undo_override(document) else etags.get(address.definition)
+                    None if etags is None or _may_undo_override(decision) else etags.get(address.definition)
                 )
                 try:
-                    check_effective_data(self.context.client, address, document.decision, document_etags)
+                    check_effective_data(client, address, decision, document_etags)
                 except UnexpectedResponseError:
                     self.context.remote.stop_assuming_empty()
                     raise
@@ -245,34 +244,32 @@ class _NodeApplier:
     def write_files(self) -> None:
         """Store pending records, write the files, then store the records that confirm the writes."""
         prepared_writes: dict[str, PreparedWrite] = {}
-        for document in self.active_documents.copy():
-            with self._catch_document_error(document, "write"):
-                prepared_writes[document.data_source] = prepare_write(document)
+        for name, decision in list(self.active.items()):
+            with self._catch_document_error(name, "write"):
+                marks = find_inherited_marks(decision, self.work.rendering, self.work.decisions)
+                prepared_writes[name] = prepare_write(decision, marks)
         failpoints.hit("before-record")
         self._save_records({name: write.pending_record for name, write in prepared_writes.items()})
         failpoints.hit("after-record")
-        confirmed_records: dict[str, Record] = {}
-        for document in self.active_documents.copy():
-            prepared_write = prepared_writes[document.data_source]
-            if document.decision.file_action is not FileAction.NONE:
-                with self._catch_document_error(document, "write"), self.context.deadline.time_step("write"):
+        for name, decision in list(self.active.items()):
+            if decision.file_action is not FileAction.NONE:
+                with self._catch_document_error(name, "write"), self.context.deadline.time_step("write"):
                     failpoints.hit("before-write")
-                    self._write_file(document, prepared_write.content)
+                    self._write_file(decision.source, prepared_writes[name].content)
                     failpoints.hit("after-write")
-                    self.written_sources.append(document.data_source)
-                    confirmed_records[document.data_source] = prepared_write.confirmed_record
-        self._save_records(confirmed_records)
+                    self.written_sources.append(name)
+        self._save_records({name: prepared_writes[name].confirmed_record for name in self.written_sources})
         failpoints.hit("after-confirm")
 
     def _save_values_before_edits(self) -> None:
         """Record the values that the upload of an edit replaces, in case the run is killed after it (U36)."""
         self._save_records(
             {
-                document.data_source: replace(record, values_before_edits=values)
-                for document in self.work.documents
-                if (record := document.record) is not None
-                and record == self.work.records.get(document.data_source)
-                and (values := document.decision.node_values.values_before_edits)
+                name: replace(record, values_before_edits=values)
+                for name, decision in self.active.items()
+                if (record := decision.source.record) is not None
+                and record == self.node.records.local.get(name)
+                and (values := decision.node_values.values_before_edits)
             }
         )
 
@@ -281,52 +278,41 @@ class _NodeApplier:
         changed = {
             name: record for name, record in records.items() if record != self._stored_records.get(name, EMPTY_RECORD)
         }
-        self.context.records.save(self.node_id, changed)
+        self.context.records.save(self.node.id, changed)
         self._stored_records |= changed
 
-    def store_hierarchy(self) -> None:
-        """Store the node's hierarchy for lookups (U24)."""
-        if self.work.remote is not None and self.active_documents:
-            try:
-                self.work.remote.store_hierarchy(self.work.hierarchy)
-            except ConfigDBSyncError as error:
-                self._fail_documents(error, [])
-
-    def _write_file(self, document: DocumentWork, content: bytes | None) -> None:
-        """Write ``content`` to the document's file on the node, or remove the file, as its decision requires."""
-        if document.decision.file_action is FileAction.REMOVE:
-            if document.file is not None:
-                self.context.nodes.remove(self.node_id, document.file)
-                log_step(self.node_id, document.path, "removed")
-        elif content is not None:
-            self.context.nodes.write(self.node_id, document.path, content, document.file)
-            log_step(self.node_id, document.path, "written")
+    def _write_file(self, source: SourceDocument, content: bytes | None) -> None:
+        """Write ``content`` to the document's file on the node. None removes the file."""
+        nodes = self.context.run.nodes
+        if content is not None:
+            nodes.write(self.node.id, source.path, content, source.file)
+            log_step(self.node.id, source.path, "written")
             self.transferred_bytes += len(content)
+        elif source.file is not None:
+            nodes.remove(self.node.id, source.file)
+            log_step(self.node.id, source.path, "removed")
 
-    def _fail_documents(self, error: ConfigDBSyncError, documents: Sequence[DocumentWork] | None = None) -> None:
-        """Report an error and skip the remaining steps of ``documents``, by default of all active documents.
+    def _fail_documents(self, error: ConfigDBSyncError, data_sources: Iterable[str]) -> None:
+        """Report an error and skip the remaining steps of these documents.
 
         Raises the error if it must stop the whole run; see ``CircuitBreaker``.
         """
         self.context.breaker.record_failure(error)
-        failed_documents = self.active_documents if documents is None else documents
-        for document in failed_documents:
-            log_failure(self.node_id, document.path, error)
-        self.problems.append(error.with_context(node=self.node_id))
-        self.active_documents = [document for document in self.active_documents if document not in failed_documents]
+        for name in data_sources:
+            log_failure(self.node.id, self.active.pop(name).source.path, error)
+        self.problems.append(error.with_context(node=self.node.id))
 
     @contextmanager
-    def _catch_document_error(self, document: DocumentWork, phase: str) -> Iterator[None]:
+    def _catch_document_error(self, data_source: str, phase: str) -> Iterator[None]:
         """Enclose one step of one document. If it fails, report the error and skip the document's remaining steps."""
         try:
             yield
         except ConfigDBSyncError as error:
             self.context.breaker.record_failure(error)
-            file = document.path if isinstance(error, NodeFileError) or phase == "write" else None
-            problem = error.with_context(node=self.node_id, file=file, data_source=document.data_source, phase=phase)
-            log_failure(self.node_id, document.path, error)
-            self.problems.append(problem)
-            self.active_documents.remove(document)
+            path = self.active.pop(data_source).source.path
+            log_failure(self.node.id, path, error)
+            file = path if isinstance(error, NodeFileError) or phase == "write" else None
+            self.problems.append(error.with_context(node=self.node.id, file=file, data_source=data_source, phase=phase))
         else:
             self.context.breaker.record_success()
 
@@ -345,17 +331,17 @@ class _NodeApplier:
         )
 
     def _has_kept_changes(self) -> bool:
-        return any(work.decision.node_values.kept_values is not None for work in self.work.documents)
+        return any(decision.node_values.kept_values is not None for decision in self.work.decisions.values())
 
     def _build_fingerprint(self) -> NodeFingerprint | None:
         """Return the fingerprint of a node that is in sync and whose files and ledger were not changed, else None."""
-        plan, remote = self.work.plan, self.work.remote
-        if self.work.files_digest is None or remote is None or plan.inventory_node is None or self.is_ledger_changed:
+        plan, files_digest = self.work.plan, self.node.files_digest
+        if files_digest is None or plan.inventory_node is None or self.is_ledger_changed:
             return None
         has_problems = plan.problems or self.problems or plan.unsafe_changes
         if has_problems or self._has_kept_changes() or self.written_sources:
             return None
-        state = remote.compute_fingerprint_state(self.work.files_digest, self.etags)
+        state = self.node.remote.compute_fingerprint_state(files_digest, self.etags)
         if state is None:
             return None
         observed_keys = self.observation.keys if self.observation else ()
@@ -366,15 +352,15 @@ class _NodeApplier:
             unchanged_sources=plan.examined_sources,
             undeclared_files=plan.undeclared_files,
             notes=plan.notes,
-            required_sources=self.work.data_sources,
+            required_sources=tuple(self.node.node_map.sources),
             warnings=plan.warnings,
             keys_digest=hash_key_digests({entry.key: entry.digest for entry in observed_keys}),
         )
 
 
-def _may_undo_override(document: DocumentWork) -> bool:
+def _may_undo_override(decision: Decision) -> bool:
     """Return whether the run changes a file that earlier runs wrote overrides to, other than by repeating them."""
-    record, decision = document.record, document.decision
+    record = decision.source.record
     if record is None or record.is_plain or decision.file_action is FileAction.NONE:
         return False
     return not replace(record, overridden={}).is_plain or any(

@@ -1,0 +1,171 @@
+"""Find the node's own values in each of its documents."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+from functools import partial
+
+from configdb_sync.basics.common.jsonvalues import EMPTY_DIGEST, Document, is_json_equal
+from configdb_sync.basics.common.stages import Stage
+from configdb_sync.core.inventory.keys import get_value
+from configdb_sync.core.overrides.derived_values import GLOBALS
+from configdb_sync.core.overrides.ledger import compute_digest
+from configdb_sync.core.overrides.rules import RuleSet
+from configdb_sync.core.sync.attribute.evidence import collect_evidence
+from configdb_sync.core.sync.attribute.hand_edits import handle_node_changes, is_globals_due
+from configdb_sync.core.sync.attribute.lost_records import (
+    attach_record,
+    check_node_is_stored,
+    has_lost_own_values,
+    remove_unrecorded_overrides,
+)
+from configdb_sync.core.sync.attribute.origin import Evidence
+from configdb_sync.core.sync.attribute.own_values import (
+    NodeValues,
+    SourceDocument,
+    compute_values_digest,
+    derive_node_values,
+)
+from configdb_sync.core.sync.node_log import log_step
+from configdb_sync.core.sync.options import Accept, RunOptions
+from configdb_sync.core.sync.read.active_rules import RunRules
+from configdb_sync.core.sync.read.configdb_node import RemoteNode
+from configdb_sync.core.sync.read.node import OpenNode
+
+
+def load_documents(node: OpenNode, paths: Mapping[str, str]) -> dict[str, NodeValues]:
+    """Return the node's own values by data source, without the documents that fail or that this run must skip.
+
+    The base files come first, because tasks make the others from them (U36). Raises ``AmbiguousError`` if ConfigDB has
+    lost the node (R8).
+    """
+    context = node.context
+    base_paths = {name: path for name, path in paths.items() if path in node.base_documents}
+    base_evidence = Evidence(
+        is_base_file=True,
+        follows_upload=node.options.stage is Stage.PRE,
+        load_fuel_values=partial(context.run.load_nailgun_data, node.id),
+        has_secret_rule_ended=context.rules.has_secret_rule_ended,
+    )
+    loaded = node.run_for_each_source(base_paths, lambda name: _load_document(node, base_evidence, name, paths[name]))
+    evidence = collect_evidence(list(loaded.values()), node.remote, context.rules.masker)
+    other_paths = {name: path for name, path in paths.items() if name not in base_paths}
+    loaded |= node.run_for_each_source(other_paths, lambda name: _load_document(node, evidence, name, paths[name]))
+    if node.options.accept is not Accept.CONFIGDB and any(_has_our_overrides(node, own) for own in loaded.values()):
+        check_node_is_stored(node.remote, node.id, node.options.environment)
+    return {name: loaded[name] for name in paths if name in loaded}
+
+
+def _has_our_overrides(node: OpenNode, node_values: NodeValues) -> bool:
+    """Return whether a file contains overrides that runs in this environment wrote."""
+    source = node_values.source
+    is_recorded = node.supports_writes and node.records.has_own_overrides(source.data_source)
+    return is_recorded and source.document is not None and source.document.digest != node_values.digest
+
+
+def _load_document(node: OpenNode, evidence: Evidence, data_source: str, path: str) -> NodeValues | None:
+    """Parse a document and derive the node's own values. Return None if this run must skip it."""
+    remote = node.remote
+    node.context.remote.check_owner_active(data_source)
+    read_error = node.snapshot.find_error(path)
+    if read_error is not None:
+        raise read_error.detach()
+    if node.options.stage is Stage.PRE and path not in node.snapshot.files:
+        # The deployment may still write the file (U2).
+        if (
+            remote.get_values_digest(data_source) != EMPTY_DIGEST
+            or remote.get_effective_digest(data_source) != EMPTY_DIGEST
+        ):
+            node.plan.notes.append(f"{path}: the file does not exist yet; the main stage will handle it")
+        log_step(node.id, path, "left to the main stage, because it does not exist yet")
+        return None
+    source = _read_source(node, evidence, data_source, path)
+    if node.supports_writes:
+        node_values, notes = derive_file_values(source, remote, node.options, node.context.rules)
+    else:
+        node_values, notes = _derive_nailgun_values(source, remote)
+    node.plan.notes += notes
+    # Fetch these now, so that a failure counts against this document alone.
+    remote.get_outer_levels(data_source)
+    remote.get_overrides(data_source)
+    return node_values
+
+
+def _read_source(node: OpenNode, evidence: Evidence, data_source: str, path: str) -> SourceDocument:
+    """Parse a file, and add its record and the evidence of who wrote it. ``evidence`` is what files share."""
+    stage, roster = node.options.stage, node.context.run.roster
+    source = SourceDocument(
+        data_source,
+        path,
+        node.snapshot.files.get(path),
+        node.parse_file(path),
+        is_new_node=node.is_new,
+        is_deploying=roster is None or roster.is_deploying(node.id),
+        evidence=replace(evidence, is_globals=data_source == GLOBALS),
+    )
+    if node.supports_writes:
+        source = attach_record(source, node.records, node.remote, is_stage=stage is not None)
+
+    # Only the record shows whether the file is rewritten, so the evidence is completed after it.
+    is_regenerated = stage is Stage.MAIN and source.is_rewritten and is_globals_due(source)
+    evidence = replace(source.evidence, is_rewritten=source.is_rewritten, is_regenerated=is_regenerated)
+    return replace(source, evidence=evidence)
+
+
+def derive_file_values(
+    source: SourceDocument, remote: RemoteNode, options: RunOptions, rules: RunRules
+) -> tuple[NodeValues, tuple[str, ...]]:
+    """Return a file's values without the overrides that earlier runs wrote to it, and notes for the plan (U18, U36).
+
+    Raises ``AmbiguousError`` if it has overrides of which nothing else is known.
+    """
+    _prefetch_effective_data(source, remote, rules.rule_set)
+    if has_lost_own_values(source, remote):
+        return remove_unrecorded_overrides(source, options, rules.masker), ()
+    node_values = derive_node_values(source, options.accept, options.ambiguity_winner)
+    node_values = replace(node_values, awaits_regeneration=options.stage is not Stage.MAIN and is_globals_due(source))
+    return handle_node_changes(node_values, remote, options, rules)
+
+
+def _prefetch_effective_data(source: SourceDocument, remote: RemoteNode, rule_set: RuleSet) -> None:
+    """Fetch the effective data of a document that is probably empty or unchanged.
+
+    On a server without ETags, this one request replaces those for the values and overrides at every level.
+    """
+    data_source, document, record = source.data_source, source.document, source.record
+    if record is None:
+        remote.infer_digests_from_effective(data_source, None)
+    elif document is not None and record.is_plain and document.digest == record.values_digest:
+        # Effective data does not reveal an override that equals the node's value, but rendering must know about it.
+        has_rules = any(rule.key[0] in document.values for rule in rule_set.rules)
+        has_blocks = rule_set.revision and any(block.data_source == data_source for block in remote.ledger.blocks)
+        remote.infer_digests_from_effective(data_source, None if has_rules or has_blocks else record.values_digest)
+
+
+def _derive_nailgun_values(source: SourceDocument, remote: RemoteNode) -> tuple[NodeValues, tuple[str, ...]]:
+    """Return Nailgun's data, but keep the stored values of keys that are overridden in the node's file (U21).
+
+    If the records are lost, those are the only copy of the node's own values.
+    """
+    data_source, file_values = source.data_source, source.file_values
+    synced_keys = [entry for entry in remote.ledger.synced if entry.data_source == data_source]
+    stored = remote.get_values(data_source) if synced_keys else {}
+    overridden_keys = {key[0] for key, _, digest in synced_keys if digest != compute_digest(get_value(stored, key))}
+    values = {key: value for key, value in file_values.items() if key not in overridden_keys}
+    values |= {key: stored[key] for key in overridden_keys if key in stored}
+    node_values = NodeValues(source, values, compute_values_digest(values, source.document))
+    if all(is_json_equal(file_values.get(key), values.get(key)) for key in overridden_keys):
+        return node_values, ()
+    keys_text = ", ".join(sorted(overridden_keys))
+    note = f"{data_source}: kept the node's own values of {keys_text}, which are overridden in its file"
+    return node_values, (note,)
+
+
+def fetch_outdated_values(documents: Mapping[str, NodeValues], remote: RemoteNode) -> dict[str, Document]:
+    """Return ConfigDB's values of each document whose own values on the node are different."""
+    return {
+        name: remote.get_values(name)
+        for name, own in documents.items()
+        if own.kept_values is not None or own.digest != remote.get_values_digest(name)
+    }

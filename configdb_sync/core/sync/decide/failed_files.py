@@ -1,0 +1,31 @@
+"""Tell whether a file that could not be planned matters to the node's overrides, and so to a deployment (F8)."""
+
+from __future__ import annotations
+
+import re
+
+from configdb_sync.basics.hiera.marker import read_marker
+from configdb_sync.core.overrides.rendering import Rendering
+from configdb_sync.core.sync.read.node import OpenNode
+from configdb_sync.errors import ConfigDBError, ConfigDBSyncError
+
+
+def is_affected_by_overrides(node: OpenNode, error: ConfigDBSyncError, rendering: Rendering | None) -> bool:
+    """Return whether a file that could not be planned has an override, needs one, or may hide one (F8)."""
+    data_source, file = error.data_source or "", node.snapshot.files.get(error.file or "")
+    content = b"" if file is None else file.content
+    record = node.records.local.get(data_source)
+    if read_marker(content) is not None or (file is None and record is not None and record.overridden):
+        return True
+    if rendering is None:
+        return isinstance(error, ConfigDBError) or node.remote.has_overrides(data_source)
+    # Puppet may be able to read a file that we cannot parse, so only its text can show what it hides.
+    may_hide_override = any(_may_define_key(content, key[0]) for key in rendering.targets)
+    return may_hide_override or bool(rendering.list_overridden_keys(data_source))
+
+
+def _may_define_key(content: bytes, key: str) -> bool:
+    """Return whether YAML text has a key at any depth. ``lma::debug`` and ``debug_level`` are not ``debug``."""
+    pattern = rf"""(?<![\w:./-]){re.escape(key)}["']?\s*:(?!:)"""
+    text_without_comments = re.sub(r"(?m)^[ \t]*#[^\r\n]*", "", content.decode(errors="replace"))
+    return re.search(pattern, text_without_comments) is not None

@@ -1,0 +1,96 @@
+"""What a plan says about a document besides its changes: notes, and the questions for the operator (U36)."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+
+from configdb_sync.basics.common.masking import Masker
+from configdb_sync.basics.common.names import format_names, sanitize_line
+from configdb_sync.basics.hiera.keys import KeyPath, format_key
+from configdb_sync.core.inventory.keys import get_value
+from configdb_sync.core.overrides.warnings import OverrideWarning, WarningKind
+from configdb_sync.core.sync.attribute.hand_edits import build_unrestored_error, is_changed_externally
+from configdb_sync.core.sync.attribute.own_values import NodeValues, SourceDocument
+from configdb_sync.core.sync.decide.decision import Decision
+from configdb_sync.core.sync.options import ChangeHandling
+from configdb_sync.core.sync.plan import PlanBuilder
+from configdb_sync.core.sync.read.node import OpenNode
+from configdb_sync.errors import UnknownOriginError
+
+_MAX_KEYS_LENGTH = 200
+
+
+def add_notes_and_doubts(node: OpenNode, decision: Decision, get_masker: Callable[[], Masker]) -> None:
+    """Add to the node's plan what the operator must know about a document, and what only the operator can decide."""
+    plan, options, source, node_values = node.plan, node.options, decision.source, decision.node_values
+    _report_node_changes(plan, node_values, get_masker)
+    plan.notes += _iter_document_notes(node_values, node.remote.get_values_digest(source.data_source), get_masker)
+    if decision.undecided_leaves:
+        masker = get_masker()
+        keys = [masker.mask_path(path) for path in decision.undecided_leaves]
+        old_values = {path: get_value(node_values.values, path) for path in decision.undecided_leaves}
+        has_secret = any(masker.mask(path, value) != value for path, value in old_values.items())
+        plan.problems.append(
+            _build_unknown_origin_error(source, keys, node.id, options.environment, has_secret=has_secret)
+        )
+        if has_secret:
+            plan.doubtful_secret_files.append(source.path)
+    is_uploaded = node_values.kept_values is None
+    if (node_values.values_before_edits or not is_uploaded) and options.node_changes is ChangeHandling.UNDO:
+        plan.problems.append(build_unrestored_error(source, node.id, options.environment, is_uploaded=is_uploaded))
+
+
+def _report_node_changes(plan: PlanBuilder, node_values: NodeValues, get_masker: Callable[[], Masker]) -> None:
+    """Tell the user about the changes in a file that do not reach ConfigDB."""
+    source = node_values.source
+    # A withheld upload is already reported as a problem.
+    is_withheld = any(change.data_source == source.data_source for change in plan.unsafe_changes)
+    if node_values.kept_values is not None and not is_withheld:
+        plan.notes.append(f"{source.path}: the changes made on the node were not uploaded")
+    for leaf in node_values.edited_leaves:
+        key = get_masker().mask_path(leaf.path)
+        message = f"{source.path}: {format_key(key)} was edited on the node while overridden; the edit is discarded"
+        plan.warnings.append(OverrideWarning(WarningKind.EDITED, key, message, data_source=source.data_source))
+
+
+def _iter_document_notes(
+    node_values: NodeValues, stored_digest: str, get_masker: Callable[[], Masker]
+) -> Iterator[str]:
+    """Yield the plan's notes for a document: changes of uncertain or external origin, and the parser's warnings."""
+    source = node_values.source
+    if node_values.taken_over_leaves:
+        keys = format_names(format_key(get_masker().mask_path(path)) for path in node_values.taken_over_leaves)
+        yield f"{source.path}: Fuel now has the overridden values of {keys}, so they stay without an override"
+    if node_values.unknown_leaves:
+        keys = format_names(format_key(get_masker().mask_path(path)) for path in node_values.unknown_leaves)
+        yield (
+            f"{source.path}: cannot tell who owns the values of {keys}; without an override, you will be asked"
+            " whether they are Fuel's own values now"
+        )
+    if source.record is not None and is_changed_externally(stored_digest, node_values.digest, source.record):
+        yield f"{source.data_source}: someone else changed its values in ConfigDB; the node's values replace them"
+    if source.document is not None:
+        yield from (f"{source.path}: {warning}" for warning in source.document.warnings)
+
+
+def _build_unknown_origin_error(
+    source: SourceDocument, masked_keys: Sequence[KeyPath], node_id: str, environment_id: int, *, has_secret: bool
+) -> UnknownOriginError:
+    """Return the error for the keys of a file that keep the value of an override that has ended."""
+    keys_text = sanitize_line(format_names(map(format_key, masked_keys)), _MAX_KEYS_LENGTH)
+    command = f"configdb-sync sync --env {environment_id}"
+    alternative = f"revert it with `{command} --accept-configdb`"
+    if has_secret:
+        # Reverting could bring back a password that Fuel has retired, so the safe way comes first.
+        alternative = (
+            f"have Fuel write it again with `configdb-sync deploy --env {environment_id}`; use --accept-configdb only"
+            " if the earlier secret is still valid"
+        )
+    reason = "its record is lost" if source.ambiguous_leaves else "it may be Fuel's own by now"
+    return UnknownOriginError(
+        f"the override of {keys_text} has ended, but its value stays because {reason}",
+        hint=f"keep it with `{command} --accept-node`, or {alternative}",
+        node=node_id,
+        file=source.path,
+        data_source=source.data_source,
+    )

@@ -1,0 +1,92 @@
+"""Warn about overrides that are expired, have no effect, leave stale values or reach no node (U32)."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping
+
+from configdb_sync.basics.common.names import LevelPath, format_level_path, format_names
+from configdb_sync.basics.common.stages import Stage
+from configdb_sync.basics.hiera.keys import format_key
+from configdb_sync.core.inventory.nodes import Inventory, Node, get_innermost_value
+from configdb_sync.core.overrides.derived_values import GLOBALS
+from configdb_sync.core.overrides.rendering import Rendering
+from configdb_sync.core.overrides.rules import RuleSet
+from configdb_sync.core.overrides.storage import OverrideStorage
+from configdb_sync.core.overrides.tracking.pending import find_pending_sources
+from configdb_sync.core.overrides.warnings import (
+    OverrideWarning,
+    WarningKind,
+    find_expiry_warnings,
+    find_failure_warnings,
+    find_gap_warnings,
+    find_globals_input_warnings,
+    find_interpolation_warnings,
+    find_stale_value_warnings,
+    find_state_warnings,
+)
+from configdb_sync.core.sync.decide.decision import Decision
+from configdb_sync.core.sync.read.active_rules import RunRules
+from configdb_sync.core.sync.read.node import OpenNode
+
+
+def find_override_warnings(
+    node: OpenNode, rendering: Rendering, rule_set: RuleSet, decisions: Mapping[str, Decision]
+) -> Iterator[OverrideWarning]:
+    """Yield the warnings about one node's overrides, given the decision on each data source."""
+    file_values = {name: item.source.file_values for name, item in decisions.items() if item.source.document}
+    # A file with only undecided values is not written, so a sync would not make their warning go away.
+    changed_sources = {change.data_source for change in node.plan.changes}
+    changing_files = {name: values for name, values in file_values.items() if name in changed_sources}
+    yield from find_expiry_warnings(rendering, rule_set.rules, changing_files, node.context.rules.now)
+    yield from find_state_warnings(rendering)
+    yield from find_failure_warnings(rendering)
+    yield from dict.fromkeys(find_gap_warnings(rendering, [*rendering.rules, *rendering.data.raw]))
+    yield from find_stale_value_warnings(rendering)
+    # Our commands warn when an override is set. That of another tool is first seen here.
+    yield from find_interpolation_warnings(
+        override for override in rendering.data.raw if find_pending_sources(rendering, override.key)
+    )
+    # In the pre stage, Fuel's globals task has not run yet.
+    if GLOBALS in file_values and node.options.stage is not Stage.PRE:
+        yield from find_globals_input_warnings(file_values, {name: item.target for name, item in decisions.items()})
+
+
+def find_orphan_warnings(
+    storage: OverrideStorage,
+    inventory: Inventory,
+    rules: RunRules,
+    examined_nodes: Collection[Node],
+    node_ids: Collection[str],
+    *,
+    can_forget: bool,
+) -> Iterator[OverrideWarning]:
+    """Yield a warning for the overrides of each node that is not in the environment.
+
+    ``node_ids`` are all of the environment's nodes, and ``examined_nodes`` those that the run examined.
+    """
+    alternative = "`configdb-sync node forget`" if can_forget else "check that the node is running"
+    hint = f"use `configdb-sync node replace OLD NEW` or {alternative}"
+    for rule in rules.rule_set.rules:
+        if rule.scope.kind == "node" and rule.scope.name not in node_ids and not rule.is_expired(rules.now):
+            message = f"{rule} reaches no node; {hint}"
+            yield OverrideWarning(WarningKind.ORPHANED, rule.key, message, rule.scope, rule.data_source)
+    for levels in _list_abandoned_levels(inventory, examined_nodes, node_ids):
+        key_paths = sorted({override.key for override in storage.read_raw_overrides(levels)})
+        if key_paths:
+            subject = f"the raw overrides of {format_names(map(format_key, key_paths))} at {format_level_path(levels)}"
+            yield OverrideWarning(WarningKind.ORPHANED, key_paths[0], f"{subject} reach no node; {hint}", levels)
+
+
+def _list_abandoned_levels(
+    inventory: Inventory, examined_nodes: Collection[Node], node_ids: Collection[str]
+) -> Iterator[LevelPath]:
+    """Yield the stored levels of single nodes that belong to none of the environment's ``node_ids``."""
+    addresses = inventory.addresses
+    level_values = {node.id: get_innermost_value(node.levels) for node in (*inventory.nodes, *examined_nodes)}
+    occupied_values = {level_values.get(node_id) or addresses.get_level_value(node_id, None) for node_id in node_ids}
+    if None in occupied_values:
+        return  # Any raw override might belong to the node whose level is unknown.
+    for levels in (*(node.levels for node in inventory.nodes), *inventory.vacant_levels):
+        name, value = levels[-1]
+        if name == addresses.node_level and value not in occupied_values:
+            yield levels

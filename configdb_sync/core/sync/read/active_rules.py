@@ -1,0 +1,89 @@
+"""The override rules as one run sees them (U32)."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Collection
+from dataclasses import replace
+from datetime import datetime
+
+from configdb_sync.basics.common.jsonvalues import Document, JsonOrAbsent, hash_value, is_json_equal
+from configdb_sync.basics.common.masking import Masker
+from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.core.inventory.keys import get_value, is_prefix
+from configdb_sync.core.inventory.nodes import Node
+from configdb_sync.core.overrides.ledger import Ledger
+from configdb_sync.core.overrides.rendering import Rendering, render
+from configdb_sync.core.overrides.rules import RuleSet, select_active_rules
+from configdb_sync.core.overrides.secrets import build_masker
+from configdb_sync.core.overrides.storage import OverrideStorage, check_rules_exist
+
+
+class RunRules:
+    """The override rules for one run. Expiry is evaluated at ``now`` for all nodes. Thread-safe."""
+
+    def __init__(self, storage: OverrideStorage, masker: Masker, bookkeeping: Document, now: datetime) -> None:
+        self._storage = storage
+        self._lock = threading.Lock()
+        self.now = now
+        self.rule_set = storage.read_rules()
+        self.masker = build_masker(masker, bookkeeping, self.rule_set)
+
+    def get_current_rules(self, ledger: Ledger) -> RuleSet:
+        """Return the rules to render for a node. Raises ``DamagedRulesError`` if the stored rules have been lost.
+
+        If the node's ledger shows that another machine, such as a pipeline, has rendered a newer revision, the rules
+        are read again, so that this run does not revert it.
+        """
+        with self._lock:
+            if ledger.revision > self.rule_set.revision:
+                self._reload_rules(self._storage)
+            check_rules_exist(self.rule_set, ledger)
+            return self.rule_set
+
+    def has_secret_rule_ended(self, key: KeyPath, value: JsonOrAbsent) -> bool:
+        """Return whether a value is secret, and a rule that gave it to the key was removed, replaced or has expired."""
+        if self.masker.mask(key, value) == value:
+            return False
+        rule_set = self.rule_set
+        rules = [
+            rule
+            for rule in (*rule_set.rules, *rule_set.former_rules)
+            if is_prefix(rule.key, key) and is_json_equal(get_value(rule.target, key[len(rule.key) :]), value)
+        ]
+        rules_in_use = {*rule_set.rules, *rule_set.fallbacks}
+        active_scopes = {rule.scope for rule in rules if rule in rules_in_use and not rule.is_expired(self.now)}
+        return any(rule.scope not in active_scopes for rule in rules)
+
+    def rerender_if_rules_changed(
+        self, storage: OverrideStorage, rendering: Rendering, revision: int, data_sources: Collection[str]
+    ) -> None:
+        """Render a node's overrides again if the rules have changed since ``revision``, which this run just wrote.
+
+        A pipeline that changed the rules may not have updated this node itself: renewing an expired rule writes nothing
+        if its block is still stored. If the new rendering differs, the run's verification of the effective data fails,
+        so the outdated file is not written.
+        """
+        with self._lock:
+            self._reload_rules(storage)
+            rule_set = self.rule_set
+        if rule_set.revision != revision:
+            ledger = storage.read_ledger(rendering.data.node.levels)
+            check_rules_exist(rule_set, ledger)
+            data = replace(rendering.data, rendered=rendering.overrides, ledger=ledger)
+            storage.write_rendering(render(data, rule_set, self.now), rule_set.revision, data_sources)
+
+    def _reload_rules(self, storage: OverrideStorage) -> None:
+        """Read the rules again. If their revision has changed, use them and mask the secrets that they add."""
+        rule_set = storage.read_rules()
+        if rule_set.revision != self.rule_set.revision:
+            self.rule_set, self.masker = rule_set, build_masker(self.masker, {}, rule_set)
+
+    def compute_digest(self, node: Node, rule_set: RuleSet | None = None) -> str:
+        """Return a digest of the rules that apply to a node, for its fingerprint."""
+        rule_set = rule_set or self.rule_set
+        rules = select_active_rules([*rule_set.rules, *rule_set.fallbacks], node, self.now)
+        # A new reason ends the warning about a changed list, and the fingerprint keeps the warnings.
+        digests = [rule.digest if rule.lists else rule.effect_digest for rule in rules]
+        failures = [repr(failure) for failure in rule_set.failures if node.id not in failure.allowed_ids]
+        return hash_value([*digests, *failures])

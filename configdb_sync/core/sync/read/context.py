@@ -1,0 +1,84 @@
+"""What a run is given, and what it loads once for all nodes."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Protocol
+
+from configdb_sync.basics.common.jsonvalues import Document
+from configdb_sync.basics.common.names import LevelPath
+from configdb_sync.basics.hiera.documents import HieraDocument
+from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.core.sync.diff import DiffMemo
+from configdb_sync.core.sync.limits import CircuitBreaker, Deadline
+from configdb_sync.core.sync.options import RunOptions
+from configdb_sync.core.sync.read.active_rules import RunRules
+from configdb_sync.core.sync.read.configdb_environment import RemoteEnvironment
+from configdb_sync.core.sync.read.configdb_node import RemoteNode
+from configdb_sync.fuel.nailgun.roster import Roster
+from configdb_sync.fuel.nodes.node_files import NodeFile, Nodes, NodeSnapshot
+from configdb_sync.infrastructure.store.approvals import UnsafeChange
+from configdb_sync.infrastructure.store.records import RecordStore
+
+
+class DocumentSource(Protocol):
+    """Turns what is read from a node into documents, and declares what a run may do with them."""
+
+    @property
+    def supports_writes(self) -> bool:
+        """Whether the documents are real files, which receive the effective data and may contain overrides."""
+
+    def prepare_snapshot(self, snapshot: NodeSnapshot, context: RunContext, /) -> NodeSnapshot:
+        """Return a snapshot that has one file for each document."""
+
+    def parse(self, file: NodeFile, /) -> HieraDocument:
+        """Parse a file. Raises ``DocumentError``."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class RunInputs:
+    """The part of a ``Run`` that the steps of each node work with.
+
+    Attributes:
+        roster: Nailgun's list of nodes, or None if Nailgun is not configured.
+        load_nailgun_data: Returns the data that Nailgun would deploy to a node: nothing without Nailgun, and None if
+            the request fails.
+    """
+
+    client: ConfigDBClient
+    nodes: Nodes
+    source: DocumentSource
+    options: RunOptions
+    roster: Roster | None = None
+    load_nailgun_data: Callable[[str], Sequence[Document] | None] = lambda _: ()
+
+
+@dataclass(frozen=True)
+class RunContext:
+    """The state that all nodes of one run share.
+
+    Attributes:
+        fingerprints: The encoded fingerprints that earlier runs have stored, by node ID.
+        tracked_keys: The result of ``KeyTracker.load_digests``, or None if the run does not track keys.
+    """
+
+    run: RunInputs
+    remote: RemoteEnvironment
+    records: RecordStore
+    rules: RunRules
+    deadline: Deadline
+    fingerprints: Mapping[str, bytes] = field(repr=False)
+    approved_changes: frozenset[UnsafeChange] = frozenset()
+    tracked_keys: Mapping[str, Mapping[KeyPath, str]] | None = None
+    breaker: CircuitBreaker = field(default_factory=CircuitBreaker)
+    diff_memo: DiffMemo = field(default_factory=DiffMemo, repr=False)
+
+    def get_tracked_keys(self, node_id: str) -> Mapping[KeyPath, str]:
+        """Return the digests of the keys that are tracked on a node."""
+        return (self.tracked_keys or {}).get(node_id, {})
+
+    def open_remote_node(self, levels: LevelPath) -> RemoteNode:
+        """Return the documents at a node's level. Raises ``ConfigDBError``."""
+        return RemoteNode(self.run.client, self.remote, self.run.options.environment, levels)

@@ -1,0 +1,251 @@
+"""Open a node: check who it is, and find its data sources, its records and its level in ConfigDB."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from functools import partial
+from typing import TypeVar
+
+from configdb_sync.basics.common.jsonvalues import Json
+from configdb_sync.basics.hiera import hierarchy
+from configdb_sync.basics.hiera.data_sources import NodeMap, map_data_sources_to_files
+from configdb_sync.basics.hiera.documents import HieraDocument
+from configdb_sync.basics.hiera.layouts import NodeFacts, detect_layout, extract_facts
+from configdb_sync.core.overrides.tracking.observations import hash_key_digests
+from configdb_sync.core.sync.node_log import log_failure, log_step
+from configdb_sync.core.sync.options import Accept, RunOptions
+from configdb_sync.core.sync.plan import NodePlan, PlanBuilder
+from configdb_sync.core.sync.read.configdb_node import RemoteNode
+from configdb_sync.core.sync.read.context import RunContext
+from configdb_sync.core.sync.read.fingerprint import NodeFingerprint, compute_files_digest, decode_fingerprint
+from configdb_sync.core.sync.read.node_hierarchy import read_hierarchy, record_hierarchy
+from configdb_sync.core.sync.read.node_identity import IdentityGuard, NodeIdentifier
+from configdb_sync.errors import ConfigDBSyncError, DocumentError, NodeError
+from configdb_sync.fuel.nodes.node_files import NodeSnapshot
+from configdb_sync.infrastructure.store.records import NewerRecord, Record
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True)
+class NodeRecords:
+    """The records of one node's files, by data source.
+
+    Attributes:
+        local: Those of this environment and source.
+        newer: Those that were stored since, in another environment or from another source.
+    """
+
+    local: Mapping[str, Record]
+    newer: Mapping[str, NewerRecord]
+
+    def is_superseded(self, data_source: str) -> bool:
+        """Return whether a file may have been written since its local record.
+
+        Two directories with different environments may use the same node IDs, so their records are unrelated.
+        """
+        newer = self.newer.get(data_source)
+        return newer is not None and not (newer.is_other_environment and newer.is_other_source)
+
+    def has_own_overrides(self, data_source: str) -> bool:
+        """Return whether a file was last left with overrides of this environment."""
+        if self.is_superseded(data_source):
+            newer = self.newer[data_source]
+            return not newer.is_other_environment and bool(newer.record.overridden)
+        return data_source in self.local and bool(self.local[data_source].overridden)
+
+
+@dataclass(frozen=True, repr=False)
+class OpenNode:
+    """One node, as all steps of a run see it.
+
+    Attributes:
+        base_documents: The files with the node's facts, by path.
+        facts: The facts in those files, with any overrides.
+        hierarchy: The node's hierarchy as JSON, or None if it is unknown.
+        files_digest: The digest of the node's files, if the run may store a fingerprint.
+        plan: Collects what the steps find.
+    """
+
+    context: RunContext
+    snapshot: NodeSnapshot
+    base_documents: Mapping[str, HieraDocument]
+    facts: NodeFacts
+    node_map: NodeMap
+    guard: IdentityGuard
+    records: NodeRecords
+    remote: RemoteNode
+    hierarchy: Json
+    files_digest: str | None
+    plan: PlanBuilder
+
+    @property
+    def id(self) -> str:
+        """The node's ID."""
+        return self.snapshot.node_id
+
+    @property
+    def options(self) -> RunOptions:
+        """The options of the run."""
+        return self.context.run.options
+
+    @property
+    def supports_writes(self) -> bool:
+        """Whether the documents are the node's real files."""
+        return self.context.run.source.supports_writes
+
+    @property
+    def is_new(self) -> bool:
+        """Whether nothing of the node has been uploaded yet."""
+        return not self.records.local and not self.remote.has_values
+
+    def map_sources_to_paths(self) -> dict[str, str]:
+        """Return the path of each of the node's data sources, including files that an override may create."""
+        if not self.supports_writes:
+            return {name: path for name, path in self.node_map.sources.items() if path in self.snapshot.files}
+        paths = dict(self.node_map.sources)
+        for data_source in self.context.remote.data_sources:
+            path = None if data_source in paths else self.node_map.get_path(data_source)
+            if path is not None:
+                paths[data_source] = path
+        return paths
+
+    def parse_file(self, path: str) -> HieraDocument | None:
+        """Return a file's document, or None if it is missing. Raises ``DocumentError``."""
+        return self.base_documents.get(path) or _parse_file(self.context, self.snapshot, path)
+
+    def run_for_each_source(self, paths: Mapping[str, str], step: Callable[[str], T | None]) -> dict[str, T]:
+        """Call ``step`` with each data source in ``paths``, and return the results other than None.
+
+        A document that fails becomes a problem in the plan, and the others go on.
+        """
+        results = {}
+        for data_source, path in paths.items():
+            try:
+                result = step(data_source)
+            except ConfigDBSyncError as error:
+                self.context.breaker.record_failure(error)
+                log_failure(self.id, path, error)
+                self.plan.problems.append(error.with_context(node=self.id, file=path, data_source=data_source))
+                continue
+            self.context.breaker.record_success()
+            if result is not None:
+                results[data_source] = result
+        return results
+
+    def complete_hierarchy(self) -> Json:
+        """Return the hierarchy to store. It lists the files that could not be read, so call this after planning."""
+        if self.hierarchy is None or not self.plan.problems:
+            return self.hierarchy
+        parse = self.context.run.source.parse
+        return record_hierarchy(hierarchy.from_json(self.hierarchy), self.snapshot, self.facts, self.plan, parse)
+
+
+def open_node(context: RunContext, snapshot: NodeSnapshot) -> OpenNode | NodePlan:
+    """Identify a node from its files. If it is unchanged since it was last in sync, return its empty plan instead.
+
+    Raises ``ConfigDBSyncError`` if the node fails as a whole.
+    """
+    node_id, identifier = snapshot.node_id, NodeIdentifier(context.run)
+    snapshot = context.run.source.prepare_snapshot(snapshot, context)
+    files_digest = _compute_files_digest(context, snapshot)
+    fingerprint = None if files_digest is None else _find_fingerprint(context, node_id)
+    remote = None
+    if fingerprint is not None and files_digest is not None:
+        remote = context.open_remote_node(fingerprint.node.levels)
+        are_owners_active = context.remote.are_owners_active(fingerprint.required_sources)
+        if are_owners_active and remote.compute_fingerprint_state(files_digest) == fingerprint.state:
+            return _plan_unchanged_node(context, node_id, fingerprint)
+
+    # An unreadable file still exists. Taking it for a missing one would empty its values in ConfigDB.
+    paths = {*snapshot.files, *(path for path in snapshot.errors if not path.endswith("/"))}
+    layout = detect_layout(paths)
+    base_documents = {path: _parse_base_file(context, snapshot, path) for path in layout.base_files}
+    base_values = {path: document.values for path, document in base_documents.items()}
+    facts = extract_facts(layout, base_values)
+    identifier.check(snapshot, facts, layout)
+    node_map = map_data_sources_to_files(identifier.list_data_sources(layout, facts.scope), facts.scope, paths)
+    levels = context.run.options.addresses.resolve_facts(facts.scope)
+    context.remote.claim_level(levels, node_id)
+    if remote is None or remote.levels != levels:
+        remote = context.open_remote_node(levels)
+
+    plan = PlanBuilder.from_node_map(node_id, facts.fqdn, node_map)
+    for path in node_map.undeclared:
+        log_step(node_id, path, "left alone, because it belongs to no data source")
+    node_hierarchy = read_hierarchy(snapshot, remote, plan)
+    context.remote.require_data_sources(tuple(node_map.sources))
+    return OpenNode(
+        context,
+        snapshot,
+        base_documents,
+        facts,
+        node_map,
+        IdentityGuard(layout, base_values, partial(identifier.identify, layout)),
+        NodeRecords(context.records.load(node_id), context.records.load_newer(node_id)),
+        remote,
+        record_hierarchy(node_hierarchy, snapshot, facts, plan, context.run.source.parse),
+        files_digest,
+        plan,
+    )
+
+
+def _compute_files_digest(context: RunContext, snapshot: NodeSnapshot) -> str | None:
+    """Return the files' part of the node's fingerprint, or None if this run must examine the node in any case."""
+    options, roster = context.run.options, context.run.roster
+    # In a stage, a missing file means something else. Accepting a side or restoring may change a node in sync.
+    is_plain_run = options.stage is None and options.ambiguity_winner is Accept.NEITHER
+    if not context.run.source.supports_writes or not is_plain_run:
+        return None
+    nailgun_entry = "" if roster is None else roster.describe_node(snapshot.node_id)
+    return compute_files_digest(snapshot, options.levels, options.data_sources, nailgun_entry)
+
+
+def _find_fingerprint(context: RunContext, node_id: str) -> NodeFingerprint | None:
+    """Return a node's stored fingerprint, unless its rules or its tracked keys have changed since."""
+    fingerprint = decode_fingerprint(context.fingerprints[node_id]) if node_id in context.fingerprints else None
+    if fingerprint is None or fingerprint.rules_digest != context.rules.compute_digest(fingerprint.node):
+        return None
+    tracked_keys = context.get_tracked_keys(node_id)
+    if context.tracked_keys is not None and fingerprint.keys_digest != hash_key_digests(tracked_keys):
+        return None
+    return fingerprint
+
+
+def _plan_unchanged_node(context: RunContext, node_id: str, fingerprint: NodeFingerprint) -> NodePlan:
+    """Return the plan of a node that matches its fingerprint, without parsing its files."""
+    if context.run.roster is not None:
+        context.run.roster.check_node_identity(node_id, fingerprint.node.fqdn)
+    context.remote.claim_level(fingerprint.node.levels, node_id)
+    context.remote.require_data_sources(fingerprint.required_sources)
+    log_step(node_id, "skipped", "its files, rules and data in ConfigDB are unchanged since it was last in sync")
+    return NodePlan(
+        node_id,
+        fingerprint.node.fqdn,
+        unchanged_sources=fingerprint.unchanged_sources,
+        undeclared_files=fingerprint.undeclared_files,
+        notes=fingerprint.notes,
+        warnings=fingerprint.warnings,
+        inventory_node=fingerprint.node,
+    )
+
+
+def _parse_base_file(context: RunContext, snapshot: NodeSnapshot, path: str) -> HieraDocument:
+    """Parse a file that holds the node's facts. Raises ``NodeError`` if it is missing or unreadable."""
+    if path in snapshot.errors:
+        raise NodeError(f"cannot read the node's facts: {snapshot.errors[path].message}", file=path)
+    document = _parse_file(context, snapshot, path)
+    if document is None:
+        raise NodeError(f"the node has no {path}, so its facts are unknown", file=path)
+    return document
+
+
+def _parse_file(context: RunContext, snapshot: NodeSnapshot, path: str) -> HieraDocument | None:
+    file = snapshot.files.get(path)
+    if file is None:
+        return None
+    try:
+        return context.run.source.parse(file)
+    except DocumentError as error:
+        raise error.with_context(node=snapshot.node_id, file=path) from error

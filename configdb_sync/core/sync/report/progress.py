@@ -1,0 +1,111 @@
+"""Collect a run's report as its nodes finish, and tell a listener about each (U14)."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Sequence
+from typing import Protocol
+
+from configdb_sync.basics.common.clock import Clock
+from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.core.sync.plan import EnvironmentChange
+from configdb_sync.core.sync.report.outcome import NodeReport, Report
+from configdb_sync.core.sync.report.text import PrintableReport
+from configdb_sync.errors import ConfigDBSyncError
+
+
+class RunProgress:
+    """Collects the reports of a run's nodes. Another thread may build a report from them at any time."""
+
+    def __init__(self, run_id: str, environment: int, clock: Clock, stage: str | None = None) -> None:
+        self._run_id = run_id
+        self._environment = environment
+        self._stage = stage
+        self._clock = clock
+        self._started_at, self._start_monotonic = clock.now(), clock.monotonic()
+        self._node_ids: tuple[str, ...] = ()
+        self._get_applied_change: Callable[[], EnvironmentChange] = lambda: EnvironmentChange(False, "", ())
+        self._get_planned_change = self._get_applied_change
+        self._attempted_ids: set[str] = set()
+        self._reports: list[NodeReport] = []
+        self._fatal_error: ConfigDBSyncError | None = None
+        self._lock = threading.Lock()
+        self.missing_ids: tuple[str, ...] = ()
+
+    def start(
+        self,
+        node_ids: Sequence[str],
+        get_applied_change: Callable[[], EnvironmentChange],
+        get_planned_change: Callable[[], EnvironmentChange],
+    ) -> None:
+        """Set the nodes to process, and the functions that return the applied and planned environment changes."""
+        self._node_ids = tuple(node_ids)
+        self._get_applied_change = get_applied_change
+        self._get_planned_change = get_planned_change
+
+    def add_node(self, node_id: str, report: NodeReport) -> None:
+        """Add the report of a finished node."""
+        with self._lock:
+            self._attempted_ids.add(node_id)
+            self._reports.append(report)
+
+    def stop(self, error: ConfigDBSyncError) -> None:
+        """Record the error that stops the run. Only the first one is kept."""
+        with self._lock:
+            self._fatal_error = self._fatal_error or error
+
+    @property
+    def has_started(self) -> bool:
+        """Whether the run has got as far as its nodes."""
+        return bool(self._node_ids)
+
+    @property
+    def fatal_error(self) -> ConfigDBSyncError | None:
+        """The error that stopped the run, if any."""
+        return self._fatal_error
+
+    @property
+    def reports(self) -> tuple[NodeReport, ...]:
+        """The reports of the nodes that have finished."""
+        with self._lock:
+            return tuple(self._reports)
+
+    def build_report(self) -> Report:
+        """Return a report of the work done so far."""
+        reports = sorted(self.reports, key=lambda report: natural_sort_key(report.plan.node))
+        remaining_ids = sorted(
+            (node_id for node_id in self._node_ids if node_id not in self._attempted_ids), key=natural_sort_key
+        )
+        return PrintableReport(
+            run_id=self._run_id,
+            environment=self._environment,
+            started_at=self._started_at,
+            seconds=self._clock.monotonic() - self._start_monotonic,
+            environment_change=self._get_applied_change(),
+            nodes=tuple(reports),
+            fatal_error=self._fatal_error,
+            unattempted_nodes=tuple(remaining_ids) if self._fatal_error else (),
+            stage=self._stage,
+            planned_change=self._get_planned_change(),
+            missing_ids=self.missing_ids,
+        )
+
+
+class ProgressListener(Protocol):
+    """Receives the progress of a run."""
+
+    def on_start(self, node_count: int) -> None:
+        """Handle the start of a run over this many nodes."""
+
+    def on_node_done(self, node_id: str, problem_count: int, *, has_changes: bool) -> None:
+        """Handle a finished node, given its ID, its number of problems, and whether it needed changes."""
+
+
+class NullListener:
+    """Ignores the progress of a run."""
+
+    def on_start(self, node_count: int) -> None:
+        """Ignore the start of the run."""
+
+    def on_node_done(self, node_id: str, problem_count: int, *, has_changes: bool) -> None:
+        """Ignore the finished node."""
