@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import shutil
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager
 from functools import partial
 from itertools import count
@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+import sqlalchemy as sa
 from hypothesis import strategies as st
 from hypothesis.stateful import (
     RuleBasedStateMachine,
@@ -26,6 +27,8 @@ from hypothesis.stateful import (
 )
 
 from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.infrastructure.store.records import mark_records_restored
+from configdb_sync.infrastructure.store.schema import RECORDS
 from tests.core.overrides.deployments import (
     COMPUTED,
     FIRST_PASSWORD,
@@ -84,6 +87,7 @@ class DeploymentMachine(RuleBasedStateMachine):
         self.overrides: dict[str, Any] = {}
         self.passwords = (f"Secret-{number}-" for number in count())
         self.fuel_passwords = [FIRST_PASSWORD]
+        self.backup: Sequence[sa.RowMapping] = ()
 
     def teardown(self) -> None:
         self.resources.close()
@@ -199,6 +203,21 @@ class DeploymentMachine(RuleBasedStateMachine):
         self.sync_one_node(index + 1, "upload")
         assert_overview_is_sum_of_nodes(self.cloud, failed_ids=[node_id])
         self.deploy_one_node(index, is_narrowed=True, force=True)
+
+    @rule(is_restored=st.booleans())
+    def lose_records(self, is_restored: bool) -> None:
+        """The state is lost, or goes back to the backup that the last such step has made."""
+        with closing(self.cloud.env.session.open_database()) as database:
+            rows = database.read(lambda connection: connection.execute(sa.select(RECORDS)).mappings().all())
+
+            def replace_rows(connection: sa.Connection) -> None:
+                connection.execute(sa.delete(RECORDS))
+                for row in self.backup if is_restored else ():
+                    connection.execute(sa.insert(RECORDS), dict(row))
+
+            database.write(replace_rows)
+            mark_records_restored(database)
+        self.backup = rows
 
     # Helpers
 

@@ -28,7 +28,7 @@ from hypothesis.stateful import (
 
 from configdb_sync.basics.common import failpoints
 from configdb_sync.basics.common.exit_codes import ExitCode
-from configdb_sync.basics.common.jsonvalues import ABSENT, is_json_equal
+from configdb_sync.basics.common.jsonvalues import ABSENT, find_changed_paths, is_json_equal
 from configdb_sync.basics.hiera.documents import HieraReader
 from configdb_sync.configdb.client.level_merge import merge_levels
 from configdb_sync.core.inventory.keys import get_value, iter_leaves, parse_key
@@ -347,7 +347,7 @@ class SyncMachine(RuleBasedStateMachine):
         for document in files:
             values, node_text = self.get_values(*document), self.node_texts[document]
             if self.are_overrides_recognizable:
-                self.check_values_after_accept(values, node_text.values, None if side == "node" else stored[document])
+                self.check_values_after_accept(values, node_text.values, side)
             self.adopt_stored_values(document, values)
 
     def follow_disputed_values(self) -> None:
@@ -368,17 +368,12 @@ class SyncMachine(RuleBasedStateMachine):
             lines = [f"{name}: {value!r}\n".replace("None", "null") for name, value in values.items()]
             self.node_texts[document] = NodeText("".join(lines) or None, is_exact=False)
 
-    def check_values_after_accept(
-        self, values: dict[str, Any], node_values: dict[str, Any], stored: dict[str, Any] | None
-    ) -> None:
-        """Check that each key has the node's value or, if ``stored`` is given, possibly the stored one."""
-        if stored is None:
-            assert is_json_equal(values, node_values)
-            return
-        for key in {**values, **node_values, **stored}:
-            allowed_items = [{key: document[key]} if key in document else {} for document in (node_values, stored)]
-            actual_item: dict[str, Any] = {key: values[key]} if key in values else {}
-            assert any(is_json_equal(actual_item, item) for item in allowed_items), key
+    def check_values_after_accept(self, values: dict[str, Any], node_values: dict[str, Any], side: str) -> None:
+        """Check that no value of the node's is lost, except where the user has accepted an override in its place."""
+        for path in find_changed_paths(node_values, values):
+            assert side == "node", path
+            # An override that replaced a whole mapping has removed its leaves.
+            assert get_value(values, path) is ABSENT or OVERRIDE_VALUE.search(repr(get_value(values, path))), path
 
     def check_files_and_values(self) -> None:
         """Check that each file has its effective data, ConfigDB has the node's own values, and no temporary file
