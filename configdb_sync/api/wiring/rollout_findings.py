@@ -13,10 +13,7 @@ from configdb_sync.core.overrides.tracking.stage_runs import StageRuns, describe
 from configdb_sync.errors import AccessError, ConfigDBSyncError, NailgunError
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.lease import is_rollout_locked
-from configdb_sync.operations.findings.lifecycle import (
-    record_interrupted_batch,
-    record_missed_stages,
-)
+from configdb_sync.operations.findings.lifecycle import record_interrupted_batch, record_missed_stages
 from configdb_sync.operations.findings.model import ROLLOUT_KINDS
 from configdb_sync.operations.findings.notifications import update_notifications
 from configdb_sync.operations.findings.store import FindingStore

@@ -17,10 +17,7 @@ from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.fuel.nailgun.transactions import find_running_id
 from configdb_sync.fuel.plugin.fuel_settings import build_no_nailgun_error
-from configdb_sync.operations.findings.lifecycle import (
-    record_deployments,
-    record_failed_values,
-)
+from configdb_sync.operations.findings.lifecycle import record_deployments, record_failed_values
 from configdb_sync.operations.findings.store import FindingStore
 
 _LOG = logging.getLogger(__name__)

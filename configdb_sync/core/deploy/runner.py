@@ -21,18 +21,11 @@ from configdb_sync.core.deploy.execute.direct_batches import finish_direct, rest
 from configdb_sync.core.deploy.execute.failed_values import begin_retry, check_retry, ending_retry, remove_from_files
 from configdb_sync.core.deploy.execute.rollout import Rollout
 from configdb_sync.core.deploy.execute.saved_changes import SavedChanges
-from configdb_sync.core.deploy.execute.shared_steps import (
-    take_baseline,
-)
+from configdb_sync.core.deploy.execute.shared_steps import take_baseline
 from configdb_sync.core.deploy.execute.task_batches import finish_transaction
 from configdb_sync.core.deploy.journal import JournalEntry, OpenBatch
 from configdb_sync.core.deploy.plan import Batch, ChangedKey, RolloutPlan
-from configdb_sync.core.deploy.report import (
-    RETRY_HINT,
-    DegradedClusterError,
-    RolloutFailedError,
-    RolloutReport,
-)
+from configdb_sync.core.deploy.report import RETRY_HINT, DegradedClusterError, RolloutFailedError, RolloutReport
 from configdb_sync.core.deploy.show.report_text import format_still_open
 from configdb_sync.core.deploy.show.way_back import describe_way_back
 from configdb_sync.core.deploy.verify.health import MAX_WAIT_SECONDS

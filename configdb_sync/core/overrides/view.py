@@ -19,21 +19,11 @@ from configdb_sync.core.overrides.effects import compute_state
 from configdb_sync.core.overrides.node_data import NodeData, RawAddress, RawOverride
 from configdb_sync.core.overrides.rendering import Rendering, is_left_out, render
 from configdb_sync.core.overrides.results import OverrideStatus, RemovedOverride
-from configdb_sync.core.overrides.rules import (
-    Rule,
-    RuleSet,
-    select_active_rules,
-)
+from configdb_sync.core.overrides.rules import Rule, RuleSet, select_active_rules
 from configdb_sync.core.overrides.storage import OverrideStorage, check_rules_exist
 from configdb_sync.core.overrides.tracking.alike_nodes import is_described
 from configdb_sync.core.overrides.tracking.pending import compute_key_states, iter_key_states
-from configdb_sync.core.overrides.tracking.states import (
-    Deployments,
-    KeyState,
-    NodeState,
-    State,
-    TrackedNode,
-)
+from configdb_sync.core.overrides.tracking.states import Deployments, KeyState, NodeState, State, TrackedNode
 
 
 @dataclass(frozen=True)

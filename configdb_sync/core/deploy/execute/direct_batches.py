@@ -33,10 +33,7 @@ from configdb_sync.core.deploy.execute.shared_steps import (
 from configdb_sync.core.deploy.interruption import RolloutInterruptedError
 from configdb_sync.core.deploy.journal import OpenBatch
 from configdb_sync.core.deploy.plan import Batch
-from configdb_sync.core.deploy.report import (
-    RolloutFailedError,
-    build_node_error,
-)
+from configdb_sync.core.deploy.report import RolloutFailedError, build_node_error
 from configdb_sync.core.deploy.verify.probe import MISSING_PROBE_HINT, PROBE_ITEM, describe_missing_probe
 from configdb_sync.core.overrides.tracking.states import OriginalLines
 from configdb_sync.errors import NodeError, UnsafeError

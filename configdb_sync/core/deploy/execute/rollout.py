@@ -14,10 +14,7 @@ from configdb_sync.core.deploy.execute.service_restarts import ServiceSupervisor
 from configdb_sync.core.deploy.interruption import Interruption
 from configdb_sync.core.deploy.journal import OpenBatch
 from configdb_sync.core.deploy.plan import Batch, ChangedKey, NodeChanges, RolloutPlan
-from configdb_sync.core.deploy.report import (
-    RolloutReport,
-    TransactionResult,
-)
+from configdb_sync.core.deploy.report import RolloutReport, TransactionResult
 from configdb_sync.core.deploy.verify.health import HealthMonitor, HealthWait
 from configdb_sync.core.deploy.verify.probe import PROBE_ITEM, CommandProbe
 from configdb_sync.core.overrides.editor import ChangeRequest

@@ -18,10 +18,7 @@ from configdb_sync.core.deploy.clusters import CONTROL_PLANE
 from configdb_sync.core.deploy.execute.rollout import Rollout
 from configdb_sync.core.deploy.journal import OpenBatch
 from configdb_sync.core.deploy.plan import Batch, NodeChanges
-from configdb_sync.core.deploy.report import (
-    RETRY_HINT,
-    RolloutFailedError,
-)
+from configdb_sync.core.deploy.report import RETRY_HINT, RolloutFailedError
 from configdb_sync.core.deploy.verify.probe import MISSING_PROBE_HINT, PROBE_ITEM, describe_missing_probe
 from configdb_sync.errors import NodeError, PlanChangedError
 

@@ -10,19 +10,10 @@ from configdb_sync.basics.common.wording import format_node_ids
 from configdb_sync.basics.hiera.option_files import OPTION_FILES
 from configdb_sync.core.deploy.execute.failed_values import stop_values
 from configdb_sync.core.deploy.execute.rollout import Rollout
-from configdb_sync.core.deploy.execute.shared_steps import (
-    activate_options,
-    close_batch,
-    inspect_batch,
-    report_outcome,
-)
+from configdb_sync.core.deploy.execute.shared_steps import activate_options, close_batch, inspect_batch, report_outcome
 from configdb_sync.core.deploy.journal import OpenBatch
 from configdb_sync.core.deploy.plan import Batch
-from configdb_sync.core.deploy.report import (
-    RETRY_HINT,
-    RolloutFailedError,
-    TransactionResult,
-)
+from configdb_sync.core.deploy.report import RETRY_HINT, RolloutFailedError, TransactionResult
 from configdb_sync.core.overrides.tracking.stage_runs import StageRuns, describe_missed_stages
 
 

@@ -11,14 +11,7 @@ from typing import NamedTuple
 from configdb_sync.basics.common.names import format_names, natural_sort_key
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.deploy.clusters import CLUSTERS, CONTROL_PLANE, ClusterKind, list_clustered_roles
-from configdb_sync.core.deploy.plan import (
-    Batch,
-    BatchSize,
-    ChangedKey,
-    NodeChanges,
-    PlanOptions,
-    RolloutPlan,
-)
+from configdb_sync.core.deploy.plan import Batch, BatchSize, ChangedKey, NodeChanges, PlanOptions, RolloutPlan
 from configdb_sync.core.deploy.prepare.traffic_hazards import match_keys
 from configdb_sync.core.deploy.prepare.warnings import list_interruptions, list_warnings
 from configdb_sync.core.overrides.service_options import ServiceOption

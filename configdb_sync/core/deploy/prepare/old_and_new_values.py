@@ -25,12 +25,7 @@ from configdb_sync.core.overrides.node_data import Documents, NodeData
 from configdb_sync.core.overrides.option_check import find_secret_options, mask_option_value
 from configdb_sync.core.overrides.rendering import Rendering, get_blocks, render
 from configdb_sync.core.overrides.rules import NO_RULES, Rule, RuleSet
-from configdb_sync.core.overrides.service_options import (
-    ServiceOption,
-    is_file_option,
-    iter_option_leaves,
-    parse_option,
-)
+from configdb_sync.core.overrides.service_options import ServiceOption, is_file_option, iter_option_leaves, parse_option
 from configdb_sync.core.overrides.tracking.states import NO_OVERRIDE, KeyDeployment
 from configdb_sync.fuel.nodes.option_survey import OptionFacts, Survey, parse_texts
 

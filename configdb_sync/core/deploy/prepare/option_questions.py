@@ -11,9 +11,7 @@ from pathlib import Path
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.hiera.option_files import OPTION_FILES
 from configdb_sync.core.deploy.plan import ChangedKey, NodeChanges, PlanOptions, RolloutPlan
-from configdb_sync.core.deploy.prepare.file_checks import (
-    find_file_errors,
-)
+from configdb_sync.core.deploy.prepare.file_checks import find_file_errors
 from configdb_sync.core.deploy.prepare.old_and_new_values import add_option_facts
 from configdb_sync.core.deploy.prepare.option_verdicts import (
     FileReplies,

@@ -13,11 +13,7 @@ from configdb_sync.basics.common.wording import group_by_line
 from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.core.deploy.plan import Batch, ChangedKey, NodeChanges, PlanOptions, RolloutPlan
 from configdb_sync.core.deploy.prepare.direct_or_tasks import find_key_obstacle
-from configdb_sync.core.deploy.prepare.file_checks import (
-    NodeFacts,
-    list_deciding_readers,
-    list_outdated_readers,
-)
+from configdb_sync.core.deploy.prepare.file_checks import NodeFacts, list_deciding_readers, list_outdated_readers
 from configdb_sync.core.overrides.option_check import (
     collect_warnings,
     describe_rejection,

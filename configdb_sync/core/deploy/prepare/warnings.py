@@ -10,12 +10,7 @@ from configdb_sync.basics.common.wording import describe_outage, format_node_ids
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.basics.hiera.option_files import OPTION_FILES
 from configdb_sync.core.deploy.clusters import list_peers
-from configdb_sync.core.deploy.plan import (
-    Batch,
-    NodeChanges,
-    RolloutPlan,
-    SecretDigests,
-)
+from configdb_sync.core.deploy.plan import Batch, NodeChanges, RolloutPlan, SecretDigests
 from configdb_sync.core.deploy.prepare.traffic_hazards import HAZARDS, LOST_TRAFFIC, NETWORK_ROLES, match_keys
 from configdb_sync.core.overrides.derived_values import GLOBALS_TASK
 from configdb_sync.core.overrides.tracking.task_effects import is_watched_by_agent_tasks

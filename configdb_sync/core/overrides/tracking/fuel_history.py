@@ -10,12 +10,7 @@ from typing import TYPE_CHECKING, TypeAlias
 from configdb_sync.basics.common.stages import STAGE_TASKS, Stage
 from configdb_sync.core.overrides.tracking import transitions
 from configdb_sync.core.overrides.tracking.stage_runs import StageRuns
-from configdb_sync.core.overrides.tracking.states import (
-    Deployments,
-    KeyDeployment,
-    NodeKeys,
-    TrackedNode,
-)
+from configdb_sync.core.overrides.tracking.states import Deployments, KeyDeployment, NodeKeys, TrackedNode
 from configdb_sync.core.overrides.tracking.task_effects import REWRITING_TASKS
 from configdb_sync.core.overrides.tracking.transitions import NodeHistory
 from configdb_sync.fuel.nailgun.model import MASTER_UID

@@ -9,12 +9,7 @@ from dataclasses import dataclass
 import msgspec
 
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
-from configdb_sync.core.overrides.tracking.states import (
-    DeploymentState,
-    KeyDeployment,
-    NodeState,
-    State,
-)
+from configdb_sync.core.overrides.tracking.states import DeploymentState, KeyDeployment, NodeState, State
 
 _STATE_ORDER = (State.DEPLOYED, State.SYNCED, State.PENDING, State.SHADOWED, State.BLOCKED, State.MISSING)
 

@@ -10,11 +10,7 @@ import msgspec
 from msgspec.structs import replace
 
 from configdb_sync.basics.common.interning import intern_value
-from configdb_sync.core.overrides.tracking.states import (
-    DeploymentState,
-    KeyCheck,
-    TrackedNode,
-)
+from configdb_sync.core.overrides.tracking.states import DeploymentState, KeyCheck, TrackedNode
 from configdb_sync.infrastructure.store.tracked_nodes import DeploymentCounts, TrackedRow
 
 _LOG = logging.getLogger(__name__)
