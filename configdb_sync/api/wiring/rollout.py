@@ -32,7 +32,7 @@ from configdb_sync.core.deploy.prepare.changed_keys import ChangeFinder
 from configdb_sync.core.deploy.prepare.option_questions import PlanOptionCheck
 from configdb_sync.core.deploy.report import RolloutReport
 from configdb_sync.core.deploy.runner import run_rollout
-from configdb_sync.core.deploy.target import SelectedNodes
+from configdb_sync.core.deploy.target import RolloutSelection
 from configdb_sync.core.deploy.verify.health import MAX_WAIT_SECONDS, HealthMonitor
 from configdb_sync.core.deploy.verify.probe import CommandProbe
 from configdb_sync.core.inventory.nodes import select_nodes
@@ -224,7 +224,7 @@ def _lock_rollout(session: Session, database: Database, environment_id: int) -> 
 @contextmanager
 def _open_target(
     session: Session, request: RolloutRequest, checker: OptionChecker, *, dry_run: bool
-) -> Iterator[SelectedNodes]:
+) -> Iterator[RolloutSelection]:
     """Connect to what a plan needs. Raises ``SettingsError`` if the request cannot be carried out."""
     environment_id, nailgun = request.environment_id, session.connect_nailgun()
     with nailgun or nullcontext(), closing(session.open_database()) as database:
@@ -246,7 +246,7 @@ def _open_target(
         transactions = FuelTransactions(nailgun, environment_id, journal, session.clock) if nailgun else None
         load_masker = partial(_load_masker, session, environment_id)
         option_check = PlanOptionCheck(checker.survey, checker.services, load_masker, checker.cache_file, dry_run)
-        yield SelectedNodes(
+        yield RolloutSelection(
             node_ids,
             request.options,
             finder,

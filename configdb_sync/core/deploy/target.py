@@ -21,7 +21,7 @@ from configdb_sync.core.overrides.view import OverrideView
 
 
 @dataclass(frozen=True)
-class SelectedNodes:
+class RolloutSelection:
     """The ``RolloutTarget`` of a request. ``node_ids`` is None for all nodes, and ``transactions`` without Nailgun."""
 
     node_ids: Collection[str] | None

@@ -95,7 +95,7 @@ def test_outage_after_an_abandoned_batch_is_reported_and_recorded(fuel: FuelClou
     fuel.run_by_hand("1", "globals", force=True)
     fuel.env.overrides.set(BAD_KEY, "good", node=1)
     with mock.patch(
-        "configdb_sync.core.deploy.target.SelectedNodes.plan", side_effect=NailgunError("Nailgun is unavailable")
+        "configdb_sync.core.deploy.target.RolloutSelection.plan", side_effect=NailgunError("Nailgun is unavailable")
     ):
         report = fuel.env.deploy()
     assert "down on node 1" in report.errors[0].message

@@ -14,9 +14,10 @@ from configdb_sync.basics.common.jsonvalues import Json, is_json_equal
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.keys import get_value, is_overlapping
-from configdb_sync.core.overrides.ledger import compute_digest
-from configdb_sync.core.overrides.node_data import Documents, NodeData
+from configdb_sync.core.overrides.ledger import CopiedValue, KeyDigest, compute_digest
+from configdb_sync.core.overrides.node_data import Documents, NodeData, RawOverride
 from configdb_sync.core.overrides.rendering import Rendering
+from configdb_sync.core.overrides.rules import Rule
 from configdb_sync.core.overrides.tracking.states import InputDigest, TrackedNode
 
 _OPTION_KEYS = ((CONFIGURATION_KEY,), ("configuration_options",))
@@ -26,6 +27,7 @@ _OPTION_KEYS = ((CONFIGURATION_KEY,), ("configuration_options",))
 def digest_inputs(rendering: Rendering, tracked_keys: Iterable[KeyPath]) -> frozenset[InputDigest]:
     """Return the digests of a node whose rendering is stored, for the top-level keys to which it is restricted."""
     data, ledger = rendering.data, rendering.data.ledger
+    entries: tuple[Rule | RawOverride | KeyDigest | CopiedValue, ...]
     entries = (*rendering.rules, *data.raw, *ledger.synced, *ledger.copied)
     keys = _widen([*tracked_keys, *(entry.key for entry in entries), *(copy.input_key for copy in ledger.copied)])
     digests = [_digest_key(rendering, key) for key in keys if data.keys is None or key[0] in data.keys]
