@@ -104,6 +104,14 @@ def test_node_stands_in_only_until_another_tool_writes(cloud: Cloud) -> None:
     assert assert_same_as_reading_all(cloud) == {"1", "2"}
 
 
+def test_sync_renews_the_digests(cloud: Cloud) -> None:
+    cloud.sync()
+    assert assert_same_as_reading_all(cloud) == {"1"}
+    cloud.rewrite(2, workers=3)
+    cloud.sync()
+    assert assert_same_as_reading_all(cloud) == {"1", "2"}
+
+
 def test_node_whose_digests_do_not_cover_its_rules_is_read(cloud: Cloud) -> None:
     with closing(cloud.env.session.open_database()) as database:
         TrackedNodeStore(database, cloud.environment_id).update(

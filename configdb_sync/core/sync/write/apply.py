@@ -21,6 +21,7 @@ from configdb_sync.core.overrides.ledger import Ledger
 from configdb_sync.core.overrides.node_data import Documents
 from configdb_sync.core.overrides.rendering import Rendering
 from configdb_sync.core.overrides.rules import NO_RULES, RuleSet
+from configdb_sync.core.overrides.tracking.alike_nodes import digest_inputs
 from configdb_sync.core.overrides.tracking.observations import NodeObservation, hash_key_digests, observe_keys
 from configdb_sync.core.overrides.tracking.pending import digest_files, list_pending_keys
 from configdb_sync.core.sync.attribute.own_values import SourceDocument
@@ -155,9 +156,12 @@ class _NodeApplier:
             return
         before = self.work.files
         after = before | {name: self.work.decisions[name].target for name in self.written_sources}
-        self.observation = self._observe_node(rendering, before, after)
+        observation = self._observe_node(rendering, before, after)
         synced_digests = digest_files(rendering, after, self.work.unread_sources)
-        self.pending_keys = list_pending_keys(rendering.assume_stored(Ledger(synced=synced_digests)))
+        stored = rendering.assume_stored(replace(rendering.data.ledger, synced=synced_digests))
+        self.pending_keys = list_pending_keys(stored)
+        inputs = digest_inputs(stored, (entry.key for entry in observation.keys))
+        self.observation = observation if self.work.unread_sources else observation._replace(inputs=inputs)
         try:
             self._update_ledger(partial(replace, synced=synced_digests))
         except ConfigDBSyncError as error:
