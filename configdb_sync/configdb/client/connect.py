@@ -42,7 +42,6 @@ def connect(
     workers: int = 4,
     ca_file: Path | None = None,
     insecure: bool = False,
-    require_tls: bool = False,
     environ: Mapping[str, str] | None = None,
     fallback: Callable[[], str | None] | None = None,
     get_default_trust: Callable[[str], Trust] = lambda _url: Trust(),
@@ -91,8 +90,6 @@ def connect(
     elif token_file is not None:
         token_source = tokens.from_file(token_file)
     base_url = CONFIGDB.parse_base_url(endpoint)
-    if require_tls and not base_url.startswith("https:") and not urls.is_loopback(base_url):
-        raise SettingsError(f"{base_url} is not https, and TLS is required", hint="use an https URL")
     if ca_file is not None and not ca_file.is_file():
         raise SettingsError(f"the CA file {ca_file} does not exist", hint="check --configdb-ca")
     # Imported here because requests is slow to load, and the embedded server does not need it.

@@ -119,11 +119,7 @@ def test_insecure_disables_verification(https_server: tuple[str, list[tuple[int,
         assert client.list_components() == []
 
 
-def test_http_is_rejected_if_tls_is_required() -> None:
-    """Loopback addresses are exempt (S15)."""
-    with pytest.raises(SettingsError, match="not https"):
-        connect("http://configdb.example", token="x", require_tls=True)
-    connect("http://127.0.0.1:1", token="x", require_tls=True).close()
+def test_missing_ca_file_is_rejected() -> None:
     with pytest.raises(SettingsError, match="does not exist"):
         connect("https://configdb.example", ca_file=Path("/nonexistent/ca.pem"))
 
