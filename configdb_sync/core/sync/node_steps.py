@@ -8,7 +8,7 @@ from functools import cache, partial
 
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.hiera.layouts import NodeFacts, extract_facts
-from configdb_sync.core.inventory.keys import get_value
+from configdb_sync.core.inventory.keys import get_value, is_overlapping
 from configdb_sync.core.overrides.debug_log import log_rule_outcomes
 from configdb_sync.core.overrides.rendering import Rendering
 from configdb_sync.core.sync.attribute.documents import load_documents
@@ -110,10 +110,12 @@ def _decide_documents(
 def _build_masker(node: OpenNode, documents: Collection[NodeValues], rendering: Rendering | None) -> Masker:
     """Return a masker that knows the secrets in every version of the node's documents."""
     masker = node.context.rules.masker
+    rules = [*node.context.rules.rule_set.rules, *node.context.rules.rule_set.former_rules]
     for own in documents:
-        # The rule that said whether such a key is sensitive may have been lost with the record.
-        if unrecorded_keys := [*own.source.unrecorded_keys, *own.source.ambiguous_leaves]:
-            masker = masker.with_secrets(keys=unrecorded_keys)
+        for key in (*own.source.unrecorded_keys, *own.source.ambiguous_leaves):
+            # The rule that said whether such a key is sensitive may have been lost with the record.
+            if not any(is_overlapping(rule.key, key) for rule in rules):
+                masker = masker.with_secrets(keys=[key])
     versions = list(iter_versions(documents, node.remote))
     if rendering is not None:
         versions += rendering.effective.values()

@@ -11,6 +11,7 @@ from configdb_sync.core.sync.options import Accept
 from configdb_sync.errors import AmbiguousError, UnknownOriginError
 from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse
 from configdb_sync.infrastructure.store.records import EMPTY_RECORD, LOST_RECORD, Record, mark_records_restored
+from tests.core.overrides.builders import build_rule
 from tests.core.sync.master import Master, list_errors
 from tests.support.command_line import CommandLine
 
@@ -103,8 +104,41 @@ def test_changed_override_replaces_the_one_whose_record_is_lost(
     master.sync_override("astute", {"debug": "first"})
     damage(master)
     master.set_overrides("astute", {"debug": "second"})
+    for accept in (Accept.NODE, Accept.NEITHER, Accept.NODE):  # That may be the answer to a question about another key.
+        assert master.sync(accept=accept).problems == ()
+        assert (master.read("astute")["debug"], master.get_values("astute")["debug"]) == ("second", False)
+    master.set_overrides("astute", {})
     assert master.sync().problems == ()
-    assert (master.read("astute")["debug"], master.get_values("astute")["debug"]) == ("second", False)
+    assert master.read("astute")["debug"] is False
+
+
+@pytest.mark.parametrize("comment", ["", "# Ask the storage team first.\n"])
+def test_file_that_was_created_for_an_override_goes_with_it_unless_edited(master: Master, comment: str) -> None:
+    path = master.get_path("override/common")
+    master.sync_override("override/common", {"debug": True})
+    master.lose_records()
+    path.write_text(path.read_text() + comment)
+    master.sync()
+    master.set_overrides("override/common", {})
+    assert master.sync().problems == ()
+    assert path.exists() is bool(comment)
+
+
+@pytest.mark.parametrize("is_rule_known", [True, False])
+def test_value_is_masked_only_if_its_rule_is_lost_too(master: Master, *, is_rule_known: bool) -> None:
+    master.rewrite("astute", region="CANARY-own")
+    master.sync()
+    if is_rule_known:
+        master.set_rules(build_rule("region", "CANARY-ours"))
+    else:
+        master.set_overrides("astute", {"region": "CANARY-ours"})
+    master.sync()
+    master.lose_records()
+    if is_rule_known:
+        master.set_rules()
+    else:
+        master.set_overrides("astute", {})
+    assert ("CANARY" in str(master.build_run(accept=Accept.CONFIGDB).plan())) is is_rule_known
 
 
 def test_backup_does_not_bring_back_a_value_that_fuel_has_since_replaced_below_an_override(master: Master) -> None:

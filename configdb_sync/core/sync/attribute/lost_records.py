@@ -3,8 +3,8 @@
 The record says which values in a file are our overrides, and what the node's own values below them are. Without one,
 the marker says where the overrides are, and ConfigDB supplies the own values::
 
-    a marked leaf with its effective value     is ours
-    a marked leaf with another value           is ambiguous: it stays until the user picks a side or overrides it
+    a marked leaf that is still overridden     is ours, even if the override has another value by now
+    any other marked leaf                      is ambiguous: it stays until the user picks a side or overrides it
     an override's value in an unmarked file    is of unknown origin, as after any rewrite; see ``origin``
     any other leaf                             is the node's own
 """
@@ -24,6 +24,8 @@ from configdb_sync.basics.common.jsonvalues import (
 )
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.basics.hiera.marker import replace_marker
+from configdb_sync.basics.hiera.writer import render_new_file
 from configdb_sync.core.inventory.keys import get_value, is_overlapping
 from configdb_sync.core.overrides.ledger import compute_digest
 from configdb_sync.core.sync.attribute.hand_edits import format_masked_keys
@@ -110,10 +112,18 @@ def _replace_record(
         overridden={},
         original_texts=outdated.original_texts,
         marks=outdated.marks,
-        created=outdated.created and source.file_digest in outdated.file_digests,
+        created=_is_created_for_overrides(source),
     )
     source = replace(source, record=record, unrecorded_keys=unrecorded_keys)
     return _recover_keys(source, keys, paths, outdated, remote)
+
+
+def _is_created_for_overrides(source: SourceDocument) -> bool:
+    """Return whether a file has only keys that we added, and is byte for byte what a run would create for them."""
+    if source.document is None or set(source.marker.added) != {(key,) for key in source.file_values}:
+        return False
+    content = render_new_file(source.file_values, source.document.get_type_marks())
+    return bool(source.file_values) and source.document.raw == replace_marker(content, source.marker)
 
 
 def _find_unrecorded_keys(source: SourceDocument, record: Record, *, may_be_copy: bool) -> tuple[KeyPath, ...]:
@@ -161,7 +171,9 @@ def _recover_keys(
         unknown_leaves = []
         for leaf in iter_written_leaves(key, state):
             is_marked = _overlaps_any(leaf.path, source.marker.keys)
-            is_explained = is_json_equal(leaf.file_value, get_value(effective, leaf.path))
+            effective_value = get_value(effective, leaf.path)
+            is_overridden = not is_json_equal(effective_value, get_value(stored, leaf.path))
+            is_explained = is_overridden or is_json_equal(effective_value, leaf.file_value)
             if is_marked and not is_explained:
                 ambiguous_leaves.append(leaf.path)
             if not (is_marked and is_explained) or _overlaps_any(leaf.path, [*lost_paths, *old_state.unknown_leaves]):
