@@ -274,6 +274,8 @@ class DocumentMachine(RuleBasedStateMachine):
             # Without any record, the values below the overrides are only in the former environment's documents.
             self.has_own_values = self.has_own_values and not self.has_lost_records and self.env not in self.visited
             self.has_lost_records = True
+        if self.has_lost_records and not self.own_text:
+            self.own_text = None  # Without a record, an empty file of the node's looks like one that we created.
         decision, prepared = self.plan_document(accept)
         if kill_point == "before the upload":
             return decision
@@ -309,6 +311,7 @@ class DocumentMachine(RuleBasedStateMachine):
     def run_to_completion(self, accept: Accept = Accept.NODE) -> None:
         """Finish a run, accepting a side if it asks, and check that the file and ConfigDB match the model."""
         previous_file_values = self.file_values
+        had_accepted_override = OVERRIDE_VALUE.search(repr(self.current_environment.values))
         try:
             decision = self.run_once(Accept.NEITHER)
         except AmbiguousError:
@@ -329,6 +332,9 @@ class DocumentMachine(RuleBasedStateMachine):
             self.run_once(Accept.NODE)
             if self.has_lost_records:
                 self.check_values_after_accept(Accept.NODE, unknown_leaves)
+        if not self.has_own_values and had_accepted_override:
+            # The user once made an override the node's own here. Without a record, its return looks like that value.
+            self.check_values_after_accept(Accept.NODE, ())
         assert is_json_equal(self.current_environment.values, self.own_values)
         assert is_json_equal(self.file_values, merge_levels([(self.own_values, self.current_environment.overrides)]))
         self.has_lost_records = self.has_moved = False

@@ -3,7 +3,7 @@
 The record says which values in a file are our overrides, and what the node's own values below them are. Without one,
 the marker says where the overrides are, and ConfigDB supplies the own values::
 
-    a marked leaf that is still overridden     is ours, even if the override has another value by now
+    a marked leaf with its override's value    is ours, also if the override has been changed since the last sync
     any other marked leaf                      is ambiguous: it stays until the user picks a side or overrides it
     an override's value in an unmarked file    is of unknown origin, as after any rewrite; see ``origin``
     any other leaf                             is the node's own
@@ -68,7 +68,9 @@ def attach_record(
     if newer is not None and is_stage and source.document.marker is None:
         # Fuel reinstalls a node that it moves. If the new file has the value of an old override, it is Fuel's own.
         outdated = None
-    return _replace_record(source, local, outdated or Record("", ()), remote)
+    # After a restore, a file without a record may be newer than the backup.
+    is_restored = any(record.restored for record in records.local.values())
+    return _replace_record(source, local, outdated or Record("", (), restored=is_restored), remote)
 
 
 def _describes_file(record: Record, source: SourceDocument, remote: RemoteNode) -> bool:
@@ -102,7 +104,7 @@ def _replace_record(
         remote.get_values_digest(data_source) != EMPTY_DIGEST
         or (document is not None and remote.get_effective_digest(data_source) == document.digest)
     )
-    unrecorded_keys = _find_unrecorded_keys(source, outdated, may_be_copy=not was_synced)
+    unrecorded_keys = _find_unrecorded_keys(source, outdated, may_be_copy=not (was_synced or outdated.restored))
     paths = source.marker.keys or _find_values_of_overrides(source, outdated, remote, was_synced=was_synced)
     keys = {*outdated.overridden, *(path[0] for path in (unrecorded_keys if source.marker.keys else paths))}
     if local is None and not keys:
@@ -149,11 +151,19 @@ def _find_values_of_overrides(
         stored, effective = remote.get_values(data_source), remote.get_effective(data_source)
         candidates += [(path, get_value(effective, path)) for path in find_changed_paths(stored, effective)]
     paths = [path for path, value in candidates if is_json_equal(get_value(file_values, path), value)]
-    # The ledger remembers an override that has ended since the last sync, in order to show it as pending.
-    for key, synced_source, digest in () if source.is_new_node else sorted(remote.ledger.synced):
-        if synced_source == data_source and compute_digest(get_value(file_values, key)) == digest:
-            paths.append(key)
-    return paths
+    return paths + _list_unchanged_since_sync(source, remote)
+
+
+def _list_unchanged_since_sync(source: SourceDocument, remote: RemoteNode) -> list[KeyPath]:
+    """Return the keys that were overridden at the last sync, and have kept the value that they had then.
+
+    The ledger remembers them in order to show a changed or ended override as pending.
+    """
+    return [
+        key
+        for key, data_source, digest in (() if source.is_new_node else sorted(remote.ledger.synced))
+        if data_source == source.data_source and compute_digest(get_value(source.file_values, key)) == digest
+    ]
 
 
 def _recover_keys(
@@ -173,7 +183,11 @@ def _recover_keys(
             is_marked = _overlaps_any(leaf.path, source.marker.keys)
             effective_value = get_value(effective, leaf.path)
             is_overridden = not is_json_equal(effective_value, get_value(stored, leaf.path))
-            is_explained = is_overridden or is_json_equal(effective_value, leaf.file_value)
+            # The ledger in a backup cannot know the values that the override has had since.
+            is_replaced = is_overridden and (
+                outdated.restored or _overlaps_any(leaf.path, _list_unchanged_since_sync(source, remote))
+            )
+            is_explained = is_replaced or is_json_equal(effective_value, leaf.file_value)
             if is_marked and not is_explained:
                 ambiguous_leaves.append(leaf.path)
             if not (is_marked and is_explained) or _overlaps_any(leaf.path, [*lost_paths, *old_state.unknown_leaves]):
