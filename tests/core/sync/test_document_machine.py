@@ -274,8 +274,9 @@ class DocumentMachine(RuleBasedStateMachine):
             # Without any record, the values below the overrides are only in the former environment's documents.
             self.has_own_values = self.has_own_values and not self.has_lost_records and self.env not in self.visited
             self.has_lost_records = True
-        if self.has_lost_records and not self.own_text:
-            self.own_text = None  # Without a record, an empty file of the node's looks like one that we created.
+        if self.has_lost_records and not self.own_values and self.file_text != self.own_text:
+            # Without a record, a file of the node's that had no values looks like one that we created.
+            self.own_text, self.is_text_known = None, False
         decision, prepared = self.plan_document(accept)
         if kill_point == "before the upload":
             return decision

@@ -7,6 +7,7 @@ from collections.abc import Callable
 import pytest
 
 from configdb_sync.basics.common.stages import Stage
+from configdb_sync.basics.hiera.marker import Marker, replace_marker
 from configdb_sync.core.sync.options import Accept
 from configdb_sync.errors import AmbiguousError, UnknownOriginError
 from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse
@@ -155,6 +156,23 @@ def test_backup_does_not_bring_back_a_value_that_fuel_has_since_replaced_below_a
     master.set_overrides("astute", {})
     assert master.sync().problems == ()
     assert master.read("astute")["debug"] == "current"
+
+
+def test_value_that_an_override_had_after_a_backup_does_not_become_the_nodes_own(master: Master) -> None:
+    master.sync_override("astute", {"debug": "backed up"})
+    mark_records_restored(master.database)
+    master.edit("astute", "backed up", "newer")
+    assert master.sync(accept=Accept.NODE).problems == ()
+    assert (master.read("astute")["debug"], master.get_values("astute")["debug"]) == ("backed up", False)
+
+
+def test_marked_file_that_is_newer_than_a_backup_is_not_taken_for_a_copy_of_a_base_file(master: Master) -> None:
+    master.sync_override("astute", {"debug": True})
+    mark_records_restored(master.database)
+    master.get_path("override/common").parent.mkdir(exist_ok=True)
+    master.get_path("override/common").write_bytes(replace_marker(b"debug: true\n", Marker((("debug",),))))
+    assert list_errors(master.sync()) == [AmbiguousError]
+    assert master.get_values("override/common") == {}
 
 
 def test_digests_of_an_earlier_release_are_dropped(master: Master) -> None:

@@ -426,8 +426,8 @@ class SyncMachine(RuleBasedStateMachine):
         for key, node_text in self.node_texts.items():
             path = self.get_path(*key)
             node_text.is_exact = node_text.is_exact and (path.read_text() if path.exists() else None) == node_text.text
-            if not node_text.is_exact:  # An empty file of the node's now looks like one that we created.
-                node_text.text = node_text.text or None
+            if not node_text.is_exact and not node_text.values:  # It now looks like a file that we created.
+                node_text.text = None
 
     @precondition(
         lambda self: self.is_environment_synced and not self.has_lost_records and set(self.env.values()) == {ENV}

@@ -24,7 +24,7 @@ def add_notes_and_doubts(node: OpenNode, decision: Decision, get_masker: Callabl
     """Add to the node's plan what the operator must know about a document, and what only the operator can decide."""
     plan, options, source, node_values = node.plan, node.options, decision.source, decision.node_values
     _report_node_changes(plan, node_values, get_masker)
-    plan.notes += _iter_document_notes(node_values, node.remote.get_values_digest(source.data_source), get_masker)
+    plan.notes += _iter_document_notes(decision, node.remote.get_values_digest(source.data_source), get_masker)
     if decision.undecided_leaves:
         masker = get_masker()
         keys = [masker.mask_path(path) for path in decision.undecided_leaves]
@@ -53,16 +53,14 @@ def _report_node_changes(plan: PlanBuilder, node_values: NodeValues, get_masker:
         plan.warnings.append(OverrideWarning(WarningKind.EDITED, key, message, data_source=source.data_source))
 
 
-def _iter_document_notes(
-    node_values: NodeValues, stored_digest: str, get_masker: Callable[[], Masker]
-) -> Iterator[str]:
+def _iter_document_notes(decision: Decision, stored_digest: str, get_masker: Callable[[], Masker]) -> Iterator[str]:
     """Yield the plan's notes for a document: changes of uncertain or external origin, and the parser's warnings."""
-    source = node_values.source
+    source, node_values = decision.source, decision.node_values
     if node_values.taken_over_leaves:
         keys = format_names(format_key(get_masker().mask_path(path)) for path in node_values.taken_over_leaves)
         yield f"{source.path}: Fuel now has the overridden values of {keys}, so they stay without an override"
-    if node_values.unknown_leaves:
-        keys = format_names(format_key(get_masker().mask_path(path)) for path in node_values.unknown_leaves)
+    if unasked_leaves := [path for path in node_values.unknown_leaves if path not in decision.undecided_leaves]:
+        keys = format_names(format_key(get_masker().mask_path(path)) for path in unasked_leaves)
         yield (
             f"{source.path}: cannot tell who owns the values of {keys}; without an override, you will be asked"
             " whether they are Fuel's own values now"
