@@ -331,7 +331,8 @@ class DocumentMachine(RuleBasedStateMachine):
         elif unknown_leaves:
             # The node's new file lacks a leaf that an override had removed as well.
             self.run_once(Accept.NODE)
-            if self.has_lost_records:
+            # If an override now replaces the whole block with a scalar, that leaf can no longer be taken from the file.
+            if self.has_lost_records or had_accepted_override:
                 self.check_values_after_accept(Accept.NODE, unknown_leaves)
         if not self.has_own_values and had_accepted_override:
             # The user once made an override the node's own here. Without a record, its return looks like that value.

@@ -26,10 +26,11 @@ from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.marker import replace_marker
 from configdb_sync.basics.hiera.writer import render_new_file
-from configdb_sync.core.inventory.keys import get_value, is_overlapping
+from configdb_sync.core.inventory.keys import get_value, is_overlapping, is_prefix
 from configdb_sync.core.overrides.ledger import compute_digest
 from configdb_sync.core.sync.attribute.hand_edits import format_masked_keys
 from configdb_sync.core.sync.attribute.overridden_leaves import (
+    OverriddenLeaf,
     iter_written_changes,
     iter_written_leaves,
     replace_leaves,
@@ -174,20 +175,14 @@ def _recover_keys(
     overridden = {key: state for key, state in record.overridden.items() if key not in keys}
     ambiguous_leaves = []
     for key in sorted(keys):
-        stored, effective = remote.get_values(source.data_source), remote.get_effective(source.data_source)
+        stored = remote.get_values(source.data_source)
         old_state = outdated.overridden.get(key, OverriddenKey(ABSENT, ()))
         own_value, lost_paths = _find_own_value(source, key, stored, old_state, paths)
         state = OverriddenKey(own_value, (source.file_values.get(key, ABSENT),))
         unknown_leaves = []
         for leaf in iter_written_leaves(key, state):
             is_marked = _overlaps_any(leaf.path, source.marker.keys)
-            effective_value = get_value(effective, leaf.path)
-            is_overridden = not is_json_equal(effective_value, get_value(stored, leaf.path))
-            # The ledger in a backup cannot know the values that the override has had since.
-            is_replaced = is_overridden and (
-                outdated.restored or _overlaps_any(leaf.path, _list_unchanged_since_sync(source, remote))
-            )
-            is_explained = is_replaced or is_json_equal(effective_value, leaf.file_value)
+            is_explained = _is_explained(leaf, source, outdated, remote)
             if is_marked and not is_explained:
                 ambiguous_leaves.append(leaf.path)
             if not (is_marked and is_explained) or _overlaps_any(leaf.path, [*lost_paths, *old_state.unknown_leaves]):
@@ -195,6 +190,17 @@ def _recover_keys(
         if not is_json_equal(own_value, state.written_values[0]):
             overridden[key] = replace(state, unknown_leaves=tuple(unknown_leaves))
     return replace(source, record=replace(record, overridden=overridden), ambiguous_leaves=tuple(ambiguous_leaves))
+
+
+def _is_explained(leaf: OverriddenLeaf, source: SourceDocument, outdated: Record, remote: RemoteNode) -> bool:
+    """Return whether a leaf has the value that an override in force gives it, or has given it."""
+    effective_value = get_value(remote.get_effective(source.data_source), leaf.path)
+    if is_json_equal(effective_value, leaf.file_value):
+        return True
+    if is_json_equal(effective_value, get_value(remote.get_values(source.data_source), leaf.path)):
+        return False
+    # The ledger in a backup cannot know the values that the override has had since.
+    return outdated.restored or any(is_prefix(key, leaf.path) for key in _list_unchanged_since_sync(source, remote))
 
 
 def _find_own_value(
@@ -212,7 +218,10 @@ def _find_own_value(
         if path[0] != key or not has_parent or _overlaps_any(path, own_leaves):
             continue
         value = get_value(stored, path)
-        if value is ABSENT and path not in marker.added:
+        if path in marker.added:
+            # ConfigDB has such a key only if the user has accepted the file's, or from an earlier time.
+            value = value if is_json_equal(value, get_value(file_values, path)) else ABSENT
+        elif value is ABSENT:
             value = get_value(old_state.node_value, path[1:])
         if path in marker.changed and value in (ABSENT, None):
             # Null stands for a lost value, because without the key, a rule would move to another file.
