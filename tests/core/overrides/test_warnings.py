@@ -47,6 +47,7 @@ def test_override_copied_into_globals_is_reported_until_the_globals_task_runs_ag
     also_stale = {"workers"} if is_first_deployment else set()
     assert {warning.key[0] for warning in result.warnings} == {"quantum_settings"} | also_stale
     shutil.rmtree(cloud.command_line.state)
+    cloud.sync(accept="configdb")
     for _ in range(3):
         assert sync_and_get_warned_keys(cloud, WarningKind.GLOBALS_STALE) == {"neutron_config.mtu"} | also_stale
     run_globals(cloud)

@@ -211,6 +211,7 @@ class TestLostData:
         master.set_overrides("globals", {})
         for data_source in ("astute", "globals", "bookkeeping"):
             master.client.put_values(*master.locate(data_source), {})
+        master.set_overrides("bookkeeping", {})
         assert list_errors(master.sync()) == [AmbiguousError]
         assert master.read("globals")["use_syslog"] is False
         master.sync(accept=Accept.CONFIGDB)

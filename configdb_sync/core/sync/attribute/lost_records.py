@@ -27,7 +27,7 @@ from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.marker import replace_marker
 from configdb_sync.basics.hiera.writer import render_new_file
 from configdb_sync.core.inventory.keys import get_value, is_overlapping, is_prefix
-from configdb_sync.core.overrides.ledger import compute_digest
+from configdb_sync.core.overrides.ledger import Ledger, compute_digest
 from configdb_sync.core.sync.attribute.hand_edits import format_masked_keys
 from configdb_sync.core.sync.attribute.overridden_leaves import (
     OverriddenLeaf,
@@ -276,9 +276,10 @@ def remove_unrecorded_overrides(source: SourceDocument, options: RunOptions, mas
 def check_node_is_stored(remote: RemoteNode, node_id: str, environment_id: int) -> None:
     """Raise ``AmbiguousError`` if ConfigDB has nothing of a node whose files contain its overrides (R8).
 
-    An emptied or mistyped database looks like a new one, so it is no evidence that the overrides were removed.
+    An emptied or mistyped database looks like a new one, so it is no evidence that the overrides were removed. A
+    tenant's purge removes all values too, but leaves the ledger.
     """
-    if not remote.has_values:
+    if not remote.has_values and remote.ledger == Ledger():
         raise AmbiguousError(
             "the node's files contain overrides, but ConfigDB has no data of this node; nothing was changed",
             hint="check that this is the right ConfigDB, or restore it; to remove the overrides from the node, run"
