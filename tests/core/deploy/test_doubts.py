@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests.core.deploy.conftest import FuelCloud
+from tests.core.sync.helpers import delete_local_records
 
 pytestmark = pytest.mark.slow
 
@@ -18,6 +19,19 @@ def test_rollout_replaces_a_value_of_unknown_origin(fuel: FuelCloud) -> None:
     fuel.deploy()
     assert "ours" not in str(fuel.seen["2", "neutron-agent"])
     assert fuel.list_remaining() == []
+
+
+def test_rollout_takes_back_an_override_that_ended_while_the_state_was_lost(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set("workers", 9, node=2)
+    fuel.deploy()
+    fuel.cloud.close()
+    delete_local_records(fuel.cloud.command_line)
+    fuel.env.overrides.unset("workers", node=2)
+    assert fuel.env.sync().problems
+    assert fuel.list_remaining() == ["2"]
+    fuel.deploy()
+    assert fuel.read_nova(2)["DEFAULT/workers"] == 2
+    assert (fuel.env.sync().problems, fuel.list_remaining()) == ((), [])
 
 
 def test_rollout_continues_while_an_upload_is_withheld(fuel: FuelCloud) -> None:

@@ -173,7 +173,9 @@ class _NodeApplier:
         unknown_keys = {key for source in failed_sources & records.keys() for key in records[source].overridden}
         unknown_keys.update(key for source in failed_sources for key in rendering.overrides.get(source, ()))
         unknown_keys.update(raw.address.key for raw in rendering.data.raw if raw.address.data_source in failed_sources)
-        tracked_keys = self.context.get_tracked_keys(self.node.id)
+        # An override whose record is lost may be unknown to the tracker too, and a deployment can still take it back.
+        lost_keys = [key for decision in self.work.decisions.values() for key in decision.source.ambiguous_leaves]
+        tracked_keys = {*self.context.get_tracked_keys(self.node.id), *lost_keys}
         keys = observe_keys(
             rendering, before, after, tracked_keys, unknown_keys, list_edited_keys=self._list_edited_keys
         )
