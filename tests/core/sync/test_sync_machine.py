@@ -347,7 +347,8 @@ class SyncMachine(RuleBasedStateMachine):
         for document in files:
             values, node_text = self.get_values(*document), self.node_texts[document]
             if self.are_overrides_recognizable:
-                self.check_values_after_accept(values, node_text.values, side)
+                file = NodeText(before.get(document, b"").decode())
+                self.check_values_after_accept(values, node_text.values, file if side == "node" else None)
             self.adopt_stored_values(document, values)
 
     def follow_disputed_values(self) -> None:
@@ -368,12 +369,13 @@ class SyncMachine(RuleBasedStateMachine):
             lines = [f"{name}: {value!r}\n".replace("None", "null") for name, value in values.items()]
             self.node_texts[document] = NodeText("".join(lines) or None, is_exact=False)
 
-    def check_values_after_accept(self, values: dict[str, Any], node_values: dict[str, Any], side: str) -> None:
-        """Check that no value of the node's is lost, except where the user has accepted an override in its place."""
+    def check_values_after_accept(
+        self, values: dict[str, Any], node_values: dict[str, Any], accepted_file: NodeText | None
+    ) -> None:
+        """Check that no value of the node's is lost, except where the user has accepted the file's in its place."""
         for path in find_changed_paths(node_values, values):
-            assert side == "node", path
-            # An override that replaced a whole mapping has removed its leaves.
-            assert get_value(values, path) is ABSENT or OVERRIDE_VALUE.search(repr(get_value(values, path))), path
+            assert accepted_file is not None, path
+            assert is_json_equal(get_value(values, path), get_value(accepted_file.values, path)), path
 
     def check_files_and_values(self) -> None:
         """Check that each file has its effective data, ConfigDB has the node's own values, and no temporary file

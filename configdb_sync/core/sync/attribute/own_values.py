@@ -119,6 +119,7 @@ def derive_node_values(
     of the overridden port is set aside, and that of the host counts:
 
     >>> from configdb_sync.basics.hiera.documents import HieraReader
+    >>> from configdb_sync.infrastructure.store.records import OverriddenKey
     >>> state = OverriddenKey({"host": "a", "port": 3306}, written_values=({"host": "a", "port": 3307},))
     >>> record = Record(values_digest="", file_digests=(), overridden={"db": state})
     >>> file = HieraReader().read(b"db: {host: b, port: 9999}")
