@@ -19,10 +19,14 @@ _LINE = re.compile(rb"^" + re.escape(_PREFIX) + rb"(.*)\n?", re.MULTILINE)
 
 
 class Marker(msgspec.Struct, frozen=True, omit_defaults=True):
-    """The keys whose own value an override has ``changed`` or removed, and those that it has ``added``."""
+    """The keys whose own value an override has ``changed`` or removed, and those that it has ``added``.
+
+    Those that are ``unknown`` may have the same value from Fuel by now, so their own value must not return unasked.
+    """
 
     changed: tuple[KeyPath, ...] = ()
     added: tuple[KeyPath, ...] = ()
+    unknown: tuple[KeyPath, ...] = ()
 
     @property
     def keys(self) -> tuple[KeyPath, ...]:
@@ -39,7 +43,7 @@ def read_marker(raw: bytes) -> Marker | None:
         marker = msgspec.convert(json.loads(match[1]), Marker)
     except (ValueError, msgspec.ValidationError, RecursionError):
         return Marker()
-    return marker if all(marker.keys) else Marker()
+    return marker if all((*marker.keys, *marker.unknown)) else Marker()
 
 
 def replace_marker(raw: bytes, marker: Marker | None) -> bytes:

@@ -247,7 +247,7 @@ def test_accepted_file_keeps_the_value_that_fuel_took_over_while_the_records_wer
     cloud.close()
     shutil.rmtree(cloud.command_line.state)
     cloud.rewrite(2, nova={"db_password": "ours", "port": 2})
-    assert cloud.env.sync().exit_code == ExitCode.PARTIAL
+    assert f"cannot tell who owns the values of {KEY}" in str(cloud.sync())
     cloud.sync(accept="node")
     cloud.env.overrides.unset(KEY, node=2)
     cloud.sync()

@@ -107,7 +107,7 @@ def test_new_master_recognizes_the_overrides_by_their_markers(cli: CommandLine, 
         assert result.code == ExitCode.PARTIAL, result.out
         assert get_nova_values(cli, 6) == {}
         assert "overrides of nova.debug" in result.out
-        assert "the override of added has ended" in result.out
+        assert "overrides of added" in result.out
         assert snapshot_contents(nodes_dir) == before
 
 

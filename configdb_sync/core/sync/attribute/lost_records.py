@@ -179,13 +179,14 @@ def _recover_keys(
         old_state = outdated.overridden.get(key, OverriddenKey(ABSENT, ()))
         own_value, lost_paths = _find_own_value(source, key, stored, old_state, paths)
         state = OverriddenKey(own_value, (source.file_values.get(key, ABSENT),))
+        doubtful_paths = [*lost_paths, *old_state.unknown_leaves, *source.marker.unknown]
         unknown_leaves = []
         for leaf in iter_written_leaves(key, state):
             is_marked = _overlaps_any(leaf.path, source.marker.keys)
             is_explained = _is_explained(leaf, source, outdated, remote)
             if is_marked and not is_explained:
                 ambiguous_leaves.append(leaf.path)
-            if not (is_marked and is_explained) or _overlaps_any(leaf.path, [*lost_paths, *old_state.unknown_leaves]):
+            if not (is_marked and is_explained) or _overlaps_any(leaf.path, doubtful_paths):
                 unknown_leaves.append(leaf.path)
         if not is_json_equal(own_value, state.written_values[0]):
             overridden[key] = replace(state, unknown_leaves=tuple(unknown_leaves))
@@ -236,9 +237,11 @@ def _overlaps_any(path: KeyPath, other_paths: Collection[KeyPath]) -> bool:
 
 
 def has_lost_own_values(source: SourceDocument, remote: RemoteNode) -> bool:
-    """Return whether overrides have replaced values in a file that neither the records nor ConfigDB know."""
-    has_replaced_values = any(path in source.marker.changed for path in source.unrecorded_keys)
-    return has_replaced_values and not remote.get_values(source.data_source)
+    """Return whether a file has overrides that neither the records nor ConfigDB know, and may hide values with them."""
+    if not source.unrecorded_keys or remote.get_values(source.data_source):
+        return False
+    # A file that was created for overrides never had values, but then ConfigDB has at least the node's ledger.
+    return remote.ledger == Ledger() or any(path in source.marker.changed for path in source.unrecorded_keys)
 
 
 def remove_unrecorded_overrides(source: SourceDocument, options: RunOptions, masker: Masker) -> NodeValues:

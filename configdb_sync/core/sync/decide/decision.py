@@ -100,7 +100,10 @@ def decide_document(
 
     # The record and the marker are how the next run will tell our values from the node's own.
     overridden = _find_overridden_keys(node_values, file_values, target)
-    marker = _build_marker(overridden)
+    # A leaf whose override has ended is asked about even without a record, so its file need not be written for that.
+    old_unknown = node_values.source.marker.unknown
+    doubts = [path for path in node_values.unknown_leaves if path in old_unknown or path not in undecided_leaves]
+    marker = _build_marker(overridden, doubts)
     return Decision(
         node_values=node_values,
         effective=effective,
@@ -166,7 +169,7 @@ def _add_kept_changes(effective: Document, node_values: NodeValues, keys_in_forc
     return replace_leaves(values, leaves, values)
 
 
-def _build_marker(overridden: Mapping[str, OverriddenKey]) -> Marker | None:
+def _build_marker(overridden: Mapping[str, OverriddenKey], unknown_leaves: Collection[KeyPath]) -> Marker | None:
     """Return the marker for a file after the write."""
     changed, added = [], []
     for key, state in overridden.items():
@@ -177,7 +180,7 @@ def _build_marker(overridden: Mapping[str, OverriddenKey]) -> Marker | None:
                 changed.append(path)
     if not changed and not added:
         return None
-    return Marker(tuple(sorted(changed)), tuple(sorted(added)))
+    return Marker(tuple(sorted(changed)), tuple(sorted(added)), tuple(sorted(unknown_leaves)))
 
 
 def _has_nothing_to_merge(
