@@ -110,10 +110,9 @@ class OverridesMachine(RuleBasedStateMachine):
         self.previous_rules: list[Rule] = []
         self.synced_node_ids: list[int] = []
         self.node_ids, self.fresh_values = count(1), count(100)
-        self.was_state_ever_lost = self.may_records_be_outdated = self.has_file_changed = False
+        self.was_state_ever_lost = self.are_records_lost = False
         self.has_fuel_dropped_key = False
         self.restyled_files: set[tuple[int, str]] = set()
-        self.edited_values: set[int] = set()
 
     def teardown(self) -> None:
         self.cloud.close()
@@ -251,7 +250,7 @@ class OverridesMachine(RuleBasedStateMachine):
         nailgun.deployment = [astute | changes for astute in astutes.values()]
         with serve_with_login(nailgun) as url:
             result = self.cloud.cli("sync", "--from", "nailgun", "--nailgun", url)
-        assert result.code == ExitCode.OK or self.may_records_be_outdated, result.out + result.err
+        assert result.code == ExitCode.OK, result.out + result.err
         self.optionally_sync_and_check(sync)
 
     # Other tools
@@ -283,7 +282,9 @@ class OverridesMachine(RuleBasedStateMachine):
     def rewrite_astute(self, index: int, what_changes: str, sync: bool) -> None:
         node_id = pick_item(self.model.fuel, index)
         astute = self.model.fuel[node_id]["astute"]
-        self.has_fuel_dropped_key |= "optional" in astute["nova"] and what_changes in {"all", "optional"}
+        drops_key = "optional" in astute["nova"] and what_changes in {"all", "optional"}
+        self.optionally_sync_and_check(drops_key and self.are_records_lost)  # The two questions need opposite answers.
+        self.has_fuel_dropped_key |= drops_key
         if what_changes == "all":
             astute |= self.generate_values()
         elif what_changes == "optional" and what_changes in astute["nova"]:
@@ -359,7 +360,6 @@ class OverridesMachine(RuleBasedStateMachine):
         """Unlike in ``edit_and_restore``, any other steps may come between the edit and the next sync."""
         self.optionally_sync_and_check(sync=True)
         self.edit_workers(pick_item(self.model.fuel, index), "astute")
-        self.has_file_changed = True
         self.optionally_sync_and_check(sync)
 
     @precondition(lambda self: len(self.model.fuel) < MAX_NODES)
@@ -403,13 +403,10 @@ class OverridesMachine(RuleBasedStateMachine):
 
     @rule(sync=st.booleans())
     def delete_state_directory(self, sync: bool) -> None:
+        self.optionally_sync_and_check(self.has_fuel_dropped_key)  # The two questions need opposite answers.
         self.cloud.close()
         shutil.rmtree(self.cloud.command_line.state, ignore_errors=True)
-        self.was_state_ever_lost = self.may_records_be_outdated = True
-        # The sync now asks about an edit that it has not seen, instead of discarding it. This operator accepts it.
-        for node_id, files in self.model.fuel.items():
-            if (workers := self.cloud.read(node_id)["workers"]) in self.edited_values:
-                files["astute"]["workers"] = workers
+        self.was_state_ever_lost = self.are_records_lost = True
         self.optionally_sync_and_check(sync)
 
     @rule()
@@ -443,7 +440,6 @@ class OverridesMachine(RuleBasedStateMachine):
         files, path, number = self.model.fuel[node_id], self.cloud.path(node_id, source), next(self.fresh_values)
         path.write_text(re.sub(r"(?m)^workers:.*$", f"workers: {number}", path.read_text()))
         self.restyled_files.add((node_id, source))
-        self.edited_values.add(number)
         own_document, files[source] = files[source], files[source] | {"workers": number}
         is_overridden: bool = self.model.predict_files(node_id, self.cloud.clock.elapsed)[source]["workers"] != number
         # An override that equals Fuel's value leaves no marker. Without Nailgun, the edit then looks like Fuel's.
@@ -466,7 +462,6 @@ class OverridesMachine(RuleBasedStateMachine):
     def write_file(self, node_id: int, source: str, document: dict[str, Any]) -> None:
         self.cloud.write(node_id, source, document)
         self.model.fuel[node_id][source] = document
-        self.has_file_changed = True
         self.restyled_files.discard((node_id, source))
 
     def put_raw_document(self, node_id: int | None, source: str, changed_key: str) -> None:
@@ -504,10 +499,7 @@ class OverridesMachine(RuleBasedStateMachine):
 
     def sync_until_killed(self, kill_after: int) -> list[str]:
         """Run a sync that is killed after ``kill_after`` steps, and return the steps that it reached."""
-        steps = run_until_killed(self.cloud.env.sync, kill_after)
-        # The request may have been the one that copies the local records to ConfigDB.
-        self.may_records_be_outdated |= steps[kill_after:] == ["PUT"]
-        return steps
+        return run_until_killed(self.cloud.env.sync, kill_after)
 
     def optionally_sync_and_check(self, sync: bool) -> None:
         """If ``sync`` is true, sync and check that the cloud matches the model."""
@@ -515,12 +507,12 @@ class OverridesMachine(RuleBasedStateMachine):
             return
         # If an override has removed the key too, only the user knows that Fuel no longer has it (U36).
         report = self.cloud.env.sync(accept="node" if self.has_fuel_dropped_key else None)
-        if report.exit_code and self.may_records_be_outdated and self.has_file_changed:
-            # Without reliable records, the sync asks who changed an overridden block rather than guess (U18).
-            assert {type(problem) for node in report.nodes for problem in node.problems} == {AmbiguousError}
-            report = self.cloud.env.sync(accept="node")
+        if self.are_records_lost:
+            # Without records, the sync asks about an override that has ended rather than guess (U18).
+            assert all(isinstance(problem, AmbiguousError) for problem in report.problems)
+            report = self.cloud.env.sync(accept="configdb")
         assert report.exit_code == 0, str(report)
-        self.may_records_be_outdated = self.has_file_changed = self.has_fuel_dropped_key = False
+        self.are_records_lost = self.has_fuel_dropped_key = False
         self.synced_node_ids = list(self.model.fuel)
         self.assert_files_match_model()
         self.assert_listing_matches_model()

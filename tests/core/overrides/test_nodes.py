@@ -206,7 +206,10 @@ def test_sync_removes_obsolete_overrides_from_a_forgotten_node_that_returns(
     assert not cloud.env.overrides.list()
 
     node_directory.rename(cloud.root / "node-2")
-    (cloud.add_master() if is_new_master else cloud).sync()
+    if is_new_master:
+        cloud.add_master().sync(accept="configdb")
+    else:
+        cloud.sync()
     assert cloud.read(2) == cloud.read_effective(2) == original_values
     assert not cloud.path(2, "override/node").exists()
 
@@ -233,7 +236,7 @@ class Crash(BaseException):
 
 @pytest.mark.slow
 @sqlite_only
-@pytest.mark.parametrize("writes_before_crash", range(5))
+@pytest.mark.parametrize("writes_before_crash", range(4))
 def test_interrupted_forget_is_completed_by_running_it_again(cloud: Cloud, writes_before_crash: int) -> None:
     cloud.env.overrides.set("workers", 4, all_nodes=True)
     cloud.remove_node(2)

@@ -71,7 +71,7 @@ def test_dump_and_load_preserve_the_rules(cloud: Cloud, tmp_path: Path) -> None:
     del new_master.settings["configdb_database"]
     assert new_master.cli("admin", "load", tmp_path / "dump").code == 0
     new_master.env.overrides.unset("nova.port", role="compute")
-    new_master.sync()
+    new_master.sync(accept="configdb")
     assert cloud.read(2)["nova"]["port"] == 1
 
 

@@ -342,4 +342,4 @@ def test_equal_documents_are_fetched_once(synced_cli: CommandLine) -> None:
     assert endpoints.count("etags") == 3 + 1  # The masker reads the values of one node, which overrides may hide.
     # Three different astute documents, two different globals, and one ldap.
     assert endpoints.count("values?effective") == 3 + 2 + 1
-    assert endpoints.count("values") == 1 + 3  # The records, and that node's three documents.
+    assert endpoints.count("values") == 3  # That node's three documents.

@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 
 from configdb_sync.basics.common.stages import Stage
+from configdb_sync.core.sync import node_log
 from configdb_sync.core.sync.report import debug_log
 from tests.core.overrides.conftest import cloud, empty_cloud, server_settings
 from tests.core.sync.helpers import delete_local_records
@@ -117,7 +118,8 @@ def test_log_sends_no_request(cloud: Cloud, caplog: pytest.LogCaptureFixture) ->
 
 
 def test_nothing_is_explained_while_the_log_is_off(cloud: Cloud, monkeypatch: pytest.MonkeyPatch) -> None:
-    for name in ("sanitize_line", "_describe_author", "_explain_upload", "_explain_write"):
+    monkeypatch.delattr(node_log, "sanitize_line")
+    for name in ("_describe_author", "_explain_upload", "_explain_write"):
         monkeypatch.delattr(debug_log, name)
     override_workers(cloud)
     assert cloud.read(2)["workers"] == 40

@@ -32,6 +32,7 @@ from configdb_sync.core.sync.options import Accept, RunOptions
 from configdb_sync.core.sync.read.active_rules import RunRules
 from configdb_sync.core.sync.read.configdb_node import RemoteNode
 from configdb_sync.core.sync.read.node import OpenNode
+from configdb_sync.errors import AmbiguousError
 
 
 def load_documents(node: OpenNode, paths: Mapping[str, str]) -> dict[str, NodeValues]:
@@ -52,9 +53,21 @@ def load_documents(node: OpenNode, paths: Mapping[str, str]) -> dict[str, NodeVa
     evidence = collect_evidence(list(loaded.values()), node.remote, context.rules.masker)
     other_paths = {name: path for name, path in paths.items() if name not in base_paths}
     loaded |= node.run_for_each_source(other_paths, lambda name: _load_document(node, evidence, name, paths[name]))
+    _check_empty_values(node)
     if node.options.accept is not Accept.CONFIGDB and any(_has_our_overrides(node, own) for own in loaded.values()):
         check_node_is_stored(node.remote, node.id, node.options.environment)
     return {name: loaded[name] for name in paths if name in loaded}
+
+
+def _check_empty_values(node: OpenNode) -> None:
+    """Fail the whole node if a file was refused for lack of values that only an unconfirmed response shows (R8).
+
+    Rules are rendered on the values of all documents, so they would move to the node's other files.
+    """
+    for problem in () if node.remote.has_etags else node.plan.problems:
+        is_refused = isinstance(problem, AmbiguousError) and not node.remote.get_values(problem.data_source or "")
+        if is_refused and node.remote.ledger.synced:
+            raise problem.detach()
 
 
 def _has_our_overrides(node: OpenNode, node_values: NodeValues) -> bool:

@@ -179,7 +179,9 @@ def _recover_keys(
         old_state = outdated.overridden.get(key, OverriddenKey(ABSENT, ()))
         own_value, lost_paths = _find_own_value(source, key, stored, old_state, paths)
         state = OverriddenKey(own_value, (source.file_values.get(key, ABSENT),))
-        doubtful_paths = [*lost_paths, *old_state.unknown_leaves, *source.marker.unknown]
+        # An ambiguity is examined anew in each run, so it ends as soon as an override explains the value.
+        old_doubts = () if key in outdated.ambiguous_keys else old_state.unknown_leaves
+        doubtful_paths = [*lost_paths, *old_doubts, *source.marker.unknown]
         unknown_leaves = []
         for leaf in iter_written_leaves(key, state):
             is_marked = _overlaps_any(leaf.path, source.marker.keys)

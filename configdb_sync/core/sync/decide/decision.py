@@ -56,9 +56,16 @@ class Decision:
 
     @property
     def ambiguous_keys(self) -> tuple[str, ...]:
-        """The top-level keys with an undecided leaf that no record explains."""
-        paths = (path for path in self.undecided_leaves if path in self.source.ambiguous_leaves)
-        return tuple(dict.fromkeys(path[0] for path in paths))
+        """The top-level keys with a value that no record explains, and that stays in the file."""
+        return tuple(dict.fromkeys(path[0] for path in _list_remaining_ambiguities(self.node_values, self.target)))
+
+
+def _list_remaining_ambiguities(node_values: NodeValues, target: Document) -> list[KeyPath]:
+    return [
+        path
+        for path, file_value in node_values.unknown_leaves.items()
+        if path in node_values.source.ambiguous_leaves and is_json_equal(get_value(target, path), file_value)
+    ]
 
 
 def decide_document(
@@ -100,9 +107,10 @@ def decide_document(
 
     # The record and the marker are how the next run will tell our values from the node's own.
     overridden = _find_overridden_keys(node_values, file_values, target)
-    # A leaf whose override has ended is asked about even without a record, so its file need not be written for that.
-    old_unknown = node_values.source.marker.unknown
-    doubts = [path for path in node_values.unknown_leaves if path in old_unknown or path not in undecided_leaves]
+    # The next run finds these leaves again even without a record, so their file need not be written to name them.
+    evident_leaves = {*undecided_leaves, *_list_remaining_ambiguities(node_values, target)}
+    evident_leaves -= set(node_values.source.marker.unknown)
+    doubts = [path for path in node_values.unknown_leaves if path not in evident_leaves]
     marker = _build_marker(overridden, doubts)
     return Decision(
         node_values=node_values,
