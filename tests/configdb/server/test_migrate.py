@@ -12,7 +12,7 @@ from configdb_sync.configdb.server.app import create_app
 from configdb_sync.errors import StateError
 from tests.peers.postgresql import Cluster
 
-START_SCRIPT = "import sys; from configdb_sync.configdb.server import create_app; create_app(sys.argv[1]).close()"
+START_SCRIPT = "import sys; from configdb_sync.configdb.server.app import create_app; create_app(sys.argv[1]).close()"
 
 
 @pytest.mark.slow

@@ -148,7 +148,7 @@ def test_busy_address_and_bad_token_files_are_reported(tmp_path: Path) -> None:
 WRITER_SCRIPT = """
 import sys
 from werkzeug.test import Client
-from configdb_sync.configdb.server import create_app
+from configdb_sync.configdb.server.app import create_app
 application = create_app(sys.argv[1])
 client = Client(application)
 for number in range(15):

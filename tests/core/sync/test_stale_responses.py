@@ -202,6 +202,7 @@ def test_emptied_configdb_removes_no_override_until_it_is_accepted(cloud: Cloud)
     cloud.put_overrides(1, "astute", {})
     for source in ("astute", "bookkeeping"):
         cloud.call_api("PUT", 1, "values", {}, source=source)
+    cloud.call_api("PUT", 1, "overrides", {}, source="bookkeeping")
     result = cloud.cli("sync")
     assert (result.code != 0, cloud.read(1)["workers"]) == (True, 4)
     assert "ConfigDB has no data of this node" in result.out
