@@ -37,12 +37,10 @@ def test_sync_takes_over_an_environment_that_an_older_plugin_created(cli: Comman
     cli.pop_writes()
     sync_command = ("sync", "--env", 5, "--from", nodes_dir)
     result = cli(*sync_command)
-    assert result.code == ExitCode.PARTIAL
-    assert "node 2, file astute.yaml" in result.out
-    assert "'nova'" in result.out
-    assert "0 documents uploaded, 1 file written" in result.out
+    assert result.code == ExitCode.OK
+    assert "~ nova.workers: 99 -> 4" in result.out
+    assert "1 document uploaded, 1 file written" in result.out
     assert read_documents(nodes_dir, "1")["globals"]["use_syslog"] is False
-    assert cli(*sync_command, "--node", 2, "--accept-node").code == ExitCode.OK
     assert "astute, globals" in cli("tenant", "adopt", "admin", "--env", 5).out
     cli.pop_writes()
     assert cli(*sync_command).code == ExitCode.OK
