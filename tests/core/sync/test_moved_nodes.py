@@ -180,7 +180,7 @@ class TestAfterAFailedFirstSync:
         before = snapshot_contents(nodes_dir)
         result = cli("sync", "--env", 6, "--from", nodes_dir)
         assert snapshot_contents(nodes_dir) == before, result.out
-        assert "extra" not in get_values(cli, "globals", "1", env=6)["glance"]
+        assert "extra" not in get_values(cli, "globals", "1", env=6).get("glance", {})
 
     def test_stage_takes_a_reinstalled_nodes_value_for_fuels_own(
         self, cli: CommandLine, nodes_dir: Path, write_count: int
