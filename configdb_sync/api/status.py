@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from contextlib import closing, suppress
 from dataclasses import replace
+from functools import partial
 
 from configdb_sync.api.service import ServiceApi
 from configdb_sync.api.wiring.deleted_environments import is_deleted_in_fuel
@@ -12,12 +12,9 @@ from configdb_sync.api.wiring.override_access import build_view
 from configdb_sync.api.wiring.rollout_findings import check_interrupted_batch, check_stages
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.tracking import refresh_deployments
-from configdb_sync.core.overrides.rendering import Rendering
-from configdb_sync.core.overrides.tracking.alike_nodes import digest_inputs
-from configdb_sync.core.overrides.tracking.count_stamp import CountStamp
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary, KeyProgress
 from configdb_sync.core.overrides.tracking.recorders import log_tracking_errors
-from configdb_sync.core.overrides.tracking.states import DeploymentState, InputDigest, State
+from configdb_sync.core.overrides.tracking.recount import count_keys
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.errors import ConfigDBError, ConfigDBSyncError
 from configdb_sync.infrastructure.http.session import NO_RETRIES
@@ -68,37 +65,7 @@ def _count_keys(session: Session, tracker: DeploymentTracker, summary: Deploymen
     """Return the progress of an environment's overridden keys. Without ConfigDB, it is that of the last check."""
     try:
         with session.open_client(policy=NO_RETRIES) as client:
-            stamp = CountStamp(tracker.store, client)
-            if stamp.is_current(session.clock.now()):
-                return summary.progress
-            return _recount_keys(session, tracker, stamp, summary.unknown_reason)
+            open_view = partial(build_view, session, client, tracker.environment_id)
+            return count_keys(tracker, summary, client, session.clock.now(), open_view)
     except ConfigDBSyncError:
         return KeyProgress(None, summary.progress.synced, summary.progress.deployed)
-
-
-def _recount_keys(
-    session: Session, tracker: DeploymentTracker, stamp: CountStamp, unknown_reason: str | None
-) -> KeyProgress:
-    """Compute the states of all keys and count them. Store the result for the next reader, if it is still true."""
-    environment_id = tracker.environment_id
-    revision, tracker_stamp = stamp.client.get_revision(environment_id), tracker.store.read_stamp()
-    view = build_view(session, stamp.client, environment_id)
-    tracked = tracker.list_keys()
-    inputs: dict[str, frozenset[InputDigest]] = dict.fromkeys(tracker.store.load(), frozenset())
-
-    def note_inputs(rendering: Rendering) -> None:
-        node_id = rendering.data.node.id
-        inputs[node_id] = digest_inputs(rendering, (entry.key for entry in tracked.get(node_id, ())))
-
-    states = view.list_key_states(on_rendering=note_inputs)
-    counts = Counter(entry.state for entry in states)
-    is_unknown = unknown_reason or any(entry.deployment is DeploymentState.UNKNOWN for entry in states)
-    progress = KeyProgress(counts[State.PENDING], counts[State.SYNCED], None if is_unknown else counts[State.DEPLOYED])
-    # No lock is held, so a sync may have stored newer states meanwhile.
-    if revision is not None and tracker.store.read_stamp() == tracker_stamp:
-        with log_tracking_errors():
-            tracker.record_states(states, view.inventory.missing_ids)
-            tracker.record_inputs(inputs)
-            if tracker.summarize(unknown_reason).progress == progress:
-                stamp.save(revision, view.now)
-    return progress

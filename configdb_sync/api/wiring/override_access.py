@@ -17,7 +17,6 @@ from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.core.overrides.editor import OverrideEditor
 from configdb_sync.core.overrides.storage import OverrideStorage
-from configdb_sync.core.overrides.tracking.count_stamp import CountStamp
 from configdb_sync.core.overrides.tracking.states import TrackedNode
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.errors import ConfigDBSyncError
@@ -86,7 +85,7 @@ def _load_tracked(session: Session, environment_id: int) -> dict[str, TrackedNod
 
 def _is_tracker_current(session: Session, storage: OverrideStorage, now: datetime) -> bool:
     with open_tracker(session, storage.environment_id) as tracker:
-        return CountStamp(tracker.store, storage.client).is_current(now)
+        return tracker.is_current(storage.client, now)
 
 
 def _load_edited_keys(session: Session, environment_id: int, node_id: str) -> set[KeyPath]:

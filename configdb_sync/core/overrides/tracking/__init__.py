@@ -29,21 +29,19 @@ node is installed again, a task resets the option, its line is edited, or the st
 older than Fuel's last deployment. A removed override takes the same way as a new one, and is forgotten once it is
 deployed. In any doubt, a key is not deployed.
 
-Other packages use these modules:
+The interface is ``tracker.DeploymentTracker``, which takes reports of events and answers questions. It speaks in the
+types of ``states``, and ``progress`` turns those into numbers and text. That is all that most callers need.
 
-================  ==================================================================================
-``states``        the states, and what is remembered about a key and a node
-``pending``       whether a key is pending; with what is remembered, its state
-``observations``  what a sync has found and left in a node's files
-``recorders``     how a sync and a change of the overrides report
-``tracker``       ``DeploymentTracker``: everyone else's reports, the refresh, and all questions
-``progress``      the states as numbers and as text
-``count_stamp``   whether what is stored still describes ConfigDB
-``alike_nodes``   which nodes need not be read, because another one has the same states
-``stage_runs``    whether the stages have really run in a deployment
-``task_effects``  the tasks that take a deployed key back
-================  ==================================================================================
+Code that has a node's data at hand anyway also computes a part of the answer, so that nobody reads the node twice:
 
-Behind the tracker, ``transitions`` decides every arrow to and from deployed, ``fuel_history`` reads Nailgun's history
-for it, and ``rows`` encodes the result.
+=================  ==============================================================================
+a sync             ``observations`` (what it found and left), ``pending``, ``recorders``
+a change of rules  ``pending``, ``recorders``
+a list or a plan   ``pending``, and ``alike_nodes`` to read one node of those that are alike
+``status``         ``recount``, if someone else has written to ConfigDB
+``deploy``         ``stage_runs`` (did the stages run?), ``task_effects`` (what resets a key?)
+=================  ==============================================================================
+
+The rest is private. ``transitions`` decides every arrow to and from deployed, ``fuel_history`` reads Nailgun's history
+for it, ``rows`` encodes the result, and ``count_stamp`` knows whether that still describes ConfigDB.
 """

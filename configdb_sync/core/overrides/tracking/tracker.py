@@ -5,15 +5,18 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass
+from datetime import datetime
 from typing import TYPE_CHECKING, TypeAlias
 
 from msgspec.structs import replace
 
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.core.overrides.ledger import KeyDigest
 from configdb_sync.core.overrides.rendering import Rendering
 from configdb_sync.core.overrides.tracking import transitions
+from configdb_sync.core.overrides.tracking.count_stamp import CountStamp
 from configdb_sync.core.overrides.tracking.fuel_history import FindOwnTransaction, FuelHistory
 from configdb_sync.core.overrides.tracking.observations import NodeObservation, observe_keys
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary, KeyProgress
@@ -64,6 +67,10 @@ class DeploymentTracker:
     def list_keys(self) -> Deployments:
         """Return all tracked keys as of the last refresh."""
         return {node_id: node.keys for node_id, node in self.load().items() if node.keys}
+
+    def is_current(self, client: ConfigDBClient, now: datetime) -> bool:
+        """Return whether what is stored still describes ConfigDB. See ``count_stamp``. Raises ``ConfigDBError``."""
+        return CountStamp(self.store, client).is_current(now)
 
     def summarize(self, unknown_reason: str | None = None) -> DeploymentSummary:
         """Return the synced keys as of the last refresh, and the numbers that the metrics have too."""

@@ -1,0 +1,79 @@
+"""Count the pending, synced and deployed keys: from what is stored while that is current, else anew (U29, U34)."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Sequence
+from datetime import datetime
+from typing import Protocol
+
+from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.core.inventory.nodes import Inventory
+from configdb_sync.core.overrides.rendering import Rendering
+from configdb_sync.core.overrides.tracking.alike_nodes import digest_inputs
+from configdb_sync.core.overrides.tracking.count_stamp import CountStamp
+from configdb_sync.core.overrides.tracking.progress import DeploymentSummary, KeyProgress
+from configdb_sync.core.overrides.tracking.recorders import log_tracking_errors
+from configdb_sync.core.overrides.tracking.states import DeploymentState, InputDigest, KeyState, State
+from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
+
+
+class StateReader(Protocol):
+    """The part of ``OverrideView`` that computes the states from ConfigDB."""
+
+    @property
+    def inventory(self) -> Inventory:
+        """The environment's nodes."""
+
+    @property
+    def now(self) -> datetime:
+        """The time that decides which rules have expired."""
+
+    def list_key_states(self, *, on_rendering: Callable[[Rendering], None]) -> Sequence[KeyState]:
+        """Return the state of each key that is or was overridden, on all nodes."""
+
+
+def count_keys(
+    tracker: DeploymentTracker,
+    summary: DeploymentSummary,
+    client: ConfigDBClient,
+    now: datetime,
+    open_reader: Callable[[], StateReader],
+) -> KeyProgress:
+    """Return the progress of an environment's keys, given the ``summary`` of a refresh that has just ended.
+
+    If the states have to be computed, they are stored for the next reader. Raises ``ConfigDBSyncError``.
+    """
+    if tracker.is_current(client, now):
+        return summary.progress
+
+    # Both are read before the nodes, so that a write in between is noticed.
+    revision, tracker_stamp = client.get_revision(tracker.environment_id), tracker.store.read_stamp()
+    reader = open_reader()
+    states, inputs = _compute_states(tracker, reader)
+    counts = Counter(entry.state for entry in states)
+    is_unknown = summary.unknown_reason or any(entry.deployment is DeploymentState.UNKNOWN for entry in states)
+    progress = KeyProgress(counts[State.PENDING], counts[State.SYNCED], None if is_unknown else counts[State.DEPLOYED])
+
+    # No lock is held, so a sync may have stored newer states meanwhile.
+    if revision is not None and tracker.store.read_stamp() == tracker_stamp:
+        with log_tracking_errors():
+            tracker.record_states(states, reader.inventory.missing_ids)
+            tracker.record_inputs(inputs)
+            if tracker.summarize(summary.unknown_reason).progress == progress:
+                CountStamp(tracker.store, client).save(revision, reader.now)
+    return progress
+
+
+def _compute_states(
+    tracker: DeploymentTracker, reader: StateReader
+) -> tuple[Sequence[KeyState], dict[str, frozenset[InputDigest]]]:
+    """Return all states, and the digests for ``alike_nodes`` by node ID. A tracked node that is not read has none."""
+    tracked = tracker.list_keys()
+    inputs: dict[str, frozenset[InputDigest]] = dict.fromkeys(tracker.store.load(), frozenset())
+
+    def note_inputs(rendering: Rendering) -> None:
+        node_id = rendering.data.node.id
+        inputs[node_id] = digest_inputs(rendering, (entry.key for entry in tracked.get(node_id, ())))
+
+    return reader.list_key_states(on_rendering=note_inputs), inputs
