@@ -51,6 +51,7 @@ class RolloutMachine(RuleBasedStateMachine):
 
     Attributes:
         holders: The nodes that may have each failed pair of key and value.
+        former_users: The nodes that have ever had each pair in ``nova.conf``.
     """
 
     def __init__(self, parent: Path) -> None:
@@ -67,6 +68,7 @@ class RolloutMachine(RuleBasedStateMachine):
         for number in range(1, MAX_NODES + 1):
             self.fuel.get_node(number).bad_values = {BAD: NOVA}
         self.holders: dict[tuple[str, int], set[int]] = defaultdict(set)
+        self.former_users: dict[tuple[str, object], set[int]] = defaultdict(set)
 
     def teardown(self) -> None:
         self.resources.close()
@@ -164,6 +166,7 @@ class RolloutMachine(RuleBasedStateMachine):
         for node_id in self.node_ids:
             if "nova_config" in self.fuel.get_node(node_id).option_types:
                 self.fuel.get_node(node_id).restart(NOVA)
+        self.note_users()
 
     @precondition(lambda self: len(self.node_ids) < MAX_NODES)
     @rule(role=st.sampled_from(["compute", "controller", "cinder"]))
@@ -177,7 +180,13 @@ class RolloutMachine(RuleBasedStateMachine):
     def node_ids(self) -> list[int]:
         return [node["id"] for node in self.fuel.nailgun.nodes]
 
+    def note_users(self) -> None:
+        for key, title in TITLES.items():
+            for node_id in self.node_ids:
+                self.former_users[key, self.fuel.get_node(node_id).options.get(title)].add(node_id)
+
     def note_outcome(self, report: RolloutReport, *, is_retry: bool) -> None:
+        self.note_users()
         begun_ids = set(map(int, {*report.deployed_ids, *report.undeployed, *report.rolled_back_ids}))
         for pair in list(self.holders) if is_retry else ():
             if pair[1] == BAD and not any("mongo" in self.fuel.nailgun.get_node(str(i))["roles"] for i in begun_ids):
@@ -190,7 +199,13 @@ class RolloutMachine(RuleBasedStateMachine):
             if pair not in self.holders:
                 self.holders[pair] = self.find_users(*pair) | self.find_recipients(*pair)
                 # A node that has passed keeps the value. No node that does not run it may wait for it.
-                assert self.find_recipients(*pair) <= self.find_users(*pair) | self.nodes_without_nova
+                waiting_ids = self.find_recipients(*pair) - self.find_users(*pair) - self.nodes_without_nova
+                assert waiting_ids <= self.find_returning_nodes(*pair)
+
+    def find_returning_nodes(self, key: str, value: int) -> set[int]:
+        """Return the nodes for which a value is the way back: they had it before another one failed there."""
+        failed_pairs = [pair for pair in self.holders if pair[0] == key and pair[1] != value]
+        return self.former_users[key, value] & {node_id for pair in failed_pairs for node_id in self.find_users(*pair)}
 
     @property
     def nodes_without_nova(self) -> set[int]:
