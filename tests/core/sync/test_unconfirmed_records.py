@@ -61,3 +61,35 @@ def test_next_change_on_the_node_is_uploaded(
     assert result.code == ExitCode.OK, result.out
     assert get_values(cli, "globals", "1") == {"glance": {"workers": own_workers, "port": 81}}
     assert yaml.safe_load(path.read_text())["glance"]["workers"] == (new_workers or own_workers)
+
+
+@pytest.mark.parametrize("key", ["workers", "glance.workers"])
+@pytest.mark.parametrize("interruption", ["before-write", "after-write"])
+@pytest.mark.parametrize("change", ["added", "ended"])
+def test_edit_is_discarded_only_if_the_file_had_the_override(
+    cli: CommandLine, tmp_path: Path, key: str, interruption: str, change: str
+) -> None:
+    nodes_dir = create_node_trees(tmp_path / "trees", "1")
+    path = nodes_dir / "node-1/etc/hiera/globals.yaml"
+    sync = ("sync", "--env", 5, "--from", nodes_dir)
+    text = "workers: {}\nglance:\n  port: 80\n" if key == "workers" else "glance:\n  workers: {}\n  port: 80\n"
+    path.write_text(text.format(1))
+    assert cli(*sync).code == ExitCode.OK
+    set_override(cli, "globals", "1", "glance.port", 81)  # It keeps the marker in the file throughout.
+    if change == "added":
+        assert cli(*sync).code == ExitCode.OK
+    set_override(cli, "globals", "1", key, 8)
+    if change == "ended":
+        assert cli(*sync).code == ExitCode.OK
+        run_config(cli, "rm-override", "globals", "1", "--key", key, env=5)
+    assert wait_for_child(fork(lambda: cli(*sync), interruption))
+
+    had_override = "workers: 8" in path.read_text()
+    assert had_override == ((change, interruption) in {("added", "after-write"), ("ended", "before-write")})
+    path.write_text(path.read_text().replace("workers: 8" if had_override else "workers: 1", "workers: 3"))
+    result = cli(*sync)
+    assert (result.code, "the edit is discarded" in result.out) == (ExitCode.OK, had_override), result.out
+
+    run_config(cli, "rm-override", "globals", "1", "--all-keys", env=5)
+    assert cli(*sync).code == ExitCode.OK
+    assert yaml.safe_load(path.read_text()) == yaml.safe_load(text.format(1 if had_override else 3))

@@ -9,6 +9,7 @@ from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonO
 from configdb_sync.basics.hiera.documents import HieraDocument
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.marker import Marker
+from configdb_sync.core.inventory.keys import is_overlapping
 from configdb_sync.core.sync.attribute.origin import Evidence, Origin, find_origin
 from configdb_sync.core.sync.attribute.overridden_leaves import OverriddenLeaf, iter_overridden_leaves, replace_leaves
 from configdb_sync.core.sync.options import Accept
@@ -53,6 +54,15 @@ class SourceDocument:
     def is_rewritten(self) -> bool:
         """Whether a program has written the whole file since the last run: it has changed, and has no marker."""
         return not self.matches_record and (self.document is None or self.document.marker is None)
+
+    def lacks_override(self, leaf: OverriddenLeaf) -> bool:
+        """Return whether the marker shows that a recorded leaf is not overridden in this version of the file.
+
+        After a write that failed or was killed, the record has the overrides of both the old and the new version.
+        """
+        is_unconfirmed = self.record is not None and len(self.record.file_digests) > 1
+        is_unmarked = bool(self.marker.keys) and not any(is_overlapping(leaf.path, key) for key in self.marker.keys)
+        return is_unconfirmed and is_unmarked and not leaf.is_unchanged
 
     @property
     def uploaded_digest(self) -> str | None:
@@ -139,6 +149,8 @@ def derive_node_values(
     leaves = _AttributedLeaves()
     for key, state in overridden.items():
         for leaf in iter_overridden_leaves(key, state, file.values.get(key, ABSENT)):
+            if source.lacks_override(leaf):
+                continue
             was_unknown = leaf.path in state.unknown_leaves
             if leaf.path in source.ambiguous_leaves:
                 # Nailgun may well have the own value, but that does not show that anyone has ended the override.
