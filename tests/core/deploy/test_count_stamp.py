@@ -6,10 +6,14 @@ from collections.abc import Iterator
 from contextlib import closing
 from datetime import timedelta
 from pathlib import Path
+from typing import Any
+from unittest import mock
 
 import pytest
 
 from configdb_sync.core.overrides.tracking.count_stamp import CountStamp
+from configdb_sync.core.overrides.tracking.states import KeyState
+from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.infrastructure.store.tracked_nodes import TrackedNodeStore
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
 from tests.support.command_line import CommandLine
@@ -46,3 +50,18 @@ def test_stamp_that_is_behind_is_discarded(cloud: Cloud, stamp: CountStamp) -> N
     cloud.put_overrides(1, "astute", {"debug": True})
     stamp.discard_if_behind()
     assert stamp.store.load_count_stamp() is None
+
+
+def test_recount_does_not_overwrite_what_a_sync_has_stored_meanwhile(cloud: Cloud, stamp: CountStamp) -> None:
+    cloud.put_overrides(1, "astute", {"debug": True})
+    cloud.env.overrides.set("workers", 9, node=1)
+    list_key_states = OverrideView.list_key_states
+
+    def list_and_then_sync(view: OverrideView, **options: Any) -> list[KeyState]:
+        states = list_key_states(view, **options)
+        cloud.sync()
+        return states
+
+    with mock.patch.object(OverrideView, "list_key_states", list_and_then_sync):
+        (environment,) = cloud.cli("status", "-f", "json").json["environments"]
+    assert (environment["overridden_keys"]["pending"], stamp.store.count_keys().pending) == (2, 0)
