@@ -14,7 +14,7 @@ import sqlalchemy as sa
 from sqlalchemy import Connection
 
 from configdb_sync.basics.common.jsonvalues import EMPTY_DIGEST, DamagedValueError, combine_digests
-from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, PURGE_COMMENT, format_level_path
+from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, PURGE_COMMENT
 from configdb_sync.configdb.client import level_merge
 from configdb_sync.configdb.server import schema
 from configdb_sync.configdb.server.block_store import read_blocks, release_blocks, write_blocks
@@ -27,7 +27,7 @@ from configdb_sync.configdb.server.contents import (
     unpack_digests,
 )
 from configdb_sync.configdb.server.document_paths import ROOT, DocumentLocation, DocumentPath, Kind, lock_document
-from configdb_sync.configdb.server.errors import MissingObjectError, StaleETagError
+from configdb_sync.configdb.server.errors import StaleETagError
 from configdb_sync.configdb.server.messages import Authorship, ConfigDBRequest
 from configdb_sync.infrastructure.store.database import get_dialect_insert
 from configdb_sync.infrastructure.web.requests import Preconditions
@@ -183,25 +183,18 @@ def write_document(
     preconditions: Preconditions,
     authorship: Authorship,
     transform: Callable[[StoredDocument], DocumentContent],
-    must_exist: bool = False,
 ) -> StoredDocument:
     """Lock a document, replace it with ``transform(current)``, and return its new version and digest.
 
-    Writing an equal document changes nothing and adds no version.
+    A document that was never written counts as empty. Writing an equal document changes nothing and adds no version.
 
-    Raises ``StaleETagError`` if a precondition fails, ``MissingObjectError`` if the document must exist but does not,
-    and the errors of ``locate_document``.
+    Raises ``StaleETagError`` if a precondition fails, and the errors of ``locate_document``.
     """
     kind = path.kind
     location, row = lock_document(connection, environment_id, path)
-    if row.id is None and not must_exist:
+    if row.id is None:
         _insert_document_row(connection, location)
         location, row = lock_document(connection, environment_id, path)
-    if row.id is None:
-        raise MissingObjectError(
-            f"resource definition {location.definition_id} has no document at {format_level_path(location.levels)} "
-            f"in environment {environment_id}"
-        )
     current = StoredDocument(row.version, row.digest, row.version_id)
     if not preconditions.are_met(current.digest, exists=current.version > 0):
         raise StaleETagError(f"the stored {kind} do not match the precondition", etag=current.digest)

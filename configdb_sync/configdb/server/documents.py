@@ -122,7 +122,7 @@ def run_key_operation(request: ConfigDBRequest, environment_id: int, path: Docum
         serialize_within_limits(document, request.limits.max_body_bytes)  # enforces the limits
         return build_content(document)
 
-    return _update_document(request, environment_id, path, apply_operation, must_exist=True)
+    return _update_document(request, environment_id, path, apply_operation)
 
 
 def _update_document(
@@ -130,8 +130,6 @@ def _update_document(
     environment_id: int,
     path: DocumentPath,
     transform: Callable[[Callable[[], DocumentContent]], DocumentContent],
-    *,
-    must_exist: bool = False,
 ) -> ApiResponse:
     """Replace a document with the result of ``transform``, and return a 204 with its new ETag and version.
 
@@ -157,7 +155,6 @@ def _update_document(
             preconditions=preconditions,
             authorship=authorship,
             transform=functools.partial(build_new_content, connection),
-            must_exist=must_exist,
         )
 
     document = run_document_transaction(request.database, environment_id, write)

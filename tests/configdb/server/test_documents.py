@@ -209,9 +209,22 @@ def test_contradictory_parameters_return_409(server: Api) -> None:
     assert server.get(NODE + "/values?effective&version=1").status_code == 409
 
 
+@pytest.mark.parametrize("kind", ["values", "overrides"])
+@pytest.mark.parametrize("level", [ROOT, NODE], ids=["root", "node"])
+def test_key_operations_treat_an_unwritten_document_as_empty(server: Api, level: str, kind: str) -> None:
+    """These are the requests of ``get``, ``set``, ``override``, ``del`` and ``rm_override`` in tuning-box's client."""
+    url = f"{level}/{kind}"
+    assert server.request_ok("GET", f"{level}/values?effective=True") == {}
+    assert server.get(f"{level}/values?effective=True&key=a").status_code == 409
+    for operation, path in (("delete", ["a"]), ("get", ["a"]), ("set", ["a", "b", 1])):
+        assert server.patch(f"{url}/keys/{operation}", [path]).status_code == 409
+    assert server.request_ok("GET", "/environments/5/hierarchy_levels/nodes")["values"] == [], "nothing is left behind"
+    assert server.patch(f"{url}/keys/set", [["a", 1]]).status_code == 204
+    assert server.request_ok("GET", url) == {"a": 1}
+
+
 def test_keys_in_a_document_can_be_set_deleted_and_read(server: Api) -> None:
     url = NODE + "/values/keys/"
-    assert server.put(url + "set", [["a", 1]]).status_code == 404
     server.request_ok("PUT", NODE + "/values", {"a": {"b": 1}})
     assert server.put(url + "set", [["a", "c", [1, 2]], ["d", None]]).status_code == 204
     assert server.patch(url + "delete", [["a", "b"], ["a", "c", "0"]]).status_code == 204
@@ -231,7 +244,6 @@ def test_keys_in_a_document_can_be_set_deleted_and_read(server: Api) -> None:
         assert server.put(url + operation, body).status_code == status, body
     assert server.get(url + "get").status_code == 405
     assert server.put(url + "erase", []).status_code == 404
-    # The document exists because it has values, so its empty overrides can be edited.
     assert server.put(NODE + "/overrides/keys/set", [["o", 1]]).status_code == 204
     assert server.request_ok("GET", NODE + "/overrides") == {"o": 1}
 

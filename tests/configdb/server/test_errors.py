@@ -42,7 +42,7 @@ ERROR_CASES: list[tuple[str, str, dict[str, Any], int, str]] = [
     ("GET", "/environments/5/nodes/1/resources/globals/values", {}, 404, "'nodes', expected 'cluster'"),
     ("GET", "/environments/5/hierarchy_levels/rack", {}, 404, "'rack'"),
     ("GET", VALUES + "?version=3", {}, 404, "version"),
-    ("PUT", VALUES + "/keys/set", {"json": [["a", 1]]}, 404, "/cluster/c1/nodes/n1/"),
+    ("PUT", VALUES + "/keys/set", {"json": [["a", "b", 1]]}, 409, "key 'a'"),
     ("POST", VALUES, {"json": {}}, 405, "PUT"),
     ("DELETE", VALUES, {}, 405, "PUT"),
     ("OPTIONS", "/components", {}, 405, "POST"),

@@ -66,6 +66,14 @@ def test_every_kind_of_write_is_effective_at_once_and_in_the_history(cloud: Clou
     assert cloud.read_key("workers") == [2, 2]
 
 
+def test_first_override_of_one_key_reaches_all_nodes(cloud: Cloud, api: Api) -> None:
+    """This is what ``override --key`` of tuning-box's client sends without ``--level``."""
+    api.request_ok("PATCH", build_url(None, "overrides/keys/set"), [["keystone_url", "http://keystone.example.com"]])
+    assert read_effective(api, "keystone_url") == ["http://keystone.example.com"] * 2
+    cloud.sync()
+    assert cloud.read_key("keystone_url") == ["http://keystone.example.com"] * 2
+
+
 def test_rules_stay_on_top_of_the_environments_override(cloud: Cloud, api: Api) -> None:
     cloud.env.overrides.set("nova.port", 8, node=2)
     api.request_ok("PUT", build_url(), {"nova": {"port": 9, "host": "a"}})
