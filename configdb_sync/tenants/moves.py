@@ -98,18 +98,31 @@ def move(
             f"{path.describe()} cannot be moved while a run is in progress (status BUILD)",
             hint="try again when the run has finished",
         )
-    if scope.holding is None:
-        _move_holdings(
-            transaction, scope.source, find_live_holdings(connection, scope.source.number), scope.destination
-        )
-    elif scope.resource is None:
-        _move_holdings(transaction, scope.source, [scope.holding], scope.destination)
+    holdings = _list_affected_holdings(connection, scope)
+    if scope.resource is None:
+        _check_environments_are_idle(holdings)
+        _move_holdings(transaction, scope.source, holdings, scope.destination)
     else:
-        _move_resource(transaction, scope.source, scope.holding, scope.resource, scope.destination)
+        (holding,) = holdings
+        _move_resource(transaction, scope.source, holding, scope.resource, scope.destination)
     audit_details = {"from": path.tenant, "to": destination_id, "data_sources": scope.counts.size}
     transaction.add_audit_entry(path.tenant, path.relative, "move", **audit_details)
     transaction.add_audit_entry(destination_id, path.relative, "arrive", **audit_details)
     return scope.counts.size
+
+
+def _list_affected_holdings(connection: Connection, scope: _MoveScope) -> list[EnvironmentHolding]:
+    return find_live_holdings(connection, scope.source.number) if scope.holding is None else [scope.holding]
+
+
+def _check_environments_are_idle(holdings: Sequence[EnvironmentHolding]) -> None:
+    """Raise ``ResourceBusyError`` if a driver has given one of the environments the status BUILD (T7, T8)."""
+    for holding in holdings:
+        if holding.status is Status.BUILD:
+            raise ResourceBusyError(
+                f"environment {holding.environment} cannot be moved while a status driver reports BUILD",
+                hint="try again when a GET of the environment in the tenant API shows another status",
+            )
 
 
 def _resolve_move(connection: Connection, path: ResourcePath, destination_id: str) -> _MoveScope:

@@ -12,6 +12,7 @@ from configdb_sync.infrastructure.store.tenant_schema import HOLDINGS, RESOURCES
 from configdb_sync.tenants import lifecycle, paths
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.rows import (
+    EnvironmentHolding,
     RegistryTransaction,
     Tenant,
     parse_holding,
@@ -19,11 +20,9 @@ from configdb_sync.tenants.rows import (
     parse_tenant,
     require_undeleted_tenant,
 )
-from configdb_sync.tenants.status import Status, StatusCounts, count_one_data_source, truncate_details
+from configdb_sync.tenants.status import StatusCounts, StatusUpdate, count_one_data_source, truncate_details
 
 MAX_AUDITED_NAMES = 50
-StatusUpdate = tuple[Status | None, str | None]
-"""A status and its details."""
 
 
 def find_home_tenant(connection: Connection, environment_id: int) -> Tenant | None:
@@ -137,8 +136,8 @@ def set_status(
 ) -> int:
     """Store the status of data sources, update the counters, and return how many changed (S7).
 
-    ``run_id`` is the run that is processing them. With ``expected_versions``, a data source is only updated if it still
-    has that version. Data sources without an owner are skipped.
+    ``run_id`` is the run that is processing them. ``expected_versions`` is for the drivers' results: a data source is
+    then only updated if it still has that version, and it keeps its run. Data sources without an owner are skipped.
     """
     is_in_updates = sa.and_(RESOURCES.c.environment == environment_id, RESOURCES.c.name.in_(list(updates)))
     select_owners = (
@@ -158,11 +157,12 @@ def set_status(
             continue
         status, full_details = updates[resource.name]
         details = truncate_details(full_details)
+        new_run_id = run_id if expected_versions is None else resource.run
         if (status, details) == (resource.status, resource.details):
-            if run_id != resource.run:
-                run_changes.append({"resource_number": resource.number, "new_run": run_id})
+            if new_run_id != resource.run:
+                run_changes.append({"resource_number": resource.number, "new_run": new_run_id})
             continue
-        values = {"new_status": status, "new_details": details, "new_run": run_id, "time": transaction.time}
+        values = {"new_status": status, "new_details": details, "new_run": new_run_id, "time": transaction.time}
         status_changes.append(
             {"resource_number": resource.number, **values, "tag_increment": int(status != resource.status)}
         )
@@ -216,6 +216,29 @@ def _update_parent_counts(
         deltas_by_tenant[holding.tenant] += delta
     for tenant_number, delta in deltas_by_tenant.items():
         transaction.add_counts(tenants_by_number[tenant_number], delta)
+
+
+def set_aggregate_status(
+    transaction: RegistryTransaction, owner: Tenant | EnvironmentHolding, update: StatusUpdate
+) -> None:
+    """Store the drivers' status of a tenant or a holding, unless the row has changed since it was read (S7)."""
+    table, tenant_number = (TENANTS, owner.number) if isinstance(owner, Tenant) else (HOLDINGS, owner.tenant)
+    tenant = transaction.lock_tenants_by_number([tenant_number]).get(tenant_number)
+    status, details = update
+    statement = (
+        sa.update(table)
+        .where(table.c.number == owner.number, table.c.version == owner.version)
+        .values(
+            status=status,
+            status_details=details,
+            version=table.c.version + 1,
+            tag=table.c.tag + int(status != owner.status),
+            updated=transaction.time,
+        )
+    )
+    if tenant is not None and transaction.connection.execute(statement).rowcount and table is HOLDINGS:
+        # Adding empty counts derives the tenant's status again, and changes its ETag.
+        transaction.add_counts(tenant, StatusCounts())
 
 
 def adopt(

@@ -110,8 +110,10 @@ class Registry:
     register = _wrap_transaction(ownership.register)
     adopt = _wrap_transaction(ownership.adopt)
     set_status = _wrap_transaction(ownership.set_status)
+    set_aggregate_status = _wrap_transaction(ownership.set_aggregate_status)
 
     find_tenant = _wrap_query(rows.find_tenant)
+    derive_status = _wrap_query(rows.derive_status)
     get_tenant = _wrap_query(queries.get_tenant)
     get_tenant_with_holdings = _wrap_query(queries.get_tenant_with_holdings)
     get_data_source = _wrap_query(queries.get_data_source)

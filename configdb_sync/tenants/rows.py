@@ -1,6 +1,6 @@
 """The registry's rows as values, and the transaction that locks, counts and audits them.
 
-Each row stores a status (S1-S3). The status of a tenant or an environment is derived from its data sources.
+Each row stores a status (S1-S3). The status of a tenant or an environment is derived from what it holds.
 """
 
 from __future__ import annotations
@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 import shlex
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 import sqlalchemy as sa
@@ -18,7 +18,14 @@ from configdb_sync.basics.common.clock import Clock, generate_run_id, to_microse
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.tenant_schema import AUDIT, HOLDINGS, OUTBOX, RESOURCES, TENANTS
 from configdb_sync.tenants.errors import TenantDeletedError, TenantNotFoundError
-from configdb_sync.tenants.status import Status, StatusCounts
+from configdb_sync.tenants.status import (
+    Status,
+    StatusCounts,
+    StatusUpdate,
+    list_worse_statuses,
+    select_worst,
+    truncate_details,
+)
 
 MICROSECONDS_PER_SECOND = 1_000_000
 MICROSECONDS_PER_DAY = 24 * 3600 * MICROSECONDS_PER_SECOND
@@ -227,6 +234,21 @@ _SELECT_RESOURCE = sa.select(RESOURCES).where(
 )
 
 
+def derive_status(connection: Connection, owner: Tenant | EnvironmentHolding) -> StatusUpdate:
+    """Return the worst status among what a tenant or a holding contains, with details (S1)."""
+    counted_status = owner.counts.status, owner.counts.details
+    if isinstance(owner, EnvironmentHolding):
+        return counted_status
+    # A driver may have given an environment a worse status than its data sources have.
+    is_worse = HOLDINGS.c.status.in_(list_worse_statuses(owner.counts.status))
+    statement = sa.select(HOLDINGS).where(HOLDINGS.c.tenant == owner.number, IS_LIVE, is_worse)
+    environment_statuses = [
+        (holding.status, truncate_details(f"environment {holding.environment}: {holding.details or 'no details'}"))
+        for holding in map(parse_holding, connection.execute(statement.order_by(HOLDINGS.c.environment)))
+    ]
+    return select_worst(counted_status, *environment_statuses)
+
+
 RECONCILE, PURGE = "align", "purge"
 """The kinds of outbox entries, as they are stored."""
 
@@ -274,14 +296,16 @@ class RegistryTransaction:
     def add_counts(self, owner: Tenant | EnvironmentHolding, delta: StatusCounts, **columns: object) -> None:
         """Add ``delta`` to the counters of a locked tenant or one of its holdings, and set any other ``columns``.
 
-        ``owner`` must be up to date, because the new counters are computed from it.
+        ``owner`` must be up to date, because the new counters are computed from it. Update a tenant after its
+        holdings, because its status follows from theirs.
         """
         table = TENANTS if isinstance(owner, Tenant) else HOLDINGS
         counts = owner.counts + delta
+        status, details = derive_status(self.connection, replace(owner, counts=counts))
         values: dict[str, object] = {
             **vars(counts),
-            "status": counts.status,
-            "status_details": counts.details,
+            "status": status,
+            "status_details": details,
             "version": table.c.version + 1,
             "tag": table.c.tag + 1,
             "updated": self.time,

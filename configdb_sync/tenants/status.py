@@ -20,6 +20,21 @@ class Status(StrEnum):
     ERROR = "error"
 
 
+StatusUpdate = tuple[Status | None, str | None]
+"""A status and its details."""
+_BEST_TO_WORST = (None, Status.ACTIVE, Status.BUILD, Status.ERROR)
+
+
+def list_worse_statuses(status: Status | None) -> list[Status]:
+    """Return the statuses that outweigh ``status`` in an aggregate (S1)."""
+    return [worse for worse in _BEST_TO_WORST[_BEST_TO_WORST.index(status) + 1 :] if worse is not None]
+
+
+def select_worst(*updates: StatusUpdate) -> StatusUpdate:
+    """Return the first of the updates with the worst status."""
+    return max(updates, key=lambda update: _BEST_TO_WORST.index(update[0]))
+
+
 def format_status(status: Status | None) -> StatusName | None:
     """Return the status as the API spells it."""
     return None if status is None else cast("StatusName", status.name)

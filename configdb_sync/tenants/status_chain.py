@@ -7,7 +7,7 @@ import logging
 import threading
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 import sqlalchemy as sa
 from cachetools import LRUCache
@@ -15,26 +15,26 @@ from sqlalchemy import Connection
 
 from configdb_sync.basics.common.clock import Clock
 from configdb_sync.infrastructure.store.database import Database
-from configdb_sync.infrastructure.store.tenant_schema import HOLDINGS, STATUS_POLLS, TENANTS
+from configdb_sync.infrastructure.store.tenant_schema import STATUS_POLLS
 from configdb_sync.tenants.errors import RegistryUnavailableError, TenantError
-from configdb_sync.tenants.ownership import StatusUpdate
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry
 from configdb_sync.tenants.rows import (
     MICROSECONDS_PER_SECOND,
+    ChangeInfo,
     EnvironmentHolding,
     Resource,
     Tenant,
     build_change_info,
     read_microseconds,
 )
-from configdb_sync.tenants.status import truncate_details
+from configdb_sync.tenants.status import StatusUpdate, list_worse_statuses, select_worst, truncate_details
 from configdb_sync.tenants.status_drivers import GuardedDriver, StatusContext, StatusDriver
 
 log = logging.getLogger(__name__)
 
-MAX_POLLED_DATA_SOURCES = 500
-"""The most data sources polled for one environment or tenant. The others rely on what runs report."""
+MAX_POLLED_RESOURCES = 500
+"""The most data sources, and the most environments, that one request polls. The others rely on what runs report."""
 SUSPEND_SECONDS = 30.0
 """How long a driver is skipped after it failed or hung."""
 _MAX_CACHED_PATHS = 100_000
@@ -109,19 +109,23 @@ class DriverChain:
         return is_fresh, 0.0
 
     def _refresh_path(self, path: ResourcePath) -> bool:
-        """Poll the drivers for a path and the data sources below it. Return whether all remote drivers responded."""
+        """Poll the drivers for a path and all below it, bottom up. Return whether all remote drivers responded."""
         registry = self._registry
+        # Each level is read after the one below it has been stored, because that changes its status and version.
         if path.environment is None:
-            tenant = registry.get_tenant(path.tenant)
-            page = registry.list_tenant_resources(tenant.number, None, MAX_POLLED_DATA_SOURCES)
-            is_fresh = self._refresh_data_sources(path.tenant, page.items)
-            return self._refresh_aggregate_status(path, registry.get_tenant(path.tenant)) and is_fresh
+            number = registry.get_tenant(path.tenant).number
+            resources = registry.list_tenant_resources(number, None, MAX_POLLED_RESOURCES).items
+            is_fresh = self._refresh_data_sources(path.tenant, resources)
+            holdings = registry.list_holdings(number, None, MAX_POLLED_RESOURCES).items
+            holdings_by_path = {replace(path, environment=holding.environment): holding for holding in holdings}
+            is_fresh &= self._refresh_aggregates(holdings_by_path, "environment")
+            return self._refresh_aggregates({path: registry.get_tenant(path.tenant)}, "tenant") and is_fresh
         location = registry.locate(path)
         if location.resource is not None:
             return self._refresh_data_sources(path.tenant, [location.resource])
-        page = registry.list_resources(location.holding.number, None, MAX_POLLED_DATA_SOURCES)
-        is_fresh = self._refresh_data_sources(path.tenant, page.items)
-        return self._refresh_aggregate_status(path, registry.locate(path).holding) and is_fresh
+        resources = registry.list_resources(location.holding.number, None, MAX_POLLED_RESOURCES).items
+        is_fresh = self._refresh_data_sources(path.tenant, resources)
+        return self._refresh_aggregates({path: registry.locate(path).holding}, "environment") and is_fresh
 
     def _refresh_data_sources(self, tenant_id: str, resources: Sequence[Resource]) -> bool:
         """Poll the drivers for data sources and store the changes. Return whether all remote drivers responded."""
@@ -138,52 +142,35 @@ class DriverChain:
                 updates_by_environment[resource.environment][resource.name] = (result.status, result.details)
                 versions[resource.environment][resource.name] = resource.version
         for environment, updates in updates_by_environment.items():
-            change = build_change_info(self._clock, "status drivers", "service")
+            change = self._build_change_info()
             self._registry.set_status(change, environment, updates, expected_versions=versions[environment])
         return is_fresh
 
-    def _refresh_aggregate_status(self, path: ResourcePath, row: Tenant | EnvironmentHolding) -> bool:
-        """Let the drivers override the status that a tenant or an environment derives from its data sources."""
-        if isinstance(row, Tenant):
-            resource_kind, table = "tenant", TENANTS
-        else:
-            resource_kind, table = "environment", HOLDINGS
-        (result,), is_fresh = self._poll_drivers([StatusContext(path, row.status, row.details)], resource_kind)
-        details = truncate_details(result.details)
-        if (result.status, details) != (row.status, row.details):
-            statement = (
-                sa.update(table)
-                .where(table.c.number == row.number, table.c.version == row.version)
-                .values(
-                    status=result.status,
-                    status_details=details,
-                    version=table.c.version + 1,
-                    tag=table.c.tag + int(result.status != row.status),
-                )
-            )
-
-            def store_status(connection: Connection) -> None:
-                if isinstance(row, EnvironmentHolding):
-                    # A tenant's representation includes the status of its environments, so its ETag must change too.
-                    # The tenant comes first, because all other writers lock it before its holdings.
-                    connection.execute(
-                        sa.update(TENANTS).where(TENANTS.c.number == row.tenant).values(version=TENANTS.c.version + 1)
-                    )
-                connection.execute(statement)
-
-            self._registry.database.write(store_status)
+    def _refresh_aggregates(self, rows: Mapping[ResourcePath, Tenant | EnvironmentHolding], resource_kind: str) -> bool:
+        """Poll the drivers for a tenant or for environments, and store the changes."""
+        contexts = [StatusContext(path, row.status, row.details) for path, row in rows.items()]
+        results, is_fresh = self._poll_drivers(contexts, resource_kind)
+        for row, result in zip(rows.values(), results, strict=True):
+            # No driver can make a parent look better than what it holds (S1).
+            update = select_worst((result.status, truncate_details(result.details)), self._registry.derive_status(row))
+            if update != (row.status, row.details):
+                self._registry.set_aggregate_status(self._build_change_info(), row, update)
         return is_fresh
 
+    def _build_change_info(self) -> ChangeInfo:
+        return build_change_info(self._clock, "status drivers", "service")
+
     def _poll_drivers(
-        self, contexts: Sequence[StatusContext], resource_kind: str
+        self, stored_contexts: Sequence[StatusContext], resource_kind: str
     ) -> tuple[Sequence[StatusContext], bool]:
         """Pass the contexts through all drivers. Return the results, and whether all remote drivers responded."""
-        is_fresh = True
+        contexts, is_fresh = list(stored_contexts), True
         if not contexts:
             return contexts, is_fresh
+        fully_polled_count = len(contexts)
         for name, driver in self._drivers.items():
             if self._clock.monotonic() < self._suspended_until.get(name, 0.0):
-                is_fresh = is_fresh and driver.local
+                is_fresh, fully_polled_count = is_fresh and driver.local, 0
                 continue
             results, failure = driver.poll(resource_kind, contexts)
             unpolled_contexts = contexts[len(results) :]
@@ -192,6 +179,11 @@ class DriverChain:
                 self._suspend_driver(name, failed_context.path, failure)
                 is_fresh = is_fresh and driver.local
             contexts = [*results, *unpolled_contexts]
+            fully_polled_count = min(fully_polled_count, len(results))
+        # The stored status may be the word of the very driver that is now silent, so it must not improve (S7).
+        for index in range(fully_polled_count, len(contexts)):
+            if stored_contexts[index].status in list_worse_statuses(contexts[index].status):
+                contexts[index] = stored_contexts[index]
         return contexts, is_fresh
 
     def _suspend_driver(self, name: str, path: ResourcePath, failure: str) -> None:

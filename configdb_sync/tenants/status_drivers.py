@@ -15,6 +15,7 @@ from importlib.metadata import entry_points
 from typing import Any, TypeVar
 
 from cachetools import TTLCache
+from sqlalchemy import Connection
 
 from configdb_sync.basics.common.clock import Clock
 from configdb_sync.configdb.client.client import ConfigDBClient
@@ -22,8 +23,11 @@ from configdb_sync.errors import ConfigDBError, SettingsError
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.runs import RunStore
 from configdb_sync.infrastructure.store.sync_states import SourceState, read_source_states
+from configdb_sync.tenants import queries
+from configdb_sync.tenants.errors import TenantError
 from configdb_sync.tenants.paths import ResourcePath
-from configdb_sync.tenants.status import Status
+from configdb_sync.tenants.rows import derive_status
+from configdb_sync.tenants.status import Status, StatusUpdate
 
 ENTRY_POINT_GROUP = "configdb_sync.status_drivers"
 DEFAULT_DRIVERS = ("sync", "configdb")
@@ -97,7 +101,10 @@ class StatusDriver:
 
 
 class SyncDriver(StatusDriver):
-    """Reports the status that runs have recorded, and detects runs that died (S8)."""
+    """Reports the status that runs have recorded, and detects runs that died (S8).
+
+    It discards the status that it receives, so what a later driver has said lasts only while that driver repeats it.
+    """
 
     def __init__(self, services: DriverServices) -> None:
         super().__init__(services)
@@ -109,8 +116,16 @@ class SyncDriver(StatusDriver):
         """Discard the states of the previous poll."""
         self._poll_cache.states = {}
 
+    def get_tenant_status(self, context: StatusContext) -> StatusContext:
+        """Return the worst status of the tenant's environments."""
+        return self._with_derived_status(context)
+
+    def get_environment_status(self, context: StatusContext) -> StatusContext:
+        """Return the worst status of the environment's data sources."""
+        return self._with_derived_status(context)
+
     def get_data_source_status(self, context: StatusContext) -> StatusContext:
-        """Return the recorded status of a data source, or the unchanged context if there is no record."""
+        """Return the recorded status of a data source. One that has no record and no run has no status."""
         environment, name = context.path.environment, context.path.data_source
         assert environment is not None
         cache: dict[int, Mapping[str, SourceState]] = getattr(self._poll_cache, "states", {})
@@ -118,18 +133,26 @@ class SyncDriver(StatusDriver):
         if states is None:
             states = cache[environment] = read_source_states(self.services.database, self._runs, environment)
         source_state = None if name is None else states.get(name)
-        if source_state is None:
-            return (
-                self._with_error_if_run_stopped(context) if context.status is Status.BUILD and context.run else context
-            )
-        return context.with_status(Status[source_state.state.name], source_state.details or None)
+        if source_state is not None:
+            return context.with_status(Status[source_state.state.name], source_state.details or None)
+        if context.run is None:
+            return context.with_status(None)
+        if self._runs.find_running(environment) is not None:
+            return context.with_status(Status.BUILD, f"run {context.run} is in progress")
+        return context.with_status(Status.ERROR, f"run {context.run} stopped without recording a result")
 
-    def _with_error_if_run_stopped(self, context: StatusContext) -> StatusContext:
-        """Return the context with the status ERROR, unless a run is still in progress in its environment."""
-        assert context.path.environment is not None
-        if self._runs.find_running(context.path.environment) is not None:
-            return context
-        return context.with_status(Status.ERROR, f"run {context.run or 'unknown'} stopped without recording a result")
+    def _with_derived_status(self, context: StatusContext) -> StatusContext:
+        path = context.path
+
+        def read_status(connection: Connection) -> StatusUpdate:
+            if path.environment is None:
+                return derive_status(connection, queries.get_tenant(connection, path.tenant))
+            return derive_status(connection, queries.locate(connection, path).holding)
+
+        try:
+            return context.with_status(*self.services.database.read(read_status))
+        except TenantError:
+            return context  # It has just been moved or deleted, which is no failure of this driver.
 
 
 class ConfigDBDriver(StatusDriver):

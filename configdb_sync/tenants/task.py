@@ -20,7 +20,7 @@ from configdb_sync.tenants import ownership, paths
 from configdb_sync.tenants.errors import InvalidNameError
 from configdb_sync.tenants.registry import Registry
 from configdb_sync.tenants.rows import RegistryTransaction, build_change_info
-from configdb_sync.tenants.status import Status
+from configdb_sync.tenants.status import Status, StatusUpdate
 
 log = logging.getLogger(__name__)
 
@@ -121,7 +121,7 @@ class TaskOwners:
         self._run_id = None
         self._store_statuses(environment)
 
-    def _build_running_updates(self, data_sources: Iterable[str]) -> dict[str, ownership.StatusUpdate]:
+    def _build_running_updates(self, data_sources: Iterable[str]) -> dict[str, StatusUpdate]:
         return dict.fromkeys(data_sources, (Status.BUILD, f"run {self._run_id} is in progress"))
 
     def _store_statuses(self, environment_id: int) -> None:

@@ -106,21 +106,23 @@ def test_get_polls_the_driver_and_stores_its_status(
         assert response.headers["x-resource-status"] == status
     assert api.get(url).etag == api.get(url).etag, "an unchanged status must not be written again"
 
-    driver.report_status("")
     driver.pop_polls()
     assert api.get(url_for(data_source_path.tenant)).json["status"] == "ACTIVE"
-    assert driver.pop_polls() == ["astute ACTIVE", "plugins/x None", "tenant ACTIVE"]
+    assert driver.pop_polls() == ["astute None", "plugins/x None", "environment ACTIVE", "tenant ACTIVE"]
+    driver.report_status("")
+    assert api.get(url_for(data_source_path.tenant)).json["status"] is None
 
 
 @pytest.mark.slow
-def test_tenant_and_environment_show_the_aggregate_status(service: Service, data_source_path: ResourcePath) -> None:
+def test_tenant_and_environment_show_the_aggregate_status(
+    service: Service, driver: DriverControl, data_source_path: ResourcePath
+) -> None:
     """A tenant and an environment show the most urgent status among their data sources (S1)."""
-    assert data_source_path.environment is not None
-    for name, status in (("plugins/x", Status.BUILD), ("astute", Status.ERROR)):
-        service.registry.set_status(create_change_info(), data_source_path.environment, {name: (status, None)})
+    for status in (Status.BUILD, Status.ERROR):
+        driver.report_status(status.name)
         for url in (url_for(data_source_path.tenant), url_for(data_source_path.tenant, data_source_path.environment)):
             body = service.admin.get(url).json
-            assert (body["status"], body["status_details"]) == (status.name, f"1 of 2 data sources: {status.name}")
+            assert (body["status"], body["status_details"]) == (status.name, f"2 of 2 data sources: {status.name}")
 
 
 def test_driver_is_polled_only_if_the_response_includes_the_status(

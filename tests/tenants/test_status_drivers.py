@@ -101,6 +101,9 @@ def test_documented_example_works(tmp_path: Path) -> None:
         assert environment["status"] == "ERROR"
         assert environment["status_details"] in code
         assert api.get(build_url(PATH)).json["status"] is None
+        assert api.get(url_for("a")).json["status"] == "ERROR"
+        (marker_directory / "1").unlink()
+        assert [api.get(url).json["status"] for url in (url_for("a", 1), url_for("a"))] == [None, None]
         assert b"status_driver_failures_total{" not in api.get("/metrics").body
 
 

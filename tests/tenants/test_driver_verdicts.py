@@ -1,0 +1,178 @@
+"""A driver's status reaches the parents of a resource, and lasts only while the driver reports it (S1, S6, S7)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from unittest import mock
+
+import pytest
+
+from configdb_sync.infrastructure.store.sync_states import SourceState, SyncState
+from configdb_sync.tenants import status_drivers
+from configdb_sync.tenants.errors import ResourceBusyError
+from configdb_sync.tenants.paths import ResourcePath
+from configdb_sync.tenants.registry import Registry
+from configdb_sync.tenants.status import Status
+from configdb_sync.tenants.status_chain import DriverChain
+from configdb_sync.tenants.status_drivers import DriverServices, StatusContext, StatusDriver, load_drivers
+from tests.support.clocks import ManualClock
+from tests.tenants.support import create_change_info
+
+TENANT = ResourcePath("a")
+ENVIRONMENT = ResourcePath("a", 1)
+DATA_SOURCE = ResourcePath("a", 1, "astute")
+UNUSED_DATA_SOURCE = ResourcePath("a", 1, "unused")
+PATHS = (UNUSED_DATA_SOURCE, DATA_SOURCE, ENVIRONMENT, TENANT)
+
+
+class FlagDriver(StatusDriver):
+    """Like the guide's example, it reports the flags that are set and passes on every other context."""
+
+    def __init__(self) -> None:
+        self.flags: dict[ResourcePath, Status] = {}
+        self.is_broken = False
+
+    def get_tenant_status(self, context: StatusContext) -> StatusContext:
+        if self.is_broken:
+            raise OSError
+        return context.with_status(self.flags[context.path], "flagged") if context.path in self.flags else context
+
+    get_environment_status = get_data_source_status = get_tenant_status
+
+
+@pytest.fixture
+def recorded_states() -> Iterator[dict[str, SourceState]]:
+    """What the runs have recorded."""
+    states = {"astute": SourceState(SyncState.ACTIVE)}
+    with mock.patch.object(status_drivers, "read_source_states", return_value=states):
+        yield states
+
+
+@pytest.fixture
+def registry(registry: Registry, recorded_states: dict[str, SourceState]) -> Registry:
+    for tenant_id in ("a", "b"):
+        registry.create(create_change_info(), tenant_id)
+    for environment_id in (1, 2):
+        registry.register(create_change_info(), "a", environment_id, {"astute": None, "unused": None})
+        registry.set_status(create_change_info(), environment_id, {"astute": (Status.ACTIVE, None)})
+    return registry
+
+
+@pytest.fixture
+def driver() -> FlagDriver:
+    return FlagDriver()
+
+
+@pytest.fixture
+def chain(registry: Registry, driver: FlagDriver) -> DriverChain:
+    return create_chain(registry, flags=driver)
+
+
+def create_chain(registry: Registry, **drivers: StatusDriver) -> DriverChain:
+    clock = ManualClock(1000)
+    built_in_drivers = load_drivers(["sync"], DriverServices(registry.database, mock.Mock(), clock))
+    return DriverChain(registry, built_in_drivers | drivers, clock, max_age=0.0)
+
+
+def read_statuses(registry: Registry) -> list[tuple[Status | None, str | None]]:
+    """Return the stored status of each of ``PATHS``, as the lists show it."""
+    rows = (
+        registry.get_data_source(UNUSED_DATA_SOURCE),
+        registry.get_data_source(DATA_SOURCE),
+        registry.locate(ENVIRONMENT).holding,
+        registry.get_tenant("a"),
+    )
+    return [(row.status, row.details) for row in rows]
+
+
+@pytest.mark.parametrize("status", [Status.BUILD, Status.ERROR])
+@pytest.mark.parametrize("path", PATHS, ids=lambda path: path.relative or "tenant")
+@pytest.mark.parametrize("polls_tenant", [False, True])
+def test_status_reaches_the_parents_and_ends_with_its_cause(
+    registry: Registry, chain: DriverChain, driver: FlagDriver, path: ResourcePath, status: Status, polls_tenant: bool
+) -> None:
+    polled_path, original_statuses = TENANT if polls_tenant else path, read_statuses(registry)
+    driver.flags[path] = status
+    chain.refresh(polled_path)
+    flagged_paths = {
+        other for other, (stored, _) in zip(PATHS, read_statuses(registry), strict=True) if stored is status
+    }
+    assert flagged_paths == {path, ResourcePath("a", path.environment), TENANT}
+
+    tenant = registry.get_tenant("a")
+    chain.refresh(polled_path)
+    assert registry.get_tenant("a") == tenant, "a repeated status must not be written again"
+
+    driver.flags.clear()
+    chain.refresh(polled_path)
+    assert read_statuses(registry) == original_statuses
+
+
+def test_status_of_a_removed_driver_ends(registry: Registry, chain: DriverChain, driver: FlagDriver) -> None:
+    original_statuses = read_statuses(registry)
+    driver.flags = dict.fromkeys(PATHS, Status.ERROR)
+    chain.refresh(TENANT)
+    create_chain(registry).refresh(TENANT)
+    assert read_statuses(registry) == original_statuses
+
+
+def test_status_is_kept_while_its_driver_fails(registry: Registry, driver: FlagDriver) -> None:
+    for path in PATHS:
+        driver.flags, driver.is_broken = {path: Status.ERROR}, False
+        chain = create_chain(registry, flags=driver)
+        chain.refresh(TENANT)
+        flagged_statuses = read_statuses(registry)
+        driver.is_broken = True
+        for _ in ("the driver fails", "the driver is suspended"):
+            chain.refresh(TENANT)
+            assert read_statuses(registry) == flagged_statuses
+
+
+def test_failed_sync_outlasts_a_drivers_status(
+    registry: Registry, chain: DriverChain, driver: FlagDriver, recorded_states: dict[str, SourceState]
+) -> None:
+    recorded_states["astute"] = SourceState(SyncState.ERROR, "node 1: no reply")
+    chain.refresh(TENANT)
+    failed_statuses = read_statuses(registry)
+    assert [status for status, _ in failed_statuses] == [None, *[Status.ERROR] * 3]
+    for status in Status:
+        driver.flags = dict.fromkeys(PATHS, status)
+        chain.refresh(TENANT)
+        driver.flags.clear()
+        chain.refresh(TENANT)
+        assert read_statuses(registry) == failed_statuses
+
+    driver.flags = {ENVIRONMENT: Status.ACTIVE, TENANT: Status.BUILD}
+    chain.refresh(TENANT)
+    assert read_statuses(registry) == failed_statuses, "a parent cannot be better than what it holds"
+
+
+def test_run_that_died_before_its_first_record_stays_an_error(registry: Registry, chain: DriverChain) -> None:
+    registry.set_status(create_change_info(), 1, {"unused": (Status.BUILD, None)}, "req-1")
+    for _ in range(2):
+        chain.refresh(TENANT)
+        assert registry.get_data_source(UNUSED_DATA_SOURCE).status is Status.ERROR
+
+
+def test_tenant_follows_an_environment_through_other_runs_and_moves(
+    registry: Registry, chain: DriverChain, driver: FlagDriver
+) -> None:
+    driver.flags[ENVIRONMENT] = Status.ERROR
+    chain.refresh(ENVIRONMENT)
+    for status in (Status.BUILD, Status.ACTIVE):
+        registry.set_status(create_change_info(), 2, {"astute": (status, None)})
+        assert read_statuses(registry)[-1] == (Status.ERROR, "environment 1: flagged")
+    registry.move(create_change_info(), [ENVIRONMENT], "b")
+    assert [tenant.status for tenant in registry.list_tenants(None, 10).items] == [Status.ACTIVE, Status.ERROR]
+
+
+def test_environment_that_a_driver_reports_as_build_cannot_be_moved(
+    registry: Registry, chain: DriverChain, driver: FlagDriver
+) -> None:
+    """T7, T8."""
+    driver.flags[ENVIRONMENT] = Status.BUILD
+    chain.refresh(ENVIRONMENT)
+    for path in (ENVIRONMENT, TENANT):
+        with pytest.raises(ResourceBusyError):
+            registry.move(create_change_info(), [path], "b")
+    assert registry.move(create_change_info(), [ResourcePath("a", 2)], "b") == 2
