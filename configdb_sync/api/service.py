@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
+from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, replace
 
 from configdb_sync.api.environment import Environment
-from configdb_sync.api.wiring.override_access import open_editor, open_view
+from configdb_sync.api.wiring.override_access import lock_for_writing, open_editor, open_view
 from configdb_sync.api.wiring.queries import open_stored_nodes
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.jsonvalues import Document, Json
@@ -27,6 +28,7 @@ from configdb_sync.core.queries.explanation import Explanation
 from configdb_sync.core.queries.results import SearchResult
 from configdb_sync.core.queries.search import KeyMatch, Pattern
 from configdb_sync.errors import UnknownNameError
+from configdb_sync.infrastructure.store.runs import RunStore
 from configdb_sync.operations.status.parameters import LookupQuery
 
 _LOG = logging.getLogger(__name__)
@@ -102,6 +104,32 @@ class ServiceApi:
         assert explanation is not None
         return explanation
 
+    def read_revisions(self, environment_id: int) -> dict[int, str]:
+        """Return a text that changes with the data of each definition of an environment, by definition ID (T10)."""
+        client = self.get_client()
+        revisions = client.get_definition_revisions(environment_id)
+        if revisions is not None:
+            return revisions
+        # This server counts no writes. Ours are all in the history or part of a run, but other tools' go unnoticed.
+        try:
+            storage = OverrideStorage.open(client, environment_id)
+        except UnknownNameError:
+            return {}
+        with closing(self.session.open_database()) as database:
+            last_run_ids = [run.id for run in RunStore(database, self.session.clock).list_recent(environment_id, 1)]
+        revision = ".".join([str(storage.read_rules().revision), *last_run_ids])
+        return dict.fromkeys(storage.definitions.values(), revision)
+
+    @contextmanager
+    def lock_environments(self, environment_ids: Collection[int]) -> Iterator[None]:
+        """Keep syncs and all other changes of the data out of these environments. Raises ``BusyError``."""
+        session = self._limit_lock_wait()
+        with ExitStack() as stack:
+            # A fixed order prevents deadlocks.
+            for environment_id in sorted(environment_ids):
+                stack.enter_context(lock_for_writing(session, environment_id))
+            yield
+
     def read_effective(self, address: DocumentAddress) -> Document:
         """Return a document's effective data, with only the values of sensitive rules masked."""
         _, masked_document = self._read_plain_and_masked(address)
@@ -115,8 +143,7 @@ class ServiceApi:
         ``check`` receives what ``read_effective`` returns, and may raise to reject the write. Raises ``BusyError``
         while a sync holds the environment, and ``SettingsError`` for a masked value or a node that is gone.
         """
-        settings = replace(self.session.settings, wait=min(self.session.settings.wait, _MAX_LOCK_WAIT_SECONDS))
-        session = replace(self.session, settings=settings, author=author, run_id=run)
+        session = replace(self._limit_lock_wait(), author=author, run_id=run)
         with open_editor(session, address.env) as editor:
             documents = RawEditor(editor)
             if overrides and not editor.storage.client.get_values(address.env, address.levels, address.definition):
@@ -134,6 +161,10 @@ class ServiceApi:
             )
         for error in write_result.errors:
             _LOG.warning("environment %d: rendering is left to the next sync: %s", address.env, error)
+
+    def _limit_lock_wait(self) -> Session:
+        settings = self.session.settings
+        return replace(self.session, settings=replace(settings, wait=min(settings.wait, _MAX_LOCK_WAIT_SECONDS)))
 
     def _read_plain_and_masked(self, address: DocumentAddress) -> tuple[Document, Document]:
         """Return a document's effective data twice: unmasked, and with the values of sensitive rules masked."""

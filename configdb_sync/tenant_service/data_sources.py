@@ -97,6 +97,8 @@ def put_overrides(request: Request[LevelQuery]) -> ApiResponse:
     address = context.documents.resolve(build_document_address(resource, levels))
 
     def check_preconditions(effective_data: Document) -> None:
+        # This raises if the data source was moved while the request waited for the environment's lock (T11).
+        context.registry.get_data_source(path)
         request.conditions.check(_compute_effective_etag(path.tenant, resource, address, effective_data))
 
     context.documents.put_overrides(

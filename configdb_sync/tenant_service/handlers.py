@@ -5,13 +5,15 @@ Handlers let domain errors propagate; the application translates them.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+from contextlib import nullcontext
 from typing import Any
 
 import msgspec
 import sqlalchemy as sa
 from msgspec import UNSET
 
-from configdb_sync.errors import ConfigDBSyncError, UnavailableError
+from configdb_sync.errors import ConfigDBError, ConfigDBSyncError, UnavailableError
 from configdb_sync.infrastructure.web.errors import http_error, quote_value
 from configdb_sync.infrastructure.web.requests import Preconditions, compute_body_etag
 from configdb_sync.infrastructure.web.responses import METRICS_CONTENT_TYPE, ApiResponse
@@ -36,7 +38,7 @@ from configdb_sync.tenant_service.representations import (
 )
 from configdb_sync.tenant_service.routing import Request
 from configdb_sync.tenants.errors import MoveUnsupportedError
-from configdb_sync.tenants.moves import MovePreview
+from configdb_sync.tenants.moves import DataRevisions, MovePreview
 from configdb_sync.tenants.outbox_worker import check_move_support
 from configdb_sync.tenants.parameters import NumberedPageQuery, PageQuery, Query, ShowQuery
 from configdb_sync.tenants.rows import ChangeInfo, Tenant, read_microseconds
@@ -207,16 +209,28 @@ def list_data_sources(request: Request[PageQuery]) -> ApiResponse:
 
 def show_move_preview(request: Request[MoveQuery]) -> ApiResponse:
     """Show the stored state that a move would affect, as JSON or XML (T10)."""
-    action = representations.build_move_action(
-        request.context.registry.preview_move(request.resource, request.query.dest)
-    )
+    registry, path, destination = request.context.registry, request.resource, request.query.dest
+    environment_ids = registry.list_move_environments(path, destination)
+    try:
+        revisions, is_fresh = _read_revisions(request, environment_ids), True
+    except ConfigDBError:
+        # The ETag then vouches for no data, so a move of any data that is conditional on it fails.
+        revisions, is_fresh = {}, False
+    action = representations.build_move_action(registry.preview_move(path, destination, revisions))
     if prefers_xml(request):
         body, content_type = move_xml.render_move(action.move), f"{move_xml.MEDIA_TYPE}; charset=UTF-8"
     else:
         body, content_type = encode_body(action), "application/json"
     etag = compute_body_etag(body)
     headers = (("ETag", f'"{etag}"'), _NO_STORE, ("Vary", "Accept"))
-    return respond_conditionally(request, etag, headers, lambda: body, content_type=content_type)
+    return respond_conditionally(request, etag, headers, lambda: body, content_type=content_type, is_fresh=is_fresh)
+
+
+def _read_revisions(request: Request[MoveQuery], environment_ids: Sequence[int]) -> DataRevisions:
+    documents = request.context.documents
+    if documents is None:
+        return {}
+    return {environment_id: documents.read_revisions(environment_id) for environment_id in environment_ids}
 
 
 def move_resources(request: Request[MoveQuery]) -> ApiResponse:
@@ -231,6 +245,17 @@ def move_resources(request: Request[MoveQuery]) -> ApiResponse:
         except ConfigDBSyncError as error:
             # Even a 404 from ConfigDB says nothing about the resource that the client named.
             raise UnavailableError("ConfigDB did not report whether it supports moves") from error
+    if request.conditions == Preconditions():
+        context.registry.move(build_request_change_info(request), [request.resource], destination)
+    else:
+        _move_if_unchanged(request)
+    context.wake_worker()
+    return ApiResponse(303, headers=(("Location", build_url(request.resource.with_tenant(destination))), _NO_STORE))
+
+
+def _move_if_unchanged(request: Request[MoveQuery]) -> None:
+    """Move resources if the move action meets the request's conditions (T11)."""
+    context, path, destination = request.context, request.resource, request.query.dest
 
     def check_preconditions(preview: MovePreview) -> None:
         # The client's ETag may be that of the JSON preview or of the XML preview.
@@ -238,15 +263,11 @@ def move_resources(request: Request[MoveQuery]) -> ApiResponse:
         preview_bodies = encode_body(action), move_xml.render_move(action.move)
         request.conditions.check(*map(compute_body_etag, preview_bodies))
 
-    is_conditional = request.conditions != Preconditions()
-    context.registry.move(
-        build_request_change_info(request),
-        [request.resource],
-        destination,
-        check_preconditions if is_conditional else None,
-    )
-    context.wake_worker()
-    return ApiResponse(303, headers=(("Location", build_url(request.resource.with_tenant(destination))), _NO_STORE))
+    environment_ids = context.registry.list_move_environments(path, destination)
+    # The data is in another database than the owners, so only the locks keep it unchanged until the move has committed.
+    with nullcontext() if context.documents is None else context.documents.lock_environments(environment_ids):
+        revisions = _read_revisions(request, environment_ids)
+        context.registry.move(build_request_change_info(request), [path], destination, check_preconditions, revisions)
 
 
 def read_audit_page(request: Request[NumberedPageQuery]) -> AuditPage:

@@ -166,11 +166,15 @@ class MoveTenant(Body, kw_only=True):
 
 
 class MoveResource(Body, kw_only=True):
-    """An environment or a data source that a move affects. The home field is only present for environments."""
+    """An environment or a data source that a move affects.
+
+    Only an environment has the home field. A data source that has data has a revision, which changes with that data.
+    """
 
     id: str
     status: StatusName | None
     home: bool | UnsetType = UNSET
+    revision: str | UnsetType = UNSET
 
 
 class MoveCounts(Body, kw_only=True):
@@ -301,7 +305,10 @@ def build_move_action(preview: MovePreview) -> MoveAction:
     else:
         resources = [
             MoveResource(
-                id=item.path.relative, status=format_status(item.status), home=UNSET if item.home is None else item.home
+                id=item.path.relative,
+                status=format_status(item.status),
+                home=UNSET if item.home is None else item.home,
+                revision=item.revision or UNSET,
             )
             for item in preview.resources
         ]

@@ -54,7 +54,7 @@ def _build_move_routes(path: str, error_statuses: tuple[int, ...]) -> list[Route
             handlers.show_move_preview,
             PolicyRules("admin:get_move"),
             MoveQuery,
-            responses={200: bodies.MoveAction},
+            responses={200: bodies.MoveAction, 203: bodies.MoveAction},
             media_type=move_xml.MEDIA_TYPE,
             errors=error_statuses,
             is_conditional=True,

@@ -5,7 +5,8 @@ A *holding* is one tenant's share of one environment. Each move records the form
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+import hashlib
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
 import sqlalchemy as sa
@@ -25,14 +26,21 @@ from configdb_sync.tenants.rows import (
 )
 from configdb_sync.tenants.status import Status, StatusCounts, count_one_data_source
 
+DataRevisions = Mapping[int, Mapping[int, str]]
+"""Texts that change with the data in ConfigDB, by environment ID and definition ID."""
+
 
 @dataclass(frozen=True)
 class MoveItem:
-    """An environment or a data source that a move affects. ``home`` is None for a data source."""
+    """An environment or a data source that a move affects.
+
+    ``home`` is None for a data source. ``revision`` is None for an environment, and if no data is known.
+    """
 
     path: ResourcePath
     status: Status | None
     home: bool | None = None
+    revision: str | None = None
 
 
 @dataclass(frozen=True)
@@ -68,12 +76,20 @@ class _MoveScope:
         return (self.holding or self.source).counts
 
 
-def preview_move(connection: Connection, path: ResourcePath, destination_id: str, max_listed: int) -> MovePreview:
+def list_move_environments(connection: Connection, path: ResourcePath, destination_id: str) -> list[int]:
+    """Return the IDs of the environments that a move would affect. Raises the errors of ``preview_move``."""
+    scope = _resolve_move(connection, path, destination_id)
+    return [holding.environment for holding in _list_affected_holdings(connection, scope)]
+
+
+def preview_move(
+    connection: Connection, path: ResourcePath, destination_id: str, revisions: DataRevisions, max_listed: int
+) -> MovePreview:
     """Return what a move would affect.
 
     Raises ``InvalidMoveError``, and the errors of ``queries.locate`` for the path and the destination.
     """
-    return _build_preview(connection, _resolve_move(connection, path, destination_id), max_listed)
+    return _build_preview(connection, _resolve_move(connection, path, destination_id), revisions, max_listed)
 
 
 def move(
@@ -81,6 +97,8 @@ def move(
     path: ResourcePath,
     destination_id: str,
     check_preconditions: Callable[[MovePreview], None] | None,
+    *,
+    revisions: DataRevisions,
     max_listed: int,
 ) -> int:
     """Move a path to another tenant and return the number of data sources moved.
@@ -92,7 +110,7 @@ def move(
     transaction.lock_tenants([path.tenant, destination_id])
     scope = _resolve_move(connection, path, destination_id)
     if check_preconditions is not None:
-        check_preconditions(_build_preview(connection, scope, max_listed))
+        check_preconditions(_build_preview(connection, scope, revisions, max_listed))
     if scope.counts.build:
         raise ResourceBusyError(
             f"{path.describe()} cannot be moved while a run is in progress (status BUILD)",
@@ -143,25 +161,39 @@ def _resolve_move(connection: Connection, path: ResourcePath, destination_id: st
     return _MoveScope(source, queries.get_tenant(connection, destination_id), location.holding, location.resource)
 
 
-def _build_preview(connection: Connection, scope: _MoveScope, max_listed: int) -> MovePreview:
-    return MovePreview(scope.source, scope.destination, _list_affected_resources(connection, scope, max_listed))
+def _build_preview(connection: Connection, scope: _MoveScope, revisions: DataRevisions, max_listed: int) -> MovePreview:
+    items = _list_affected_resources(connection, scope, revisions, max_listed)
+    resources = _summarize_resources(connection, scope, revisions) if items is None else items
+    return MovePreview(scope.source, scope.destination, resources)
+
+
+def _summarize_resources(connection: Connection, scope: _MoveScope, revisions: DataRevisions) -> MoveSummary:
+    parent = scope.holding or scope.source
+    tag = hashlib.sha256(f"{parent.number}.{parent.created_at}.{parent.tag}".encode())
+    for holding in _list_affected_holdings(connection, scope):
+        if environment_revisions := revisions.get(holding.environment):
+            # The environment's other definitions belong to other tenants, or hold the bookkeeping.
+            statement = sa.select(RESOURCES.c.definition).where(RESOURCES.c.holding == holding.number)
+            for definition_id in sorted(environment_revisions.keys() & set(connection.scalars(statement))):
+                tag.update(f" {definition_id}={environment_revisions[definition_id]}".encode())
+    return MoveSummary(tag.hexdigest(), parent.counts)
 
 
 def _list_affected_resources(
-    connection: Connection, scope: _MoveScope, max_listed: int
-) -> list[MoveItem] | MoveSummary:
-    """Return the environments and data sources that a move affects, or a summary if they exceed ``max_listed``."""
+    connection: Connection, scope: _MoveScope, revisions: DataRevisions, max_listed: int
+) -> list[MoveItem] | None:
+    """Return the environments and data sources that a move affects, or None if they exceed ``max_listed``."""
     tenant = scope.source
 
     def build_item(resource: Resource) -> MoveItem:
-        return MoveItem(ResourcePath(tenant.id, resource.environment, resource.name), resource.status)
+        path, definition_id = ResourcePath(tenant.id, resource.environment, resource.name), resource.definition
+        revision = None if definition_id is None else revisions.get(resource.environment, {}).get(definition_id)
+        return MoveItem(path, resource.status, revision=revision)
 
     if scope.resource is not None:
         return [build_item(scope.resource)]
-    parent = scope.holding or tenant
-    summary = MoveSummary(f"{parent.number}.{parent.created_at}.{parent.tag}", parent.counts)
-    if parent.counts.size > max_listed:
-        return summary
+    if scope.counts.size > max_listed:
+        return None
     if scope.holding is None:
         holdings = queries.list_holdings(connection, tenant.number, None, max_listed + 1).items
     else:
@@ -171,7 +203,7 @@ def _list_affected_resources(
         items.append(MoveItem(ResourcePath(tenant.id, holding.environment), holding.status, holding.home))
         items += map(build_item, queries.list_resources(connection, holding.number, None, max_listed + 1).items)
         if len(items) > max_listed:
-            return summary
+            return None
     return items
 
 

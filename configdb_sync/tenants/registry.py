@@ -16,7 +16,7 @@ from configdb_sync.infrastructure.store.bootstrap import open_store
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.tenants import lifecycle, moves, ownership, queries, rows
 from configdb_sync.tenants.errors import RegistryUnavailableError
-from configdb_sync.tenants.moves import MovePreview
+from configdb_sync.tenants.moves import DataRevisions, MovePreview
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.rows import ChangeInfo, RegistryTransaction
 
@@ -71,9 +71,13 @@ class Registry:
             lambda connection: operation(RegistryTransaction(self.database, connection, change)), retry_on_conflict=True
         )
 
-    def preview_move(self, path: ResourcePath, destination_id: str) -> MovePreview:
+    def preview_move(
+        self, path: ResourcePath, destination_id: str, revisions: DataRevisions | None = None
+    ) -> MovePreview:
         """Return what a move would affect. See ``moves.preview_move`` for the errors."""
-        return self.read(lambda connection: moves.preview_move(connection, path, destination_id, self._max_listed))
+        return self.read(
+            lambda connection: moves.preview_move(connection, path, destination_id, revisions or {}, self._max_listed)
+        )
 
     def move(
         self,
@@ -81,6 +85,7 @@ class Registry:
         paths: Sequence[ResourcePath],
         destination_id: str,
         check_preconditions: Callable[[MovePreview], None] | None = None,
+        revisions: DataRevisions | None = None,
     ) -> int:
         """Move all of ``paths`` to another tenant, or none of them. Return the number of data sources moved.
 
@@ -89,7 +94,15 @@ class Registry:
         moved_count = self.write(
             change,
             lambda transaction: sum(
-                moves.move(transaction, path, destination_id, check_preconditions, self._max_listed) for path in paths
+                moves.move(
+                    transaction,
+                    path,
+                    destination_id,
+                    check_preconditions,
+                    revisions=revisions or {},
+                    max_listed=self._max_listed,
+                )
+                for path in paths
             ),
         )
         failpoints.hit("tenant-moved")
@@ -111,6 +124,8 @@ class Registry:
     adopt = _wrap_transaction(ownership.adopt)
     set_status = _wrap_transaction(ownership.set_status)
     set_aggregate_status = _wrap_transaction(ownership.set_aggregate_status)
+
+    list_move_environments = _wrap_query(moves.list_move_environments)
 
     find_tenant = _wrap_query(rows.find_tenant)
     derive_status = _wrap_query(rows.derive_status)

@@ -47,7 +47,7 @@ def open_editor(
     reader_map = load_reader_map(session, environment_id) if with_readers else None
     with ExitStack() as stack:
         client = stack.enter_context(session.open_client())
-        check_writable = None if dry_run else stack.enter_context(_lock_for_writing(session, environment_id))
+        check_writable = None if dry_run else stack.enter_context(lock_for_writing(session, environment_id))
         # The data sources and nodes are listed under the lock, because its previous holder may have added some.
         storage = OverrideStorage.open(client, environment_id)
         create_editor = partial(
@@ -94,7 +94,7 @@ def _load_edited_keys(session: Session, environment_id: int, node_id: str) -> se
 
 
 @contextmanager
-def _lock_for_writing(session: Session, environment_id: int) -> Iterator[Callable[[str], None]]:
+def lock_for_writing(session: Session, environment_id: int) -> Iterator[Callable[[str], None]]:
     """Lock an environment, and yield a function that raises if a data source must not be written."""
     # Commands that only read should not wait for the code of the tenants.
     from configdb_sync.tenants.task import TaskOwners

@@ -23,6 +23,7 @@ from configdb_sync.configdb.client.model import (
     ChangeAuthor,
     Component,
     Definition,
+    DefinitionRevisions,
     DocumentVersion,
     EnvironmentBody,
     Etags,
@@ -393,6 +394,19 @@ class ConfigDBClient:
         query = "" if run_id is None else "?" + urlencode({"run": run_id, "since": since})
         try:
             return self._connection.get(f"{api_paths.build_environment_path(env_id)}/revision{query}", Revision)
+        except NotFoundError:
+            return None
+
+    def get_definition_revisions(self, env_id: int) -> dict[int, str] | None:
+        """Return a text that changes with any document of a definition, by definition ID, or None if there are none.
+
+        That is the case on tuning-box, and for an unknown environment. Definitions without documents are omitted.
+        """
+        if not self.keeps_versions:
+            return None
+        try:
+            path = f"{api_paths.build_environment_path(env_id)}/revision"
+            return self._connection.get(path, DefinitionRevisions).definitions
         except NotFoundError:
             return None
 

@@ -134,6 +134,12 @@ class Revision(msgspec.Struct, frozen=True):
     own_writes: int = 0
 
 
+class DefinitionRevisions(msgspec.Struct, frozen=True):
+    """The revision of each definition that has documents, by its ID. Servers up to release 0.1.1 report none."""
+
+    definitions: dict[int, str] | None = None
+
+
 class OverrideSummary(msgspec.Struct, frozen=True):
     """The latest change to the overrides of one data source at one level path (``/`` or ``/nodes/46/``)."""
 

@@ -225,11 +225,15 @@ class DefinitionSummary(Struct):
 
 
 class RevisionResponse(Struct):
-    """The number of writes to an environment's documents, the ID of the last, and how many were the caller's."""
+    """The number of writes to an environment's documents, the ID of the last, and how many were the caller's.
+
+    ``definitions`` has the revision of each definition that has been written to, by its ID.
+    """
 
     writes: int
     last_write: int
     own_writes: int
+    definitions: dict[int, str]
 
 
 class OverridesResponse(Struct):

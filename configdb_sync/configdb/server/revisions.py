@@ -23,19 +23,25 @@ def show_revision(request: ConfigDBRequest, environment_id: int) -> ApiResponse:
         raise http_error(400, f"'run' must be the ID of a run, not {run_id[:40]!r}")
     in_environment = documents.c.environment_id == environment_id
     totals = select(
+        documents.c.definition_id,
         func.sum(documents.c.values_version + documents.c.overrides_version),
         func.max(documents.c.values_version_id),
         func.max(documents.c.overrides_version_id),
-    ).where(in_environment)
+    )
+    totals = totals.where(in_environment).group_by(documents.c.definition_id)
 
     def fetch_revision(connection: Connection) -> RevisionResponse:
         get_environment(connection, environment_id)
-        writes, *last_ids = (int(number or 0) for number in connection.execute(totals).one())
+        writes, last_write, definitions = 0, 0, {}
+        for definition_id, write_count, last_values_id, last_overrides_id in connection.execute(totals):
+            last_id = max(last_values_id or 0, last_overrides_id or 0)
+            definitions[definition_id] = f"{write_count}.{last_id}"
+            writes, last_write = writes + int(write_count), max(last_write, last_id)
         own_writes = 0
         if since is not None and run_id is not None:
             conditions = in_environment, versions.c.id > int(since), versions.c.run == run_id
             query = select(func.count()).select_from(versions.join(documents)).where(*conditions)
             own_writes = connection.execute(query).scalar_one()
-        return RevisionResponse(writes, max(last_ids), own_writes)
+        return RevisionResponse(writes, last_write, own_writes, definitions)
 
     return json_response(request.query(fetch_revision))

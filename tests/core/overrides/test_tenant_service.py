@@ -15,6 +15,7 @@ from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.urls import build_url
 from tests.core.overrides.commands import delete_and_purge_tenant
 from tests.support.cloud import ENVIRONMENT_ID, Cloud
+from tests.support.tenant_urls import build_move_url
 from tests.tenants.support import CHANGE_INFO, Api, run_tenant_service
 
 pytestmark = pytest.mark.slow
@@ -80,6 +81,32 @@ def test_put_resolves_node_names_and_records_the_caller(cloud: Cloud, api: Api) 
     with open_editor(cloud.env.session, ENVIRONMENT_ID) as editor:
         assert [change.author for change in editor.read_rules().history] == ["token"] * 3
         assert api.put(NODE, json={}).status == 409
+
+
+def test_move_action_changes_with_every_change_of_the_data(cloud: Cloud, api: Api) -> None:
+    """T10, T11. This includes tuning-box, which counts no writes."""
+    assert api.put("/v1.0/other").status == 201
+    url = build_move_url(ResourcePath("admin", ENVIRONMENT_ID, "astute"), "other")
+
+    def sync_an_edit() -> None:
+        cloud.rewrite(1, greeting="hello")
+        cloud.sync()
+
+    for change in (
+        lambda: api.put(NODE, json={"workers": 7}),
+        lambda: cloud.env.overrides.set("nova.port", 9, all_nodes=True),
+        cloud.env.history.undo,
+        sync_an_edit,
+    ):
+        etag = api.get(url).etag
+        assert api.get(url).etag == etag
+        change()
+        assert api.get(url).etag != etag
+        assert api.post(url, f"If-Match: {etag}").status == (501 if cloud.is_tuning_box else 412)
+    if not cloud.is_tuning_box:
+        etag = api.get(url).etag
+        cloud.sync()
+        assert api.post(url, f"If-Match: {etag}").status == 303, "a sync that finds nothing new is no change"
 
 
 def test_put_keeps_rendered_blocks(cloud: Cloud, api: Api) -> None:
