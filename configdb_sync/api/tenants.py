@@ -227,6 +227,13 @@ class Tenants:
             tenant = require_existing_tenant(registry.find_tenant(tenant_id), tenant_id)
         return derive_token(self._session.state.read_tenants_key(), tenant)
 
+    def replace_token(self, tenant_id: str) -> str:
+        """Give a tenant a new token for the public endpoint, and return it. The old one stops working at once (T16)."""
+        validate_tenant_id(tenant_id)
+        key = self._session.state.read_tenants_key()
+        with self._open_registry() as registry:
+            return derive_token(key, registry.replace_token(self._build_change_info(), tenant_id))
+
     def _open_registry(self) -> closing[Registry]:
         return closing(Registry(open_registry(self._session.database_url), max_listed=_NO_LIMIT))
 

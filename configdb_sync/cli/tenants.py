@@ -360,12 +360,14 @@ def repair(tenants: Tenants) -> None:
 @tenant_group.command("token", example="configdb-sync tenant token acme")
 @_with_tenants
 @_tenant_argument
-def show_token(tenants: Tenants, *, tenant: str) -> None:
-    """Print a tenant's token for the public endpoint.
+@click.option("--replace", is_flag=True, help="Revoke the current token, and print a new one.")
+def show_token(tenants: Tenants, *, tenant: str, replace: bool) -> None:
+    """Print or replace a tenant's token for the public endpoint.
 
-    The tenant's users need it if the service does not use Keystone. It stops working when the tenant is purged.
+    The tenant's users need it if the service does not use Keystone. It stops working when it is replaced, for example
+    because it has leaked, and when the tenant is purged.
     """
-    click.echo(tenants.get_token(tenant))
+    click.echo(tenants.replace_token(tenant) if replace else tenants.get_token(tenant))
 
 
 @tenant_group.command("check", example="configdb-sync tenant check https://tenants.example.com")

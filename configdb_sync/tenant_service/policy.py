@@ -47,7 +47,7 @@ def list_rules() -> list[RuleDefault]:
 
 @dataclass(frozen=True)
 class TenantTokenAccess:
-    """Authenticates a tenant's users by the tenant's token. Nothing is cached, so a purge takes effect at once."""
+    """Authenticates a tenant's users by the tenant's token. Nothing is cached, so a revocation works at once."""
 
     key: bytes = field(repr=False)
     registry: Registry

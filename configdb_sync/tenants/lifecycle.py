@@ -194,6 +194,16 @@ def _update_tenant(transaction: RegistryTransaction, tenant: Tenant, **columns: 
     transaction.connection.execute(sa.update(TENANTS).where(TENANTS.c.number == tenant.number).values(columns))
 
 
+def replace_token(transaction: RegistryTransaction, tenant_id: str) -> Tenant:
+    """Invalidate a tenant's token, even if the tenant is marked for deletion. Raises ``TenantNotFoundError``."""
+    tenant = require_existing_tenant(transaction.lock_tenant(tenant_id), tenant_id)
+    # Unlike a counter, a time does not repeat after a restore. It must rise even if the clock does not.
+    replaced_at = max(transaction.time, (tenant.token_replaced_at or 0) + 1)
+    _update_tenant(transaction, tenant, token_replaced=replaced_at)
+    transaction.add_audit_entry(tenant_id, "", "replace-token")
+    return _lock_existing_tenant(transaction, tenant_id)
+
+
 def mark_deleted(
     transaction: RegistryTransaction,
     tenant_id: str,

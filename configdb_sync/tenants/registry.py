@@ -111,6 +111,7 @@ class Registry:
     create = _wrap_transaction(lifecycle.create_tenant)
     put = _wrap_transaction(lifecycle.put_tenant)
     update_metadata = _wrap_transaction(lifecycle.update_metadata)
+    replace_token = _wrap_transaction(lifecycle.replace_token)
     mark_deleted = _wrap_transaction(lifecycle.mark_deleted, "tenant-marked")
     recover = _wrap_transaction(lifecycle.recover_tenant)
     purge = _wrap_transaction(lifecycle.purge_tenant, "tenant-purged")

@@ -76,6 +76,7 @@ class Tenant(StatusRow):
     counts: StatusCounts
     deleted_at: int | None
     purge_after: int | None
+    token_replaced_at: int | None = None
 
     @property
     def is_deleted(self) -> bool:
@@ -142,6 +143,7 @@ def parse_tenant(row: Sequence[Any]) -> Tenant:
         *tracking_columns,
         deleted_at,
         purge_after,
+        token_replaced_at,
     ) = row
     version, tag, created_at, updated_at = tracking_columns
     return Tenant(
@@ -158,6 +160,7 @@ def parse_tenant(row: Sequence[Any]) -> Tenant:
         StatusCounts(size, active, build, error),
         deleted_at,
         purge_after,
+        token_replaced_at,
     )
 
 

@@ -9,6 +9,7 @@ import pytest
 
 from configdb_sync.tenant_service.routes import ROUTES
 from configdb_sync.tenants.paths import ResourcePath
+from tests.support.command_line import CommandLine
 from tests.tenants.support import EXAMPLE_VARIABLES, Api, Service, create_change_info, run_service, url_for
 
 
@@ -54,6 +55,17 @@ def test_other_tenants_are_not_revealed(service: Service, tenant_client: Api) ->
     assert "location" not in response.headers
     assert "'b'" not in response.json["error"]["message"]
     assert service.admin.get(url_for("a", 1, "moved")).status == 301
+
+
+@pytest.mark.slow
+def test_replaced_token_stops_working_at_once(service: Service, tenant_client: Api) -> None:
+    service.registry.create(create_change_info(), "leaky")
+    old_client = service.connect_as_user("leaky")
+    assert old_client.get("/v1.0/leaky").status == 200
+    new_token = CommandLine(service.state)("tenant", "token", "leaky", "--replace").out.strip()
+    assert old_client.get("/v1.0/leaky").status == 401
+    assert Api(service.public_port, new_token).get("/v1.0/leaky").status == 200
+    assert tenant_client.get("/v1.0/a").status == 200
 
 
 def test_admin_routes_are_not_served(tenant_client: Api) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hmac
 from datetime import UTC, datetime, timedelta
 
 import pytest
@@ -16,7 +17,8 @@ from configdb_sync.tenant_service.errors import translate_error
 from configdb_sync.tenants.errors import MoveUnsupportedError, TenantExistsError, TenantNotUpdatableError
 from configdb_sync.tenants.results import MetadataChange
 from configdb_sync.tenants.status import Status
-from tests.tenants.support import create_change_info
+from configdb_sync.tenants.tokens import derive_token
+from tests.tenants.support import CHANGE_INFO, create_change_info
 from tests.tenants.synced_state import DATA_SOURCES, ENVIRONMENT_ID, NODE_LEVEL, SyncedState
 
 
@@ -191,3 +193,26 @@ def test_purge_asks_for_confirmation_if_the_clock_jumped(state: SyncedState, mon
     monkeypatch.setattr(SystemClock, "now", lambda _: now + timedelta(days=62))
     assert "deleted tenant 'a'" in state.run("purge", "--clock-is-right").out
     assert state.registry.find_tenant("a") is None
+
+
+def test_replaced_token_never_comes_back(state: SyncedState) -> None:
+    """T16. The token of a deleted tenant can be replaced too, because it works again after a recovery."""
+    first_token, other_token = state.run("token", "a").out, state.run("token", "b").out
+    second_token = state.run("token", "a", "--replace").out
+    state.run("delete", "a")
+    third_token = state.run("token", "a", "--replace").out
+    state.run("recover", "a")
+    assert len({first_token, second_token, third_token}) == 3
+    assert (state.run("token", "a").out, state.run("token", "b").out) == (third_token, other_token)
+    assert state.run("audit", "a").out.count("replace-token") == 2
+    assert "does not exist" in state.run("token", "nobody", "--replace", exit_code=2).err
+
+
+def test_token_changes_even_if_the_clock_does_not(state: SyncedState) -> None:
+    assert len({derive_token(b"key", state.registry.replace_token(CHANGE_INFO, "a")) for _ in range(3)}) == 3
+
+
+def test_token_that_was_never_replaced_is_that_of_earlier_releases(state: SyncedState) -> None:
+    tenant = state.registry.get_tenant("a")
+    identity = f"{tenant.number}/{tenant.created_at}/a".encode()
+    assert derive_token(b"key", tenant) == hmac.new(b"key", identity, "sha256").hexdigest()

@@ -56,6 +56,7 @@ TENANTS = sa.Table(
     *_build_status_and_version_columns(),
     sa.Column("deleted", sa.BigInteger, nullable=True),
     sa.Column("purge_after", sa.BigInteger, nullable=True),
+    sa.Column("token_replaced", sa.BigInteger, nullable=True),
     sa.CheckConstraint("length(id) BETWEEN 1 AND 255", name="id_length"),
     sa.Index("ix_tenants_purge_after", "purge_after"),
     sqlite_autoincrement=True,
