@@ -5,6 +5,9 @@ Drivers are trusted code in the service's process. Each call has a time limit, a
 
 from __future__ import annotations
 
+import os
+import stat
+import sys
 import threading
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import Future
@@ -12,12 +15,14 @@ from contextvars import copy_context
 from dataclasses import dataclass, replace
 from functools import partial
 from importlib.metadata import entry_points
+from pathlib import Path
 from typing import Any, TypeVar
 
 from cachetools import TTLCache
 from sqlalchemy import Connection
 
 from configdb_sync.basics.common.clock import Clock
+from configdb_sync.basics.common.private_files import has_trusted_owner
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.errors import ConfigDBError, SettingsError
 from configdb_sync.infrastructure.store.database import Database
@@ -31,6 +36,8 @@ from configdb_sync.tenants.status import Status, StatusUpdate
 
 ENTRY_POINT_GROUP = "configdb_sync.status_drivers"
 DEFAULT_DRIVERS = ("sync", "configdb")
+DRIVER_DIRECTORY = Path("/etc/configdb-sync/drivers")
+"""Where an operator puts drivers' packages. An upgrade replaces the plugin's own Python, but leaves this alone."""
 
 MAX_DEADLINE_SECONDS = 60.0
 MAX_CONCURRENT_POLLS = 4
@@ -200,8 +207,11 @@ class ConfigDBDriver(StatusDriver):
 def load_drivers(names: Sequence[str], services: DriverServices) -> dict[str, StatusDriver]:
     """Create the named drivers, in order.
 
-    Raises ``SettingsError`` if a driver is not installed, fails to load, hangs or lacks a method (R6).
+    Raises ``SettingsError`` if a driver is not installed, fails to load, hangs or lacks a method (R6), or if other
+    users could change the code in ``DRIVER_DIRECTORY``.
     """
+    if not set(names) <= set(DEFAULT_DRIVERS):
+        _add_to_import_path(DRIVER_DIRECTORY)
     # The built-in drivers must also work without entry points, as in the Fuel plugin.
     loaders: dict[str, Callable[[], Callable[[DriverServices], StatusDriver]]] = {
         "sync": lambda: SyncDriver,
@@ -212,7 +222,8 @@ def load_drivers(names: Sequence[str], services: DriverServices) -> dict[str, St
     for name in names:
         if name not in loaders:
             raise SettingsError(
-                f"status driver {name!r} is not installed", hint=f"choose from: {', '.join(sorted(loaders))}"
+                f"status driver {name!r} is not installed",
+                hint=f"choose from: {', '.join(sorted(loaders))}; or unpack the driver's wheel into {DRIVER_DIRECTORY}",
             )
         creation = _start_thread(partial(_create_driver, loaders[name], services))
         if failure := _wait_for_failure(creation, _LOAD_SECONDS):
@@ -222,6 +233,26 @@ def load_drivers(names: Sequence[str], services: DriverServices) -> dict[str, St
             )
         drivers[name] = creation.result()
     return drivers
+
+
+def _add_to_import_path(directory: Path) -> None:
+    """Make the packages in a directory importable, if it exists. Raises ``SettingsError`` if that would be unsafe."""
+    if not os.access(directory, os.F_OK):
+        return
+    for path in (directory.parent.resolve(), directory, *directory.rglob("*")):
+        path_stat = path.lstat()
+        if stat.S_ISLNK(path_stat.st_mode):
+            raise SettingsError(
+                f"the status drivers are not loaded, because {path} is a link", hint="replace it with a copy"
+            )
+        if path_stat.st_mode & (stat.S_IWGRP | stat.S_IWOTH) or not has_trusted_owner(path_stat):
+            raise SettingsError(
+                f"the status drivers are not loaded, because another user can change {path}",
+                hint=f"check its content, then run `chown -R root {path}` and `chmod -R go-w {path}`",
+            )
+    # It comes last, so that a driver's libraries cannot replace those of the service.
+    if str(directory) not in sys.path:
+        sys.path.append(str(directory))
 
 
 class InvalidDriverError(Exception):

@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import logging
 import re
+import sys
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
+from unittest import mock
 from unittest.mock import Mock
 
 import pytest
@@ -127,6 +129,45 @@ def test_hanging_and_exiting_drivers_do_not_stop_the_service(tmp_path: Path) -> 
         assert re.search(rf"driver {name} failed for tenant 'a' environments/1/resources/astute.*{reason}", log)
     assert "Traceback" not in log
     assert process.returncode == 0, "a hanging thread must not block the shutdown"
+
+
+@pytest.fixture
+def driver_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
+    """The operator's directory, with the driver ``local``."""
+    directory = tmp_path / "drivers"
+    install_drivers(directory, "local_driver", BROKEN_DRIVERS_CODE, "local = local_driver:WorkingDriver")
+    for path in (directory, *directory.rglob("*")):
+        path.chmod(0o700)
+    monkeypatch.setattr(status_drivers, "DRIVER_DIRECTORY", directory)
+    monkeypatch.setattr(sys, "path", list(sys.path))
+    yield directory
+    sys.modules.pop("local_driver", None)
+
+
+def test_driver_is_loaded_from_the_operators_directory(driver_directory: Path) -> None:
+    assert list(load_drivers(["local"], Mock(spec=DriverServices))) == ["local"]
+    assert sys.path[-1] == str(driver_directory), "its libraries must not replace the service's"
+
+
+@pytest.mark.parametrize("name", ["..", ".", "local_driver.py", "local_driver-1.dist-info/entry_points.txt"])
+@pytest.mark.parametrize("mode", [0o720, 0o702])
+def test_driver_that_others_can_change_is_not_loaded(driver_directory: Path, name: str, mode: int) -> None:
+    (driver_directory / name).chmod(mode)
+    with pytest.raises(SettingsError, match="another user can change"):
+        load_drivers(["local"], Mock(spec=DriverServices))
+    assert str(driver_directory) not in sys.path
+    assert load_drivers(["configdb"], Mock()), "the built-in drivers do not depend on the directory"
+
+
+def test_driver_of_another_user_or_behind_a_link_is_not_loaded(driver_directory: Path) -> None:
+    with (
+        mock.patch.object(status_drivers, "has_trusted_owner", return_value=False),
+        pytest.raises(SettingsError, match="another user can change"),
+    ):
+        load_drivers(["local"], Mock(spec=DriverServices))
+    (driver_directory / "library").symlink_to(driver_directory.parent / "elsewhere")
+    with pytest.raises(SettingsError, match="is a link"):
+        load_drivers(["local"], Mock(spec=DriverServices))
 
 
 class FunctionDriver:

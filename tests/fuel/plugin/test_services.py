@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import fcntl
+import os
 import re
 import shutil
 import socket
@@ -19,11 +20,21 @@ from tests.fuel.plugin.jail import Jail
 from tests.fuel.plugin.snapshot import list_snapshot_files
 from tests.fuel.plugin.tasks import enable_plugin, run_stage, write_settings
 from tests.support.trees import create_node_trees
+from tests.tenants.support import install_drivers
 
 STATE = "var/lib/configdb-sync"
 UNITS = "etc/systemd/system"
 SYSTEMD_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin"
 TIMEOUT_SECONDS = 120.0
+DRIVER_CODE = """
+from configdb_sync.tenants.status import Status
+from configdb_sync.tenants.status_drivers import StatusDriver
+
+
+class LocalDriver(StatusDriver):
+    def get_tenant_status(self, context):
+        return context.with_status(Status.ERROR, "cables are pulled")
+"""
 
 
 def read_unit_directives(master: Jail, service: str) -> dict[str, str]:
@@ -182,6 +193,26 @@ def test_upgrade_waits_for_a_sync_and_restarts_running_services(systemd_master: 
     units = "configdb-sync-configdb.service configdb-sync-tenants.service configdb-sync-watch.timer"
     assert calls == ["daemon-reload", f"try-restart {units}"]
     assert (systemd_master.root / "etc/logrotate.d/configdb-sync").read_text() == "# an operator's own\n"
+
+
+def test_status_driver_in_the_documented_directory_survives_an_upgrade(systemd_master: Jail, rpm: Path) -> None:
+    """S6. The unit's own command line starts the service, through the launcher and in the unit's sandbox."""
+    master, directory = systemd_master, systemd_master.root / "etc/configdb-sync/drivers"
+    write_settings(
+        master, 'services: {tenants: {admin: "127.0.0.1:0", public: "127.0.0.1:0", drivers: "sync,configdb,local"}}'
+    )
+    install_drivers(directory, "local_driver", DRIVER_CODE, "local = local_driver:LocalDriver")
+    for path in (directory, *directory.rglob("*")):
+        path.chmod(0o700)
+    assert master.rpm("--upgrade", "--replacepkgs", "--nodeps", "--nosignature", rpm).returncode == 0
+    assert master.run("configdb-sync tenant create blue").returncode == 0
+    with run_service(master, "tenants") as (_, (admin_url, _public_url)):
+        tenant = get_with_token(f"{admin_url}/v1.0/blue", (master.root / STATE / "tenants.token").read_text()).json()
+    assert (tenant["status"], tenant["status_details"]) == ("ERROR", "cables are pulled")
+
+    os.chown(directory / "local_driver.py", 12345, 0)
+    result = master.run("timeout 100 configdb-sync serve tenants")
+    assert (result.returncode, "another user can change" in result.stderr) == (2, True), result.stderr
 
 
 def test_removal_deletes_the_units_and_keeps_the_state(systemd_master: Jail) -> None:
