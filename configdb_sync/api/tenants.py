@@ -274,8 +274,8 @@ def render_policy_sample() -> str:
 
 
 def validate_policy_file(path: Path) -> dict[str, str]:
-    """Return the rules of a policy file. Raises ``SettingsError`` if the services would reject it."""
+    """Return the rules of a policy file. Raises ``SettingsError`` if it is invalid, or a rule has no effect."""
     from configdb_sync.infrastructure.policy import files, rules  # Deferred: it loads oslo.policy.
 
-    checks, _stamp = files.read_policy_file(path, rules.build_default_rules())
+    checks, _stamp = files.read_policy_file(path, rules.build_default_rules(), strict=True)
     return checks

@@ -167,7 +167,10 @@ class TenantsApplication:
         if "GET" in routes:
             routes["HEAD"] = routes["GET"]
         if method not in routes:
-            raise build_method_error(method, routes)
+            error = build_method_error(method, routes)
+            if self.public:
+                raise http_error(405, f"{error.message}; tenants are read-only, so ask an operator", *error.headers)
+            raise error
         return routes[method]
 
     def _authenticate(self, environ: WSGIEnvironment, route: Route, match: Match, target: RequestTarget) -> Caller:

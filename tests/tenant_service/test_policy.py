@@ -6,6 +6,7 @@ import os
 import re
 import subprocess
 import sys
+from collections import defaultdict
 from pathlib import Path
 
 import pytest
@@ -13,7 +14,13 @@ import pytest
 from configdb_sync.configdb.server import routes as configdb_routes
 from configdb_sync.errors import SettingsError
 from configdb_sync.infrastructure.policy.enforcer import RELOAD_SECONDS, Policy
-from configdb_sync.infrastructure.policy.rules import NAMESPACE, ConfigDBRule, build_default_rules
+from configdb_sync.infrastructure.policy.rules import (
+    ADMIN_WRITE_RULES,
+    NAMESPACE,
+    TENANTLESS_RULES,
+    ConfigDBRule,
+    build_default_rules,
+)
 from configdb_sync.infrastructure.web.access import METRICS_CALLER, Caller
 from configdb_sync.tenant_service.policy import list_rules
 from configdb_sync.tenant_service.routes import ROUTES
@@ -87,6 +94,71 @@ def test_configdb_rule_cannot_be_opened_to_a_tenant(tmp_path: Path, rule: str) -
             create_policy(write_policy(tmp_path, f'"x": "@"\n"{rule}": "rule:operator or {check}"\n'))
 
 
+def test_lists_of_rules_agree_with_the_routes() -> None:
+    routes_by_rule = defaultdict(list)
+    for route in ROUTES:
+        for rules in filter(None, (route.rules, route.value_rules)):
+            routes_by_rule[rules.admin].append(route)
+    assert set(ADMIN_WRITE_RULES) == {
+        rule for rule, routes in routes_by_rule.items() if any(route.method != "GET" for route in routes)
+    }
+    assert set(TENANTLESS_RULES) == {
+        rule for rule, routes in routes_by_rule.items() if not any("{tenantId}" in route.path for route in routes)
+    }
+
+
+@pytest.mark.parametrize("rule", [*ADMIN_WRITE_RULES, ConfigDBRule.CHANGE_DOCUMENT, ConfigDBRule.CHANGE_STRUCTURE])
+def test_neither_service_lets_a_tenant_write_or_points_to_the_other(tmp_path: Path, rule: str) -> None:
+    path = write_policy(tmp_path, f'"mine": "rule:own_tenant"\n"{rule}": "rule:operator or rule:mine"\n')
+    with pytest.raises(SettingsError, match=r"line 1: .* tenants are read-only in both services") as raised:
+        create_policy(path)
+    assert "API" not in raised.value.message
+    assert run_cli_command("tenant", "policy", path).code == 2
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        '"override": "rule:own_tenant"',
+        '"default": "!"',
+        '"auditor": "rule:helper"\n"helper": "role:auditor"',
+        '"admin:get": "rule:operator or tenant:blue"',
+        '"admin:get": "(not (domain_id:default))"',
+        *(f'"{rule}": "rule:operator or rule:own_tenant"' for rule in TENANTLESS_RULES),
+    ],
+)
+def test_rule_without_effect_is_refused_by_the_command_and_logged_by_a_service(
+    tmp_path: Path, text: str, caplog: pytest.LogCaptureFixture
+) -> None:
+    """A service must still start after an upgrade, because such a rule does no harm."""
+    path = write_policy(tmp_path, text)
+    create_policy(path)
+    assert re.search("line 1: .* has no effect", caplog.text)
+    result = run_cli_command("tenant", "policy", path)
+    assert (result.code, "has no effect" in " ".join(result.err.split())) == (2, True)
+
+
+@pytest.mark.parametrize(
+    "check",
+    [
+        "roles:admin",
+        "user_id:1",
+        "user_name:ann",
+        "project_id:p",
+        "is_operator_project:True",
+        "5:%(environment)s",
+        "'5':%(environment)s",
+        "role:team:admin",
+        "(rule:public:get or True:%(own)s)",
+    ],
+)
+def test_check_that_can_have_an_effect_is_valid(tmp_path: Path, check: str) -> None:
+    path = write_policy(tmp_path, f'"helper": "{check}"\n"admin:get": "rule:helper"\n')
+    caller = Caller("ann", roles=frozenset({"admin", "team:admin"}), is_operator_project=True, user_id="1", project="p")
+    assert create_policy(path).is_allowed("admin:get", caller, is_owner=True, environment=5)
+    assert run_cli_command("tenant", "policy", path).code == 0
+
+
 def test_file_overrides_the_defaults(tmp_path: Path) -> None:
     text = '"auditor": "role:auditor"\n"admin:audit": "rule:operator or rule:auditor"\n"admin:delete_tenant": "!"\n'
     policy = create_policy(write_policy(tmp_path, text))
@@ -114,6 +186,7 @@ def test_indirect_reference_to_own_tenant_needs_ownership(tmp_path: Path) -> Non
         ('"x": "@"\n\ty: "@"\n', 2, "invalid YAML"),
         ("- role:admin\n", 1, "expected a mapping"),
         ('"x": "@"\n"admin:mov": "@"\n', 2, "unknown rule 'admin:mov'"),
+        ('"public:override": "rule:own_tenant"\n', 1, "tenants can only read"),
         ('"admin:move": ""\n', 1, "is empty"),
         ('\n\n"admin:move":\n', 3, "must be strings"),
         ('"admin:move": []\n', 1, "must be strings"),

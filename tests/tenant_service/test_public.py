@@ -82,6 +82,7 @@ def test_public_endpoint_rejects_methods_that_change_data(tenant_client: Api, me
     for url in ("/v1.0/a", "/v1.0/a/environments/1"):
         response = tenant_client(method, url)
         assert (response.status, response.headers["allow"]) == (405, "GET, HEAD")
+        assert "tenants are read-only" in response.json["error"]["message"]
     for url in ("/v1.0/a/action/recover", "/v1.0/a/action/move?dest=b"):
         assert tenant_client(method, url).status == 404
 

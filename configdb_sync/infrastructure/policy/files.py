@@ -8,7 +8,7 @@ import logging
 import os
 import re
 import stat
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from pathlib import Path
 
 import yaml
@@ -18,17 +18,35 @@ from oslo_policy import generator, policy
 from configdb_sync.basics.common.private_files import has_trusted_owner
 from configdb_sync.basics.common.yaml_input import InvalidYamlError, Position, compose_yaml, decode_yaml
 from configdb_sync.errors import SettingsError
-from configdb_sync.infrastructure.policy.rules import OWN_TENANT_RULE, ConfigDBRule, DefaultRule
+from configdb_sync.infrastructure.policy.rules import (
+    ADMIN_WRITE_RULES,
+    CALLER_ATTRIBUTES,
+    OWN_TENANT_RULE,
+    TENANTLESS_RULES,
+    ConfigDBRule,
+    DefaultRule,
+)
+
+log = logging.getLogger(__name__)
 
 _MAX_FILE_BYTES = 1024 * 1024
 _FILE_HINT = f"use a readable file of at most {_MAX_FILE_BYTES} bytes"
 _RULE_REFERENCE = re.compile(r"rule:([^\s()]+)")
+_CALLER_ATTRIBUTE = re.compile(r"(?:^|\s)\(*([A-Za-z_][\w.]*):")
 _REMOTE_CHECK = re.compile(r"\bhttps?:", re.IGNORECASE)
 _TARGET_ATTRIBUTE = re.compile(r"%\(([^)]*)\)")
 _ATTRIBUTES = ("own", "environment")
 _VALID_PLACEHOLDER = re.compile(rf"%\((?:{'|'.join(_ATTRIBUTES)})\)s|%%")
 _MAX_DEPTH = 50
 """The limit on a rule's parentheses and references, each of which is a level of recursion in oslo.policy."""
+_READ_ONLY_REASON = (
+    "tenants are read-only in both services, because whoever can write an override is root on the nodes;"
+    " remove it, and have an operator make their changes"
+)
+_PUBLIC_ENDPOINT_ADVICE = "remove it: a tenant's users read their data on the public endpoint of the tenant service"
+
+_Problem = tuple[int, str]
+"""A line number, and what is wrong there."""
 
 
 def render_sample(namespace: str) -> str:
@@ -46,10 +64,14 @@ def get_file_stamp(file_stat: os.stat_result) -> tuple[int, ...]:
     return (file_stat.st_mtime_ns, file_stat.st_size, file_stat.st_ino, file_stat.st_mode, file_stat.st_uid)
 
 
-def read_policy_file(path: Path, defaults: Iterable[DefaultRule]) -> tuple[dict[str, str], tuple[int, ...]]:
+def read_policy_file(
+    path: Path, defaults: Iterable[DefaultRule], *, strict: bool = False
+) -> tuple[dict[str, str], tuple[int, ...]]:
     """Return the rules of a YAML policy file, and the file's stamp.
 
-    Raises ``SettingsError``, with a line number, for anything that oslo.policy would misread or fail on later.
+    Raises ``SettingsError``, with a line number, for anything that oslo.policy would misread or fail on later, and
+    for a rule that would admit tenants where they must not be. A rule that can have no effect is harmless, so it is
+    only logged, unless ``strict``.
     """
     try:
         with path.open("rb") as file:
@@ -66,7 +88,16 @@ def read_policy_file(path: Path, defaults: Iterable[DefaultRule]) -> tuple[dict[
     except InvalidYamlError as error:
         raise SettingsError(f"the policy file {path} has invalid YAML at {error}", hint=error.hint) from None
     default_checks = {rule.name: rule.check for rule in defaults}
-    return _parse_rules(path, text, root_node, default_checks), get_file_stamp(file_stat)
+    checks, line_numbers = _parse_rules(path, text, root_node, default_checks)
+    all_checks = default_checks | checks
+    if problem := next(_iter_forbidden_rules(all_checks, line_numbers), None):
+        raise _build_file_error(path, *problem)
+    for problem in _iter_ineffective_rules(all_checks, line_numbers, default_checks):
+        error = _build_file_error(path, *problem)
+        if strict:
+            raise error
+        log.warning("%s", error.message)
+    return checks, get_file_stamp(file_stat)
 
 
 def _check_file_safety(path: Path, file_stat: os.stat_result) -> None:
@@ -84,10 +115,10 @@ def _check_file_safety(path: Path, file_stat: os.stat_result) -> None:
 
 def _parse_rules(
     path: Path, text: str, root_node: yaml.Node | None, default_checks: Mapping[str, str]
-) -> dict[str, str]:
-    """Return the check string of each rule in the root node of ``text``, by rule name. Raises ``SettingsError``."""
+) -> tuple[dict[str, str], dict[str, int]]:
+    """Return the check strings and the line numbers of the rules in ``text``, by name. Raises ``SettingsError``."""
     if root_node is None:
-        return {}
+        return {}, {}
     if not isinstance(root_node, yaml.MappingNode):
         raise _build_file_error(
             path, Position.from_mark(root_node.start_mark, text).line, "expected a mapping of rule names to rules"
@@ -119,24 +150,49 @@ def _parse_rules(
             raise _build_file_error(
                 path, line_numbers[name], f"rule {name!r} depends on more than {_MAX_DEPTH} other rules"
             )
-    _reject_tenants_in_configdb_rules(path, all_checks, line_numbers)
-    return checks
+    return checks, line_numbers
 
 
-def _reject_tenants_in_configdb_rules(
-    path: Path, checks_by_rule: Mapping[str, str], line_numbers: Mapping[str, int]
-) -> None:
-    """Raise ``SettingsError`` if a rule of the ConfigDB API tries to admit a tenant's users, which it cannot (T16)."""
+def _iter_rules_that_admit_tenants(
+    rule_names: Iterable[str], checks_by_rule: Mapping[str, str], line_numbers: Mapping[str, int]
+) -> Iterator[tuple[int, str]]:
+    """Yield those of the rules that depend on ``own_tenant``, each after the first line of the file that causes it."""
     ownership_rules = find_ownership_rules(checks_by_rule)
-    for rule in map(str, ConfigDBRule):
+    for rule in map(str, rule_names):
         if rule in ownership_rules:
             culprits = {rule, *find_referenced_rules(checks_by_rule, rule)} & ownership_rules & line_numbers.keys()
-            raise _build_file_error(
-                path,
-                min(line_numbers[name] for name in culprits),
-                f"rule {rule!r} depends on {OWN_TENANT_RULE!r}, but the ConfigDB API cannot limit a request to one"
-                " tenant; send tenants' users to the tenant API",
+            yield min(line_numbers[name] for name in culprits), rule
+
+
+def _iter_forbidden_rules(checks_by_rule: Mapping[str, str], line_numbers: Mapping[str, int]) -> Iterator[_Problem]:
+    """Yield the rules that would let a tenant's users write, or use the ConfigDB API (T12, T16)."""
+    write_rules = (ConfigDBRule.CHANGE_DOCUMENT, ConfigDBRule.CHANGE_STRUCTURE, *ADMIN_WRITE_RULES)
+    for rule_names, reason in (
+        (write_rules, _READ_ONLY_REASON),
+        (ConfigDBRule, f"the ConfigDB API cannot limit a request to one tenant; {_PUBLIC_ENDPOINT_ADVICE}"),
+    ):
+        for line_number, rule in _iter_rules_that_admit_tenants(rule_names, checks_by_rule, line_numbers):
+            yield line_number, f"rule {rule!r} depends on {OWN_TENANT_RULE!r}, but {reason}"
+
+
+def _iter_ineffective_rules(
+    checks_by_rule: Mapping[str, str], line_numbers: Mapping[str, int], default_names: Collection[str]
+) -> Iterator[_Problem]:
+    """Yield the rules of a file of which all or a part can have no effect on any request."""
+    used_names = set(default_names).union(*(find_referenced_rules(checks_by_rule, name) for name in default_names))
+    for name, line_number in line_numbers.items():
+        if name not in used_names:
+            yield (
+                line_number,
+                f"rule {name!r} has no effect, because no request uses it; remove it, or use 'rule:{name}'",
             )
+        for attribute in _CALLER_ATTRIBUTE.findall(checks_by_rule[name]):
+            if attribute not in {"rule", "role", "True", "False", *CALLER_ATTRIBUTES}:
+                advice = f"test one of: role, {', '.join(CALLER_ATTRIBUTES)}"
+                yield line_number, f"{attribute!r} has no effect in rule {name!r}, because no caller has it; {advice}"
+    for line_number, name in _iter_rules_that_admit_tenants(TENANTLESS_RULES, checks_by_rule, line_numbers):
+        reason = f"its URLs name no tenant; {_PUBLIC_ENDPOINT_ADVICE}"
+        yield line_number, f"{OWN_TENANT_RULE!r} has no effect in rule {name!r}, because {reason}"
 
 
 def find_ownership_rules(checks_by_rule: Mapping[str, str]) -> frozenset[str]:
@@ -149,6 +205,8 @@ def find_ownership_rules(checks_by_rule: Mapping[str, str]) -> frozenset[str]:
 
 def _find_rule_problem(rule_name: str, check_string: str, default_checks: Mapping[str, str]) -> str | None:
     """Return why an entry of the policy file is invalid, or None if it is valid."""
+    if rule_name.startswith("public:") and rule_name not in default_checks:
+        return f"unknown rule {rule_name!r}; tenants can only read, by 'public:get' and 'public:get_values'"
     if ":" in rule_name and rule_name not in default_checks:
         return f"unknown rule {rule_name!r}; the names of custom rules must not contain a colon"
     if not check_string.strip():

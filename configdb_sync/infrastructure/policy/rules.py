@@ -16,6 +16,13 @@ OWN_TENANT_RULE = "own_tenant"
 NODE_ROLE_PREFIX = "configdb-node-"
 """Followed by an environment's ID, the role with which the Hiera backend reads that environment."""
 
+ADMIN_WRITE_RULES = ("admin:put_tenant", "admin:delete_tenant", "admin:recover_tenant", "admin:override", "admin:move")
+"""The rules of the tenant API that guard a change. A tenant's users may make none."""
+TENANTLESS_RULES = ("admin:list_tenants", "admin:get_status", "admin:metrics")
+"""The rules of the tenant API whose URLs name no tenant."""
+CALLER_ATTRIBUTES = ("roles", "user_id", "user_name", "project_id", "is_operator_project")
+"""What a check can test about the caller."""
+
 _ROLE_NAME = re.compile(r"[^\s()%]+")
 
 
@@ -123,7 +130,8 @@ def build_default_rules(admin_role: str = "admin", read_role: str | None = None)
             OWN_TENANT_RULE,
             "True:%(own)s",
             "A user of the tenant: the token is the tenant's token, or its project matches the tenant's"
-            " project_id metadata, which defaults to the tenant ID. The configdb rules cannot use it.",
+            " project_id metadata, which defaults to the tenant ID. Tenants are read-only, so the configdb"
+            " rules and those that guard a change cannot use it.",
         ),
     )
     return [DefaultRule(str(name), check, description) for name, check, description in (*base_rules, *_ROUTE_RULES)]
