@@ -93,10 +93,9 @@ def read_policy_file(
     if problem := next(_iter_forbidden_rules(all_checks, line_numbers), None):
         raise _build_file_error(path, *problem)
     for problem in _iter_ineffective_rules(all_checks, line_numbers, default_checks):
-        error = _build_file_error(path, *problem)
         if strict:
-            raise error
-        log.warning("%s", error.message)
+            raise _build_file_error(path, *problem)
+        log.warning("the policy file %s, line %d: %s", path, *problem)
     return checks, get_file_stamp(file_stat)
 
 
