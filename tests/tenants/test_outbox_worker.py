@@ -148,7 +148,7 @@ def test_service_serves_stored_state_while_configdb_is_down(state: SyncedState) 
         assert "effective" not in response.json
         assert api.get(f"{url_for('a')}?fields=id").status == 200
         move_url = build_move_url(ResourcePath("a"), "b")
-        assert (api.get(move_url).status, api.post(move_url).status) == (200, 503)
+        assert (api.get(move_url).status, api.post(move_url).status) == (203, 503)
         assert api.delete(url_for("a")).status == 204
         assert api.post(f"{url_for('a')}/action/recover").status == 204
     state.assert_owned_by("a")
