@@ -345,7 +345,7 @@ class Environment:
         role: Names | None = None,
         show_secrets: bool = False,
     ) -> SearchResult[KeyMatch]:
-        """Return the keys that end in ``pattern``, whose segments are globs, on all or the selected nodes (U26).
+        """Return the keys whose dotted path contains the glob ``pattern``, on all or the selected nodes (U26).
 
         ``value`` is a glob too, unless ``exact`` is set. Without ``show_secrets``, a secret is masked, and is matched
         only by its exact value. Raises ``SettingsError`` and ``ConfigDBError``.

@@ -14,9 +14,8 @@ from configdb_sync.api.environment import Environment
 from configdb_sync.basics.common.jsonvalues import Json
 from configdb_sync.basics.common.names import format_level_path, sanitize_line
 from configdb_sync.basics.common.value_format import format_value
-from configdb_sync.basics.hiera.keys import KeyedOutput, KeyPath, format_key
+from configdb_sync.basics.hiera.keys import KeyedOutput, KeyPath, format_key, format_option_key
 from configdb_sync.basics.hiera.lookup import MergeStrategy
-from configdb_sync.basics.hiera.option_files import FILE_NAMES
 from configdb_sync.cli.help import command
 from configdb_sync.cli.options import (
     CONNECTION_SETTINGS,
@@ -182,8 +181,9 @@ def find_keys(
 ) -> None:
     """Find keys and values on all nodes.
 
-    PATTERN matches the end of a key, so `user` also finds `rabbit.user`, and `debug` finds the service option
-    `nova.conf:DEFAULT/debug`. Each segment may contain *, ? and [...].
+    PATTERN matches any part of a key's dotted path, in either case. So `ntp` finds `external_ntp.ntp_list`, and `debug`
+    finds the service option `nova.conf:DEFAULT/debug`. It may contain ?, [...] and *, which matches dots too.
+    A mapping is one row: `rabbit.*` lists the keys in `rabbit`.
     Without --show-secrets, secrets are masked, and match a value only exactly.
     """
     if value_file is not None:
@@ -197,6 +197,7 @@ def find_keys(
         # The value may be a secret, so it is not repeated.
         show_note(f"No key in environment {env.id} matches {pattern}{'' if value is None else ' with that value'}.")
         if value is None:
+            show_note("To search the values instead of the keys, run `configdb-sync find '*' --value VALUE`.")
             show_note(_explain_missing_option(pattern))
     elif stored:
         replace(output, table=_STORED_KEYS).show(StoredKeyList(env.id, rows))
@@ -207,12 +208,12 @@ def find_keys(
 
 
 def _explain_missing_option(pattern: str) -> str:
-    if pattern in FILE_NAMES.values():
-        return f"To find the overridden options of that file, use the pattern '{pattern}:*'."
-    option = (
-        guess_option_key(parse_key(pattern)) or f"nova.conf:DEFAULT/{pattern if pattern.isidentifier() else 'debug'}"
+    key = parse_key(pattern)
+    option_key = format_option_key(key) or guess_option_key(key) or "nova.conf:DEFAULT/debug"
+    return (
+        "A service option is found only while it is overridden. Read or set it as FILE:SECTION/OPTION, such as"
+        f" {option_key}."
     )
-    return f"A service option is found only while it is overridden. Set it as FILE:SECTION/OPTION, such as {option}."
 
 
 def _build_row(match: KeyMatch | StoredKey) -> EffectiveKeyRow | StoredKeyRow:
@@ -235,8 +236,6 @@ def _format_explanation(explanation: Explanation) -> Iterator[str]:
     yield from _format_readers(explanation)
     if not explanation.has_hiera_yaml:
         yield "The node's hiera.yaml is unknown, so Fuel's default order is assumed."
-    if explanation.unresolved_levels:
-        yield f"Unresolved levels: {', '.join(explanation.unresolved_levels)}"
 
 
 def _format_option(option: ExplainedOption) -> Iterator[str]:

@@ -38,6 +38,7 @@ PLACEHOLDERS = {
     r"cluster\.name": "controller",
     r"level": "nodes=2",
     r"^KEY=VALUE$": "debug=true",
+    r"^VALUE$": "true",
     r"key": "debug",
     r"node|^OLD$": "2",
     r"^NEW$": "3",

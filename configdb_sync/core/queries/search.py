@@ -8,12 +8,13 @@ import threading
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from functools import lru_cache, partial
+from functools import cached_property, lru_cache, partial
 
 from configdb_sync.basics.common.blocks import BlockMemo
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json, JsonOrAbsent, dumps_canonical, is_json_equal, loads
 from configdb_sync.basics.common.masking import Masker, contains_mask
-from configdb_sync.basics.hiera.keys import KeyPath, get_option_title
+from configdb_sync.basics.common.names import CONFIGURATION_KEY
+from configdb_sync.basics.hiera.keys import OPTION_PARAMETERS, KeyPath, format_option_key
 from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.core.queries.comparison import group_by_value
 
@@ -23,7 +24,7 @@ class Pattern:
     """A search for keys and, optionally, values.
 
     Attributes:
-        parts: Globs for the last segments of a key. ``user`` also finds ``rabbit.user``.
+        parts: The segments of a glob for any part of a key, in which ``*`` matches dots too. Case is ignored.
         value: A glob for the text of a value or, with ``exact``, the text itself.
         json_value: ``value`` parsed as JSON, or ``ABSENT`` if it is not JSON.
     """
@@ -33,14 +34,33 @@ class Pattern:
     json_value: JsonOrAbsent = field(default=ABSENT, repr=False)
     exact: bool = False
 
+    @cached_property
+    def _glob(self) -> str:
+        return format_option_key(self.parts) or ".".join(self.parts)
+
+    @cached_property
+    def _anywhere(self) -> re.Pattern[str]:
+        return _compile_glob(f"*{self._glob}*", re.IGNORECASE)
+
+    @cached_property
+    def _at_end(self) -> re.Pattern[str]:
+        return _compile_glob(f"*{self._glob}", re.IGNORECASE)
+
     def matches_key(self, path: KeyPath) -> bool:
-        """Return whether the last segments of a path match, or the name of the service option at that path."""
-        if title := self._get_searched_title(path):
-            return any(map(_compile_glob(self.parts[0]).fullmatch, (title, title.rpartition("/")[2], path[-1])))
-        if len(path) < len(self.parts):
+        """Return whether the pattern occurs in a key's dotted path, or in its form as a service option.
+
+        The value of a matching mapping shows everything in it. So unless a value is searched for, a key in it matches
+        only if the pattern reaches the key's own name: ``rabbit`` finds ``rabbit``, and ``rabbit.*`` its keys.
+        """
+        is_option = _is_option_parameter(path)
+        if is_option and self._anywhere.fullmatch(format_option_key(path) or ""):
+            return True
+        text = ".".join(path)
+        if not self._anywhere.fullmatch(text):
             return False
-        suffix = path[len(path) - len(self.parts) :]
-        return all(_compile_glob(part).fullmatch(name) for part, name in zip(self.parts, suffix, strict=True))
+        own_name = ".".join(path[-2:]) if is_option else path[-1]
+        ends = range(len(text), len(text) - max(len(own_name), 1), -1)
+        return self.value is not None or any(self._at_end.fullmatch(text, 0, end) for end in ends)
 
     def matches_value(self, path: KeyPath, value: Json, masker: Masker) -> bool:
         """Return whether a value matches. Globs never match a secret, which they could reveal letter by letter."""
@@ -57,18 +77,13 @@ class Pattern:
 
     def probes_secret(self, masked_match: KeyMatch) -> bool:
         """Return whether a match tells something about a secret: that its value, or a part of its key, was guessed."""
-        suffix = masked_match.path[len(masked_match.path) - len(self.parts) :]
-        if title := self._get_searched_title(masked_match.path):
-            suffix = (title,)
-        is_key_probed = any(part != "*" and contains_mask(name) for part, name in zip(self.parts, suffix, strict=True))
-        return is_key_probed or (self.value is not None and contains_mask(masked_match.value))
-
-    def repeats_option(self, path: KeyPath, value: Json) -> bool:
-        """Return whether a key is only the mapping around the value of an option, which matches too."""
-        return isinstance(value, dict) and "value" in value and bool(self._get_searched_title((*path, "value")))
-
-    def _get_searched_title(self, path: KeyPath) -> str | None:
-        return get_option_title(path) if len(self.parts) == 1 else None
+        if self.value is not None and contains_mask(masked_match.value):
+            return True
+        if not contains_mask(list(masked_match.path)):
+            return False
+        # No pattern contains NUL, so only a wildcard can match it. Of these, only * matches whatever the secret is.
+        opaque_path = tuple("\0" if contains_mask(name) else name for name in masked_match.path)
+        return "?" in self._glob or "[" in self._glob or not self.matches_key(opaque_path)
 
 
 @dataclass(frozen=True)
@@ -99,7 +114,6 @@ class Search:
         self._pattern = pattern
         self.masker = masker
         self._lock = threading.Lock()
-        self._is_match_by_segment: dict[str, bool] = {}
         self._matches_by_block: BlockMemo[list[tuple[KeyPath, Json]]] = BlockMemo()
 
     def find_matches(self, data_source: str, document: Mapping[str, Json]) -> Iterator[tuple[KeyPath, Json]]:
@@ -115,22 +129,16 @@ class Search:
     def _find_matches_recursively(
         self, parent_path: KeyPath, children: Iterable[tuple[str, Json]]
     ) -> Iterator[tuple[KeyPath, Json]]:
-        # Most keys do not match, so the last segment is checked first, and that check is cached.
         for key, value in children:
-            is_candidate = self._is_match_by_segment.get(key)
-            if is_candidate is None:
-                is_candidate = key == "value" or _compile_glob(self._pattern.parts[-1]).fullmatch(key) is not None
-                self._is_match_by_segment[key] = is_candidate
-            if is_candidate:
-                path = (*parent_path, key)
-                is_match = self._pattern.matches_key(path) and not self._pattern.repeats_option(path, value)
-                if is_match and self._pattern.matches_value(path, value, self.masker):
-                    yield path, value
+            path = (*parent_path, key)
+            is_match = self._pattern.matches_key(path) and not _is_option_mapping(path, value)
+            if is_match and self._pattern.matches_value(path, value, self.masker):
+                yield path, value
             if type(value) is dict:
-                yield from self._find_matches_recursively((*parent_path, key), value.items())
+                yield from self._find_matches_recursively(path, value.items())
             elif type(value) is list:
                 yield from self._find_matches_recursively(
-                    (*parent_path, key), ((str(index), child) for index, child in enumerate(value))
+                    path, ((str(index), child) for index, child in enumerate(value))
                 )
 
 
@@ -146,9 +154,18 @@ def group_matches(matches: Iterable[tuple[str, str, KeyPath, Json]]) -> list[Key
     ]
 
 
+def _is_option_parameter(path: KeyPath) -> bool:
+    return path[0] == CONFIGURATION_KEY and len(path) == 4 and path[3] in OPTION_PARAMETERS
+
+
+def _is_option_mapping(path: KeyPath, value: Json) -> bool:
+    """Return whether a key is only the mapping around the parameters of an option, which match too."""
+    return isinstance(value, dict) and bool(value) and all(_is_option_parameter((*path, name)) for name in value)
+
+
 @lru_cache(maxsize=100)
-def _compile_glob(text: str) -> re.Pattern[str]:
-    return re.compile(fnmatch.translate(text))
+def _compile_glob(text: str, flags: int = 0) -> re.Pattern[str]:
+    return re.compile(fnmatch.translate(text), flags)
 
 
 def _parse_json_or_absent(text: str) -> JsonOrAbsent:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
@@ -170,7 +171,10 @@ class StoredNodes:
 def build_missing_key_error(message: str, key: KeyPath, nodes: Iterable[NodeSettings]) -> MissingKeyError:
     """Return an error that appends the key to ``message``, and suggests similar keys that the nodes have."""
     suggestions = suggest_keys((layer.document for node in nodes for layer in node.layers), key)
-    hint = f"did you mean {' or '.join(suggestions)}?" if suggestions else "`configdb-sync find '*'` lists all keys"
+    quoted_key = shlex.quote(format_key(key[-1:]))
+    hint = f"`configdb-sync find {quoted_key}` lists the keys that contain this name"
+    if suggestions:
+        hint = f"did you mean {' or '.join(suggestions)}?"
     if format_key(key) in suggestions:
         hint = "a file has it, but a higher one hides it; try `merge=deep`, or `explain`"
     elif get_option_title(key) and not suggestions:

@@ -33,13 +33,27 @@ def find_keys(pattern: str, value: str | None = None) -> list[str]:
     return [".".join(path) for path, _ in matches]
 
 
-def test_patterns_match_the_end_of_a_key() -> None:
+def test_patterns_match_any_part_of_the_dotted_path() -> None:
     assert find_keys("debug") == ["debug", "nova.debug", "nova.cells.0.debug"]
     assert find_keys("nova.debug") == ["nova.debug"]
     assert find_keys("*.debug") == ["nova.debug", "nova.cells.0.debug"]
-    assert find_keys("nova.*") == ["nova.debug", "nova.db_password", "nova.cells"]
+    assert find_keys("nova.*") == ["nova.debug", "nova.db_password", "nova.cells", "nova.cells.0", "nova.cells.0.debug"]
     assert find_keys("*pass*") == ["nova.db_password", "password_hint"]
-    assert find_keys("no") == []
+    assert find_keys("pass") == find_keys("PASS") == ["nova.db_password", "password_hint"]
+    assert find_keys("*nova*password*") == find_keys("ova*pass") == find_keys("va.db") == ["nova.db_password"]
+    assert find_keys("glance") == []
+
+
+def test_keys_in_a_matching_mapping_are_not_repeated_unless_a_value_is_searched_for() -> None:
+    assert find_keys("nova") == ["nova"]
+    assert find_keys("nova", "s3cret") == ["nova.db_password"]
+
+
+@pytest.mark.parametrize("pattern", ["debug", "nova.conf", "nova.conf:*", "nova*debug", "default/debug"])
+def test_option_is_found_once_whether_it_is_set_or_removed(pattern: str) -> None:
+    options = {"DEFAULT/debug": {"value": True}, "DEFAULT/debug_x": {"ensure": "absent"}}
+    matches = Search(parse_pattern(pattern), MASKER).find_matches("g", {"configuration": {"nova_config": options}})
+    assert [path[2:] for path, _ in matches] == [("DEFAULT/debug", "value"), ("DEFAULT/debug_x", "ensure")]
 
 
 def test_values_match_by_type_or_text_or_glob() -> None:

@@ -69,7 +69,16 @@ def test_search_does_not_confirm_a_guess_at_a_secret(site: StatusSite) -> None:
 
 
 @pytest.mark.parametrize(
-    ("key", "is_probe"), [("tokens.*", False), ("user", False), ("[<a]*", True), ("a*.user", True)]
+    ("key", "is_probe"),
+    [
+        ("tokens.*", False),
+        ("user", False),
+        ("[<a]*", True),
+        ("a*.user", True),
+        ("tokens.[!a]*", True),
+        ("tokens.??*", True),
+        ("masked", True),
+    ],
 )
 def test_glob_must_not_probe_a_key_that_is_a_secret(key: str, is_probe: bool) -> None:
     path = ("tokens", "<masked 0123abcd>", *(["user"] if key.endswith("user") else []))
