@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
+from itertools import islice
 
 from configdb_sync.api.environment import Environment
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent
 from configdb_sync.basics.common.masking import Masker
-from configdb_sync.basics.common.names import Note, format_names, sanitize_line
+from configdb_sync.basics.common.names import Note, format_names, natural_sort_key, sanitize_line
 from configdb_sync.basics.common.value_format import format_distinct_values, format_value
 from configdb_sync.basics.common.wording import format_count, format_node_ids, format_problems
 from configdb_sync.basics.hiera.keys import format_key, format_option_key, get_option_title
@@ -278,14 +279,18 @@ def _format_readers(rules: Iterable[Rule], result: ChangeResult) -> Iterator[Not
 
 
 def _format_value_changes(changes: Sequence[ValueChange]) -> Iterator[str]:
-    changes_by_target = defaultdict(list)
-    for change in changes[:_MAX_VALUE_CHANGES]:
-        changes_by_target[change.data_source, tuple(change.node_ids)].append(change)
-    for (data_source, node_ids), target_changes in changes_by_target.items():
-        yield f"Changes in {data_source} on {format_node_ids(node_ids)}:"
-        yield from (f"    {_format_value_change(change)}" for change in target_changes)
-    if len(changes) > _MAX_VALUE_CHANGES:
-        yield f"... and {format_count(len(changes) - _MAX_VALUE_CHANGES, 'more change')}"
+    """Yield each change once, under its nodes. The user chose a key, and not the data sources that have it."""
+    node_ids_by_line: dict[str, set[str]] = defaultdict(set)
+    for change in changes:
+        node_ids_by_line[_format_value_change(change)].update(change.node_ids)
+    lines_by_node_ids = defaultdict(list)
+    for line, node_ids in islice(node_ids_by_line.items(), _MAX_VALUE_CHANGES):
+        lines_by_node_ids[frozenset(node_ids)].append(line)
+    for shared_ids, lines in lines_by_node_ids.items():
+        yield f"Changes on {format_node_ids(sorted(shared_ids, key=natural_sort_key))}:"
+        yield from (f"    {line}" for line in lines)
+    if len(node_ids_by_line) > _MAX_VALUE_CHANGES:
+        yield f"... and {format_count(len(node_ids_by_line) - _MAX_VALUE_CHANGES, 'more change')}"
 
 
 def _format_value_change(change: ValueChange) -> str:

@@ -244,7 +244,7 @@ def _build_default_hierarchy(sources: Sequence[DataSource], node_map: NodeMap) -
 def _find_unread_gaps(level: HieraLevel, position: int, files: Iterable[UnreadFile]) -> Iterator[HierarchyGap]:
     """Yield a gap for each file that a level may refer to, and whose values are unknown."""
     if not {".", ".."}.isdisjoint(str(level).split("/")):
-        yield HierarchyGap(f"the level {level} may lead out of {HIERA_DATADIR}, and was not read", position)
+        yield HierarchyGap(f"{level} in hiera.yaml may lead out of {HIERA_DATADIR}, and was not read", position)
     for file in filter(lambda file: level.may_read(file.path), files):
         if file.keys is None:
             yield HierarchyGap(f"{file.path} was not read", position)
@@ -264,9 +264,9 @@ def _find_doubtful_sources(
         candidates = [file for file in names_by_file if file not in resolved_files and level.may_read(file)]
         return {names_by_file[file]: _describe_candidate(level, file) for file in candidates}
     if level.file and level.file in names_by_file and hierarchy.version == 3 and level.has_structured_fact:
-        return {names_by_file[level.file]: f"Hiera 1, as on Fuel's nodes, skips the level {level.template}"}
+        return {names_by_file[level.file]: f"Hiera 1, as on Fuel's nodes, skips {level.template} in hiera.yaml"}
     return {}
 
 
 def _describe_candidate(level: HieraLevel, file: str) -> str:
-    return f"the level {level} is unresolved, and may be {file}"
+    return f"{level} in hiera.yaml has an unknown variable, and may be {file}"

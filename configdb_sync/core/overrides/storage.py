@@ -255,7 +255,7 @@ class OverrideStorage:
         }
         if blocks != data.ledger.blocks or self._select_stored_blocks(levels, raw_blocks) != raw_blocks:
             raise ConcurrentChangeError(
-                "someone else rendered the node's overrides at the same time", hint="run `configdb-sync sync`"
+                "someone else updated the node's overrides at the same time", hint="run `configdb-sync sync`"
             )
 
     def read_nodes(

@@ -12,6 +12,7 @@ from itertools import chain
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, dumps
 from configdb_sync.basics.common.masking import contains_mask, is_secret_path
 from configdb_sync.basics.common.names import CONFIGURATION_KEY, find_similar_names, suggest_names
+from configdb_sync.basics.common.secret_patterns import may_be_secret
 from configdb_sync.basics.common.wording import format_node_ids
 from configdb_sync.basics.common.yaml_input import load_yaml, load_yaml_as_strings
 from configdb_sync.basics.hiera import path_template
@@ -30,6 +31,7 @@ from configdb_sync.errors import SettingsError
 
 _IDENTITY_FACTS = ("uid", "deployment_id", "fqdn", "hostname")
 _NUMBER = re.compile(r"-?(?:0|[1-9][0-9]{0,99})(?P<fraction>\.[0-9]+)?")
+_PLAIN_ITEMS = re.compile(r"[\w./][\w.:/-]*(, *[\w./][\w.:/-]*)*")
 _BOOLEANS = {"true": True, "false": False}
 _YAML_STARTS = ("[", "{", '"', "'")
 _TYPE_NAMES = {bool: "boolean", int: "number", float: "number", str: "string", list: "list", dict: "mapping"}
@@ -340,7 +342,9 @@ def _check_new_key(
     rule: Rule, roles: Collection[str], sample_documents: Iterable[Document], reader_map: ReaderMap | None
 ) -> None:
     """Raise ``UnknownKeyError`` unless a key that no node has is a service option, or has a reader."""
-    message, hint = f"the key {format_key(rule.key)} does not exist for {rule.scope}", "use `new_key` to add it"
+    subject = {"all": "no node has", "role": f"no node with {rule.scope} has"}.get(rule.scope.kind)
+    message = f"{subject or f'{rule.scope} does not have'} the key {format_key(rule.key)}"
+    hint = "use `new_key` to add it"
     if rule.key[0] == CONFIGURATION_KEY and not rule.remove:
         if mistake_hint := service_options.find_likely_mistake(rule.key, rule.value):
             raise UnknownKeyError(message, hint=f"{mistake_hint}; if the key is right, {hint}")
@@ -378,7 +382,7 @@ def _check_mergeable(rule: Rule, roles: Collection[str], reader_map: ReaderMap) 
         if type_name not in expected_types:
             raise TypeMismatchError(
                 f"{reader.task} reads {format_key(rule.key)} as a {expected_types[0]}, but the value is a {type_name}",
-                hint=f"pass a {expected_types[0]}, or use `change_type`",
+                hint=_explain_type(rule.key, expected_types[0], None),
             )
 
 
@@ -428,8 +432,23 @@ def convert_value(key: KeyPath, value: Json, replaced_values: Sequence[Json], sp
     expected_type = " or ".join(sorted(type_names))
     raise TypeMismatchError(
         f"{format_key(key)} is a {expected_type}, but the new value is a {_TYPE_NAMES[type(value)]}",
-        hint=f"pass a {expected_type}, or use `change_type`",
+        hint=_explain_type(key, expected_type, spelling),
     )
+
+
+def _explain_type(key: KeyPath, type_name: str, spelling: Json) -> str:
+    """Return how to write a value of a type. Only text that was typed on a command line is repeated."""
+    key_text = format_key(key)
+    if type_name == "list":
+        is_repeatable = isinstance(spelling, str) and _PLAIN_ITEMS.fullmatch(spelling) and not may_be_secret(spelling)
+        items = spelling.replace(",", " ").split() if is_repeatable else ("a", "b")
+        return f"write a list in brackets: {key_text}='[{', '.join(items)}]'"
+    if type_name == "mapping":
+        return (
+            f"set a key in it, as in {key_text}.NAME=VALUE, or pass a mapping, as in {key_text}='{{NAME: VALUE}}';"
+            " for another type, use `change_type`"
+        )
+    return f"pass {'true or false' if type_name == 'boolean' else f'a {type_name}'}, or use `change_type`"
 
 
 def _convert_list_items(items: list[Json], replaced_values: Sequence[Json], spelling: Json) -> list[Json]:

@@ -232,12 +232,11 @@ class BusRpc(Rpc):
             return NoReply(
                 identity, f"no valid reply within {call.timeout:g} s; discarded one reply: {rejection_reason}"
             )
-        ttl = self._settings.signer.ttl
-        return NoReply(
-            identity,
-            f"no reply within {call.timeout:g} s; the node or its mcollective daemon is down or slow, uses a different"
-            f" pre-shared key (psk), or has a clock that is ahead by more than the ttl of {ttl} s",
-        )
+        causes = "the node or its mcollective daemon is down or slow, or uses a different pre-shared key (psk)"
+        # A node drops a request that seems too old. Fuel allows 49 days, which rules that out in practice.
+        if (ttl := self._settings.signer.ttl) < envelope.FUEL_TTL_SECONDS:
+            causes += f", or its clock is more than {ttl} s ahead"
+        return NoReply(identity, f"no reply within {call.timeout:g} s; {causes}")
 
     def _get_signed_request(self, body: bytes, call: _Call) -> bytes:
         """Return the signed message for ``body``. The last one is cached, because most nodes get the same request."""

@@ -113,7 +113,10 @@ def test_structured_fqdn_is_resolved(site: Site) -> None:
 def test_unresolved_level_is_named_if_one_of_its_files_has_the_key(site: Site, level: str, file: str) -> None:
     site.deploy([level, "astute"], {file: {"workers": 9}})
     for options in ((), ("--from", site.root)):
-        assert f"{level} is unresolved, and may be {file}.yaml" in site.look_up("workers", *options)[1]
+        assert (
+            f"{level} in hiera.yaml has an unknown variable, and may be {file}.yaml"
+            in site.look_up("workers", *options)[1]
+        )
         assert site.look_up("other", *options) == (1, "")
     assert site.look_up("other", "--explain")[0]["unresolved_levels"] == [level]
 

@@ -93,4 +93,4 @@ def test_summary_shows_an_override_that_changes_no_file() -> None:
     digests = Digests("f", "v", "e", "v", "t")
     change = DocumentChange("astute", "astute.yaml", False, (), FileAction.NONE, (), digests, updates_overrides=True)
     text = render_plan(build_node_plan("1", change), brief=True)
-    assert "astute: update the rendered overrides in ConfigDB (node 1)" in text
+    assert "astute: update the overrides in ConfigDB (node 1)" in text

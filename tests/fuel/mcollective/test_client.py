@@ -366,11 +366,13 @@ def test_b11_ttl_is_sent_and_mentioned_on_timeout() -> None:
     with run_broker(record_requests) as broker:
         outcomes, _ = call_nodes(broker, "1", timeout=0.3)
         signer = replace(broker.build_settings().signer, ttl=60)
-        call_nodes(broker, "1", timeout=0.3, signer=signer)
+        strict_outcomes, _ = call_nodes(broker, "1", timeout=0.3, signer=signer)
     assert [request.ttl for request in requests] == [4294957, 60]
     assert abs(requests[0].sent_at - time.time()) < TIMEOUT_SECONDS
     assert isinstance(outcomes["1"], NoReply)
-    assert "ttl of 4294957 s" in outcomes["1"].reason
+    assert outcomes["1"].reason.endswith("(psk)")
+    assert isinstance(strict_outcomes["1"], NoReply)
+    assert strict_outcomes["1"].reason.endswith("its clock is more than 60 s ahead")
 
 
 def reply_in_base64(peer: Peer, clock: FastForwardClock | None = None) -> None:

@@ -9,7 +9,7 @@ from configdb_sync.core.sync.diff import LeafChange
 from configdb_sync.core.sync.plan import DocumentChange, FileAction, NodePlan
 from configdb_sync.core.sync.report.plan_lines import format_leaf_change
 
-RENDER_ACTION = "update the rendered overrides in ConfigDB"
+RENDER_ACTION = "update the overrides in ConfigDB"
 WRITE_ACTIONS = {FileAction.REPLACE: "write", FileAction.CREATE: "create", FileAction.REMOVE: "remove"}
 
 
