@@ -6,12 +6,13 @@ import re
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, contextmanager
 from dataclasses import dataclass, field, replace
-from datetime import timedelta
+from datetime import date, timedelta
 
 from configdb_sync.api.arguments import Level, parse_level
 from configdb_sync.api.wiring.override_access import build_view, open_editor, open_view
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.names import MAX_NAME_LENGTH
+from configdb_sync.basics.common.times import parse_past_time
 from configdb_sync.configdb.client.model import OVERRIDES, VALUES, DocumentAddress, DocumentVersion
 from configdb_sync.core.history.entries import (
     ChangeDetails,
@@ -24,7 +25,6 @@ from configdb_sync.core.history.entries import (
 )
 from configdb_sync.core.history.undo import NoSuchEntryError, find_change, undo_change
 from configdb_sync.core.history.versions import DocumentVersions, VersionDiff
-from configdb_sync.core.overrides.expiry import parse_duration
 from configdb_sync.core.overrides.raw_documents import RawDocuments, RawEditor, RawResult, check_not_bookkeeping
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.infrastructure.http.session import NO_RETRIES
@@ -50,15 +50,14 @@ class History:
     session: Session = field(repr=False)
     get_default_environment_id: Callable[[], int] = field(repr=False)
 
-    def list(self, *, limit: int | None = None, since: str | timedelta | None = None) -> Log:
-        """Return the newest entries: 20 by default, or all within ``since``.
+    def list(self, *, limit: int | None = None, since: str | date | timedelta | None = None) -> Log:
+        """Return the newest entries: 20 by default, or all ``since`` a time or a duration ago.
 
         If ConfigDB is unavailable, the runs are still returned, and the error is in the log's ``errors``.
         """
         if limit is not None and limit < 1:
             raise SettingsError(f"the limit {limit} is not positive", hint="give 1 or more")
-        max_age = parse_duration(since, "`since`") if isinstance(since, str) else since
-        start_time = None if max_age is None else self.session.clock.now() - max_age
+        start_time = None if since is None else parse_past_time(since, "`since`", self.session.clock.now())
         limit = limit or (_DEFAULT_LIMIT if start_time is None else _NO_LIMIT)
         selected_environment_id = self.session.settings.env if self.environment_id is None else self.environment_id
         with self._open_run_store() as run_store:

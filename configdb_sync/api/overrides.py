@@ -16,6 +16,7 @@ from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.tracking import refresh_deployments
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json
 from configdb_sync.basics.common.names import CONFIGURATION_KEY, LevelPath
+from configdb_sync.basics.common.times import parse_future_time
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client.changes import list_versions
 from configdb_sync.configdb.client.model import OVERRIDES, DocumentVersion
@@ -24,7 +25,7 @@ from configdb_sync.core.inventory.selection import Names, parse_names
 from configdb_sync.core.overrides import edits
 from configdb_sync.core.overrides.editor import ChangeRequest, OverrideEditor
 from configdb_sync.core.overrides.edits import resolve_scopes
-from configdb_sync.core.overrides.expiry import format_time, parse_duration, parse_expiry
+from configdb_sync.core.overrides.expiry import format_time
 from configdb_sync.core.overrides.export import export_overrides_file
 from configdb_sync.core.overrides.file import OverridesFile
 from configdb_sync.core.overrides.file_apply import ApplyOptions, apply_overrides_file, read_overrides_file
@@ -241,7 +242,7 @@ class Overrides:
 
         Args:
             node, role: Only the overrides that apply to these nodes.
-            expiring: Only the rules that have expired, or expire within this time.
+            expiring: Only the rules that have expired, or expire within this duration or by this date.
             show_secrets: Do not mask the values.
             include_removed: Append a ``RemovedOverride`` for each key whose override was removed or has expired, until
                 the nodes' files have lost it and the nodes are deployed.
@@ -253,7 +254,7 @@ class Overrides:
             refresh_deployments(self.session, self.environment_id)
         session = replace(self.session, show_secrets=show_secrets)
         with open_view(session, self.environment_id) as view:
-            expiry_cutoff = _compute_expiry(None, expiring, view.now)
+            expiry_cutoff = None if expiring is None else parse_future_time(expiring, "`expiring`", view.now)
             nodes = view.inventory.select(names, roles) if names or roles else None
             statuses = view.list_overrides(nodes, include_removed=include_removed)
             statuses = add_last_warnings(statuses, self.session.state.get_option_cache_file(self.environment_id))
@@ -291,16 +292,10 @@ def _compute_expiry(until: str | date | None, duration: str | timedelta | None, 
     """Return the time that ``until`` or ``duration`` gives, or None. Raises ``SettingsError`` if it is in the past."""
     if until is not None and duration is not None:
         raise SettingsError("both an expiry time and a duration were given", hint="give only one of them")
-    if duration is not None:
-        span = duration if isinstance(duration, timedelta) else parse_duration(str(duration), "the time span")
-        try:
-            expires_at = now + span
-        except OverflowError:
-            raise SettingsError(f"the time span {span} is too long", hint="give a shorter time span") from None
-    elif until is not None:
-        expires_at = parse_expiry(until)
-    else:
+    name, value = ("the expiry", until) if duration is None else ("the time span", duration)
+    if value is None:
         return None
+    expires_at = parse_future_time(value, name, now)
     if expires_at <= now:
         raise SettingsError(f"the expiry {format_time(expires_at)} is in the past", hint="give a later time")
     return expires_at

@@ -91,7 +91,7 @@ def history() -> None:
 @click.option(
     "--limit", type=click.IntRange(1, 100_000), metavar="N", help="Number of entries.  [default: 20; with --since all]"
 )
-@click.option("--since", metavar="DURATION", help="Only entries within this time, like 12h or 7d.")
+@click.option("--since", metavar="TIME", help="Only entries since this time, like 12h, 7d or 2027-03-01.")
 @table_options(HistoryOutput | VersionListOutput, ENTRY_TABLE, VERSION_TABLE)
 def list_entries(
     env_history: History, document: DocumentHistory | None, *, limit: int | None, since: str | None, output: TableOutput

@@ -7,6 +7,7 @@ import math
 import sys
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
+from datetime import timedelta
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -15,6 +16,7 @@ import click
 from configdb_sync.api.wiring.session import Session, open_session
 from configdb_sync.api.workspace import Workspace
 from configdb_sync.basics.common.private_files import read_text_file
+from configdb_sync.basics.common.times import DURATION_EXAMPLES, match_duration
 from configdb_sync.basics.settings.loader import FAILURE_POLICY_CHOICES, MAX_ENVIRONMENT_ID, Settings
 from configdb_sync.basics.settings.parsers import format_setting
 from configdb_sync.cli.help import GENERAL_HEADING, TARGET_HEADING, GroupedOption, set_hint_environment
@@ -219,12 +221,29 @@ class _WholeNumber(click.IntRange):
 class FiniteRange(click.FloatRange):
     """A range of numbers. Unlike ``click.FloatRange``, it rejects ``nan`` and ``inf``."""
 
+    name = "number"
+
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
         """Return the number, or fail with a usage error."""
         number = super().convert(value, param, ctx)
         if not math.isfinite(number):
             self.fail(f"{value} is not a finite number.", param, ctx)
         return number
+
+
+class DurationRange(FiniteRange):
+    """A duration such as ``8h``, or a bare number of ``unit``. The result is the number of these units."""
+
+    name = f"number or duration, such as {DURATION_EXAMPLES}"
+
+    def __init__(self, unit: timedelta, maximum: float | None = None) -> None:
+        super().__init__(0, maximum)
+        self._unit = unit
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
+        """Return the number, or fail with a usage error."""
+        duration = match_duration(str(value))
+        return super().convert(value if duration is None else duration / self._unit, param, ctx)
 
 
 def env_option(
@@ -288,7 +307,7 @@ level_option = target_option(
     help="Level in the hierarchy: nodes=46 or nodes=<FQDN>. May be repeated or comma-separated.  [default: the root]",
 )
 reason_option = click.option("--reason", metavar="TEXT", help="Reason for the change, recorded in the history.")
-yes_option = click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
+yes_option = click.option("--yes", "-y", is_flag=True, help="Do not ask for confirmation.")
 show_secrets_option = click.option("--show-secrets", is_flag=True, help="Show secrets in clear text.")
 
 

@@ -198,7 +198,7 @@ def unset_overrides(env: Environment, *, keys: Sequence[str], **options: Any) ->
 @override.command("list", example="configdb-sync override list --node 2")
 @with_environment(*READ_SETTINGS, *READER_SETTINGS, min_id=0)
 @selection_options
-@click.option("--expiring", metavar="DURATION", help="Only rules that have expired, or expire within this time.")
+@click.option("--expiring", metavar="TIME", help="Only rules that have expired, or will by then: 7d or a date.")
 @click.option("--details", is_flag=True, help="Show each override's author, reason, and state on each node.")
 @show_secrets_option
 @table_options(OverrideList, _OVERRIDES)

@@ -20,7 +20,7 @@ from configdb_sync.basics.common.names import sanitize_line
 from configdb_sync.basics.common.wording import format_count
 from configdb_sync.basics.settings.loader import MAX_ENVIRONMENT_ID
 from configdb_sync.cli.help import CommandGroup
-from configdb_sync.cli.options import CONNECTION_SETTINGS, FiniteRange, target_option, with_session
+from configdb_sync.cli.options import CONNECTION_SETTINGS, DurationRange, target_option, with_session
 from configdb_sync.cli.output import F, output_option, show_error, show_json, show_message
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.core.overrides.expiry import format_time
@@ -246,7 +246,7 @@ def set_metadata(tenants: Tenants, *, tenant: str, metadata: dict[str, str], uns
 @_tenant_argument
 @click.option(
     "--retention",
-    type=FiniteRange(0, _MAX_RETENTION_DAYS),
+    type=DurationRange(timedelta(days=1), _MAX_RETENTION_DAYS),
     default=DEFAULT_RETENTION_DAYS,
     show_default=True,
     metavar="DAYS",
@@ -383,7 +383,7 @@ def check_proxy(*, url: str) -> None:
 
 @tenant_group.command("usage", example="configdb-sync tenant usage usage.log usage.log.1 --since 2026-11")
 @click.argument("files", nargs=-1, required=True, type=click.Path(path_type=Path))
-@click.option("--since", metavar="TIME", help="Start in UTC, such as 2026-11.")
+@click.option("--since", metavar="TIME", help="Start in UTC, such as 2026-11, or 7d for a week ago.")
 @click.option("--until", metavar="TIME", help="End in UTC, which is not included.")
 @table_options(UsageReport, _USAGE)
 def show_usage(*, files: tuple[Path, ...], since: str | None, until: str | None, output: TableOutput) -> ExitCode:

@@ -18,6 +18,7 @@ from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.hints import add_environment
 from configdb_sync.basics.common.names import format_names, sanitize_line
+from configdb_sync.basics.common.times import parse_duration
 from configdb_sync.basics.common.wording import format_count, group_by_line
 from configdb_sync.cli.help import (
     command,
@@ -36,7 +37,7 @@ from configdb_sync.cli.output import (
 )
 from configdb_sync.cli.service_options import with_service_options
 from configdb_sync.cli.tables import Table, TableOutput, table_options
-from configdb_sync.core.overrides.expiry import format_time, parse_duration
+from configdb_sync.core.overrides.expiry import format_time
 from configdb_sync.errors import identify_cause
 from configdb_sync.operations.findings.model import StoredFinding
 from configdb_sync.operations.findings.store import SKIPPED

@@ -15,12 +15,13 @@ from pathlib import Path
 import msgspec
 
 from configdb_sync.basics.common import formats
+from configdb_sync.basics.common.clock import SystemClock
 from configdb_sync.basics.common.private_files import find_path_risk
+from configdb_sync.basics.common.times import parse_past_time
 from configdb_sync.errors import SettingsError
 
 _LOG = logging.getLogger(__name__)
-_TIME_PREFIX = re.compile(r"\d{4}(-\d\d(-\d\d(T\d\d(:\d\d(:\d\d(\.\d{1,6})?)?)?)?)?)?", re.ASCII)
-_EARLIEST_TIME = "0001-01-01T00:00:00.000000"
+_YEAR = re.compile(r"[0-9]{4}")
 
 
 class UsageEntry(msgspec.Struct, kw_only=True):
@@ -123,14 +124,19 @@ def log_usage(entry: UsageEntry) -> None:
     _LOG.info("%s", msgspec.json.encode(entry).decode())
 
 
-def summarize_usage(paths: Iterable[Path], since: str | None = None, until: str | None = None) -> UsageReport:
+def summarize_usage(
+    paths: Iterable[Path], since: str | None = None, until: str | None = None, *, now: datetime | None = None
+) -> UsageReport:
     """Sum the entries with ``since <= time < until``. Both are ISO 8601 times in UTC, or prefixes such as ``2026-11``.
+
+    A duration such as ``7d`` means that long before ``now``.
 
     Raises ``SettingsError`` if a time is invalid, the period is empty, or a file cannot be read, and
     ``NewerFormatError``.
     """
-    start = None if since is None else _expand_time_prefix(since, "since")
-    end = None if until is None else _expand_time_prefix(until, "until")
+    now = now or SystemClock().now()
+    start = None if since is None else _parse_bound(since, "`since`", now)
+    end = None if until is None else _parse_bound(until, "`until`", now)
     if start is not None and end is not None and start >= end:
         raise SettingsError(
             f"`since` ({since}) must be earlier than `until` ({until})",
@@ -153,16 +159,11 @@ def summarize_usage(paths: Iterable[Path], since: str | None = None, until: str 
     return UsageReport(tenants, invalid_lines)
 
 
-def _expand_time_prefix(text: str, parameter_name: str) -> str:
-    """Return the first moment of a prefix such as ``2026-11``, in a form that sorts with the times in the log."""
-    prefix = text.removesuffix("Z")
-    if _TIME_PREFIX.fullmatch(prefix):
-        with suppress(ValueError):
-            return datetime.fromisoformat(prefix + _EARLIEST_TIME[len(prefix) :]).isoformat(timespec="microseconds")
-    raise SettingsError(
-        f"{text!r} is not a valid time for `{parameter_name}`",
-        hint="use a form such as 2026-11, 2026-11-30 or 2026-11-30T12:00",
-    )
+def _parse_bound(text: str, name: str, now: datetime) -> str:
+    """Return the start or end of a period in a form that sorts with the times in the log."""
+    # Only here can a bare number not be mistaken for seconds or days.
+    moment = parse_past_time(f"{text}-01" if _YEAR.fullmatch(text) else text, name, now)
+    return moment.replace(tzinfo=None).isoformat(timespec="microseconds")
 
 
 def _read_lines(path: Path) -> Iterable[bytes]:

@@ -223,7 +223,7 @@ ERROR_CASES: list[tuple[str, ExitCode, str, str, str]] = [
     (f"{RAW_OVERRIDE} -k debug --type bool --value-file TMP/none", USAGE, "value file", "TMP/none", "--value-file"),
     (f"{RAW_OVERRIDE} -k db_password --type str -v {CANARY}", USAGE, "secret", "db_password", "--value-file"),
     (f"{RAW_OVERRIDE} -k db_password --type int -v {CANARY}", USAGE, "int", "--value", "such as 5"),
-    (f"{SET_RULE} --for '8 hours'", USAGE, "time span", "'8 hours'", "8h"),
+    (f"{SET_RULE} --for '8 months'", USAGE, "time span", "'8 months'", "8h"),
     (f"{SET_RULE} --until yesterday", USAGE, "expiry", "'yesterday'", "2027-03-01"),
     (f"{SET_RULE} --until 2020-01-01", USAGE, "expiry", "2020-01-02 00:00 UTC is in the past", "later time"),
     (f"{SET_RULE} --until 2099-01-01 --for 8h", USAGE, "expiry", "duration", "one of them"),

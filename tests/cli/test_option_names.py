@@ -18,7 +18,7 @@ OPTIONS = [
 OPTIONS_WITH_SEVERAL_METAVARS = {
     "--env": {"N", "N[,M]"},  # diff takes two
     "--from": {"mcollective|DIR|nailgun", "mcollective|DIR", "DIR"},  # the sources that each command supports
-    "--since": {"DURATION", "TIME"},  # an age for runs, a point in time for the audit log
+    "--expiring": {"DURATION", "TIME"},  # the watch repeats, so a fixed date would soon be in the past
 }
 """The options whose kind of value depends on the command."""
 

@@ -8,8 +8,8 @@ from functools import partial
 from typing import Any
 
 from configdb_sync.api.wiring.session import Session, open_service_session
+from configdb_sync.basics.common.times import parse_duration
 from configdb_sync.basics.settings.loader import ENABLED_KEY, write_preset
-from configdb_sync.core.overrides.expiry import parse_duration
 from configdb_sync.errors import SettingsError
 from configdb_sync.fuel.plugin import units
 from configdb_sync.fuel.plugin.fuel_settings import build_no_login_error

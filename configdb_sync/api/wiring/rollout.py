@@ -20,6 +20,7 @@ from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.sources import get_provider
 from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.basics.common.masking import Masker
+from configdb_sync.basics.common.times import parse_duration
 from configdb_sync.core.deploy.clusters import parse_clusters
 from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
 from configdb_sync.core.deploy.execute.new_nodes import NewNodeFinisher
@@ -38,7 +39,6 @@ from configdb_sync.core.deploy.verify.probe import CommandProbe
 from configdb_sync.core.inventory.nodes import select_nodes
 from configdb_sync.core.inventory.selection import Names, Selection, parse_names
 from configdb_sync.core.overrides.editor import ChangeRequest
-from configdb_sync.core.overrides.expiry import parse_duration
 from configdb_sync.core.overrides.rules import Failure
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.sync.report.outcome import Report

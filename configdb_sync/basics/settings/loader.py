@@ -106,16 +106,16 @@ class Settings:
     writable: Annotated[tuple[str, ...], parsers.parse_writable_paths] = DEFAULT_WRITABLE
     parallel: Annotated[int, parsers.create_int_parser(1, 64)] = 4
     unsafe_share: Annotated[float, parsers.create_float_parser(0, 1)] = 0.5
-    wait: Annotated[float, parsers.create_float_parser(0, 86400)] = 240.0
+    wait: Annotated[float, parsers.create_seconds_parser(0, 86400)] = 240.0
     nailgun: Annotated[str | None, parsers.parse_url] = None
     nailgun_ca: Annotated[Path | None, parsers.parse_path] = None
     page_url: Annotated[str | None, parsers.parse_url] = None
     manifests: Annotated[Path | None, parsers.parse_path] = None
     mco_config: Annotated[Path, parsers.parse_path] = Path("/etc/mcollective/client.cfg")
-    mco_timeout: Annotated[float, parsers.create_float_parser(0.1, 86400)] = 60.0
-    mco_connect_limit: Annotated[float, parsers.create_float_parser(0.1, 3600)] = 10.0
+    mco_timeout: Annotated[float, parsers.create_seconds_parser(0.1, 86400)] = 60.0
+    mco_connect_limit: Annotated[float, parsers.create_seconds_parser(0.1, 3600)] = 10.0
     mco_attempts: Annotated[int, parsers.create_int_parser(1, 100)] = 3
-    time_limit: Annotated[float | None, parsers.create_float_parser(1, 86400)] = None
+    time_limit: Annotated[float | None, parsers.create_seconds_parser(1, 86400)] = None
     failure_policy: Annotated[tuple[str, ...], parsers.create_choices_parser(FAILURE_POLICY_CHOICES)] = (
         "deploying",
         "configdb",

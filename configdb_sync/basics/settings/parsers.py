@@ -18,6 +18,7 @@ from urllib.parse import urlsplit
 
 from configdb_sync.basics.common.names import MAX_TENANT_ID_LENGTH
 from configdb_sync.basics.common.secret_patterns import is_secret_name
+from configdb_sync.basics.common.times import match_duration
 from configdb_sync.errors import SettingsError
 
 T = TypeVar("T")
@@ -162,6 +163,20 @@ def create_float_parser(minimum: float, maximum: float) -> Callable[[Any], float
         if type(number) not in {int, float} or not minimum <= number <= maximum:
             raise ValueError(f"use a number from {minimum:g} to {maximum:g}")
         return float(number)
+
+    return parse
+
+
+def create_seconds_parser(minimum: float, maximum: float) -> Callable[[Any], float]:
+    """Return a parser for a number of seconds from ``minimum`` to ``maximum``, or a duration such as ``5m``."""
+    parse_number = create_float_parser(minimum, maximum)
+
+    def parse(value: Any) -> float:
+        duration = match_duration(value) if isinstance(value, str) else None
+        try:
+            return parse_number(value if duration is None else duration.total_seconds())
+        except ValueError as error:
+            raise ValueError(f"{error} seconds, or a duration in that range, such as 90s or 5m") from None
 
     return parse
 

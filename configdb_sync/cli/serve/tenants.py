@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Mapping
+from datetime import timedelta
 from pathlib import Path
 from typing import Any
 
@@ -11,7 +12,7 @@ import click
 
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.cli.help import command
-from configdb_sync.cli.options import CONNECTION_SETTINGS, file_option, with_session
+from configdb_sync.cli.options import CONNECTION_SETTINGS, DurationRange, file_option, with_session
 from configdb_sync.cli.serve.options import NON_NEGATIVE, field_option, shared_options
 from configdb_sync.cli.service_options import with_service_options
 from configdb_sync.tenant_service.startup import TenantServiceOptions, check_tenant_service, run_tenant_service
@@ -27,10 +28,10 @@ _option = functools.partial(field_option, TenantServiceOptions)
 @shared_options
 @_option("--admin-role", "ROLE", "With --auth keystone, the role of operators.")
 @_option("--public-cloud", "NAME", "The entry in clouds.yaml that validates tokens on the public endpoint.")
-@_option("--retention", "DAYS", "How long a deleted tenant can be recovered.", NON_NEGATIVE)
+@_option("--retention", "DAYS", "How long a deleted tenant can be recovered.", DurationRange(timedelta(days=1)))
 @_option("--listed", "N", "Maximum number of resources listed in the response to a move.", click.IntRange(0))
 @_option("--drivers", "LIST", "The status drivers to query, in order; or none.")
-@_option("--max-age", "SECONDS", "How long to cache a status.", NON_NEGATIVE)
+@_option("--max-age", "SECONDS", "How long to cache a status.", DurationRange(timedelta(seconds=1)))
 @file_option("--usage-log", text="Append one JSON line per request to this file, for chargeback.")
 @_option("--rate", "N", "Requests per second for each tenant and process; 0 for no limit.", NON_NEGATIVE)
 @_option("--admin-rate", "N", "Like --rate, for each user of the admin endpoint.", NON_NEGATIVE)
