@@ -23,6 +23,7 @@ from configdb_sync.configdb.client.model import OVERRIDES, DocumentVersion
 from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.core.inventory.selection import Names, parse_names
 from configdb_sync.core.overrides import edits
+from configdb_sync.core.overrides.clearing import clear_overrides
 from configdb_sync.core.overrides.editor import ChangeRequest, OverrideEditor
 from configdb_sync.core.overrides.edits import resolve_scopes
 from configdb_sync.core.overrides.expiry import format_time
@@ -31,7 +32,7 @@ from configdb_sync.core.overrides.file import OverridesFile
 from configdb_sync.core.overrides.file_apply import ApplyOptions, apply_overrides_file, read_overrides_file
 from configdb_sync.core.overrides.node_data import RawOverride
 from configdb_sync.core.overrides.option_trial import ResultT, add_last_warnings
-from configdb_sync.core.overrides.raw_documents import RawDocuments
+from configdb_sync.core.overrides.raw_documents import RawDocuments, RawResult
 from configdb_sync.core.overrides.results import ApplyResult, ChangeResult, ExportResult, OverrideStatus
 from configdb_sync.core.overrides.rules import Rule
 from configdb_sync.core.overrides.validation import Proposal, Secret, unwrap_value
@@ -172,6 +173,16 @@ class Overrides:
             scopes = resolve_scopes(editor.inventory, node, role, all_nodes=all_nodes)
             request = ChangeRequest("unset", lambda rule_set: edits.unset_rules(rule_set, scopes, key_paths), reason)
             return editor.change(request)
+
+    def clear(
+        self, *, reason: str | None = None, confirmed: RawResult | None = None, dry_run: bool = False
+    ) -> RawResult:
+        """Remove all rules and raw overrides, in one change that can be undone (U28).
+
+        ``confirmed`` is the result of a dry run. If the overrides have changed since, ``PlanChangedError`` is raised.
+        """
+        with open_editor(self.session, self.environment_id, dry_run=dry_run, with_readers=True) as editor:
+            return clear_overrides(editor, reason=reason, confirmed=confirmed)
 
     def export(self, *, name: str | None = None, show_secrets: bool = False) -> ExportResult:
         """Return all rules as the text of an overrides file (U28). Raw overrides are left out.

@@ -28,8 +28,8 @@ from configdb_sync.cli.options import (
     with_environment,
 )
 from configdb_sync.cli.output import output_option, show_data, show_masking_note
-from configdb_sync.cli.override_options import dry_run_option
-from configdb_sync.cli.override_output import show_raw_change
+from configdb_sync.cli.override_options import RULE_SETTINGS, dry_run_option, with_sync
+from configdb_sync.cli.override_output import show_change_and_sync, show_raw_change
 from configdb_sync.configdb.client import typed
 from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.errors import SettingsError
@@ -154,7 +154,7 @@ def delete_value(env: Environment, **options: Any) -> ExitCode:
 
 
 @config.command("override", example="configdb-sync config override --env 1 --node 3,node-4 --set debug=true --dry-run")
-@with_environment(*CONNECTION_SETTINGS, "wait", min_id=0)
+@with_sync(*RULE_SETTINGS, min_id=0)
 @data_source_option("The data source.  [default: the one that Puppet reads the key from]")
 @level_option
 @selection_options
@@ -162,7 +162,6 @@ def delete_value(env: Environment, **options: Any) -> ExitCode:
 @click.option("--set", "assignments", multiple=True, metavar="KEY=VALUE", help="A key and its value; may be repeated.")
 @_add_value_options
 @reason_option
-@dry_run_option
 def override(
     env: Environment,
     *,
@@ -171,6 +170,7 @@ def override(
     value: str | None,
     value_file: Path | None,
     type_name: str | None,
+    sync: bool,
     **options: Any,
 ) -> ExitCode:
     """Write a raw override.
@@ -184,11 +184,13 @@ def override(
     if not assignments or any(option is not None for option in (key, value, value_file, type_name)):
         values.insert(0, (key, _read_value(key, value, value_file, type_name)))
     raw_result = env.config.override(values, **options)
+    if sync:
+        return show_change_and_sync(env, raw_result)
     return show_raw_change(raw_result, "overridden", dry_run=options["dry_run"])
 
 
 @config.command("rm-override", example="configdb-sync config rm-override --env 1 --node 3 --key debug")
-@with_environment(*CONNECTION_SETTINGS, "wait", min_id=0)
+@with_sync(*RULE_SETTINGS, min_id=0)
 @data_source_option("The data source.  [default: the one in which the key is overridden]")
 @level_option
 @selection_options
@@ -202,13 +204,14 @@ def override(
 )
 @_all_keys_option
 @reason_option
-@dry_run_option
-def remove_override(env: Environment, *, keys: tuple[str, ...], **options: Any) -> ExitCode:
+def remove_override(env: Environment, *, keys: tuple[str, ...], sync: bool, **options: Any) -> ExitCode:
     """Remove raw overrides.
 
     Selected nodes that lack the override are skipped. To remove a rule, use `configdb-sync override unset`.
     """
     raw_result = env.config.remove_override(*keys, **options)
+    if sync:
+        return show_change_and_sync(env, raw_result)
     return show_raw_change(raw_result, "no longer overridden", dry_run=options["dry_run"])
 
 

@@ -34,15 +34,11 @@ from configdb_sync.cli.options import (
     env_option,
     level_option,
     reason_option,
-    with_environment,
     with_session,
 )
 from configdb_sync.cli.override_options import (
     RULE_SETTINGS,
-    SYNC_ONLY_SETTINGS,
-    check_sync_options,
-    dry_run_option,
-    sync_option,
+    with_sync,
 )
 from configdb_sync.cli.override_output import show_change_and_sync, show_raw_change
 from configdb_sync.cli.tables import TableOutput, table_options
@@ -131,10 +127,8 @@ def show_entry(env_history: History, document: DocumentHistory | None, *, entry_
 
 
 @history.command("undo", example="configdb-sync history undo last --sync")
-@with_environment(*RULE_SETTINGS, *SYNC_ONLY_SETTINGS, min_id=0, source=True)
+@with_sync(*RULE_SETTINGS, min_id=0)
 @reason_option
-@dry_run_option
-@sync_option
 @click.argument("entry_id", metavar="ID")
 def undo(env: Environment, *, entry_id: str, reason: str | None, dry_run: bool, sync: bool) -> ExitCode:
     """Reverse a change.
@@ -142,6 +136,5 @@ def undo(env: Environment, *, entry_id: str, reason: str | None, dry_run: bool, 
     ID is a change's number, or `last` for the last change. Rules get their reason, author and expiry back. An undo is
     itself a change, and can be undone.
     """
-    check_sync_options(env, sync=sync, dry_run=dry_run)
     result = env.history.undo(entry_id, reason=reason, dry_run=dry_run)
     return show_change_and_sync(env, result) if sync else show_raw_change(result, "reverted", dry_run=dry_run)

@@ -41,8 +41,13 @@ from configdb_sync.cli.output import (
     show_lines,
     show_masking_note,
 )
-from configdb_sync.cli.override_options import dry_run_option
-from configdb_sync.cli.override_output import format_override_status, format_rule_change, show_errors_or_next_step
+from configdb_sync.cli.override_options import RULE_SETTINGS, dry_run_option, with_sync
+from configdb_sync.cli.override_output import (
+    format_override_status,
+    format_rule_change,
+    show_change_and_sync,
+    show_errors_or_next_step,
+)
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.core.overrides.results import OverrideOutput
 from configdb_sync.core.sync.cleanup.removed_nodes import ForgetResult, RemovedNode
@@ -207,22 +212,23 @@ def restore_nodes(env: Environment, *, dry_run: bool, yes: bool, **selection: An
 
 
 @node.command("replace", example="configdb-sync node replace 2 7")
-@with_environment(*_CHANGE_SETTINGS)
+@with_sync(*RULE_SETTINGS)
 @click.argument("old")
 @click.argument("new")
 @click.option("--new-node", is_flag=True, help="Accept the ID of a node that has not been synced yet.")
 @reason_option
-@dry_run_option
-def replace_node(env: Environment, *, dry_run: bool, **options: Any) -> ExitCode:
+def replace_node(env: Environment, *, dry_run: bool, sync: bool, **options: Any) -> ExitCode:
     """Move a node's override rules to its replacement.
 
     The rules keep their reason, author and expiry. OLD may already be gone. Raw overrides are not moved, because they
     hold the old node's other values too; set rules for the keys that the new node needs.
     """
     replacement = env.nodes.replace(dry_run=dry_run, **options)
-    show_escaped_lines(
-        [*format_rule_change(replacement.result), *(Note(f"Warning: {warning}") for warning in replacement.warnings)]
-    )
+    warnings = [Note(f"Warning: {warning}") for warning in replacement.warnings]
+    if sync:
+        show_escaped_lines(warnings)
+        return show_change_and_sync(env, replacement.result)
+    show_escaped_lines([*format_rule_change(replacement.result), *warnings])
     return show_errors_or_next_step(replacement.result, dry_run=dry_run)
 
 

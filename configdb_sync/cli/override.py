@@ -28,21 +28,33 @@ from configdb_sync.cli.options import (
     show_secrets_option,
     target_option,
     with_environment,
+    yes_option,
 )
-from configdb_sync.cli.output import show_escaped_lines, show_masking_note, show_notes
+from configdb_sync.cli.output import (
+    ask_for_confirmation,
+    show_escaped_lines,
+    show_masking_note,
+    show_message,
+    show_notes,
+)
 from configdb_sync.cli.override_file import apply_overrides, export_overrides
 from configdb_sync.cli.override_options import (
     READ_SETTINGS,
     RULE_SETTINGS,
-    SYNC_ONLY_SETTINGS,
     change_type_option,
-    check_sync_options,
-    dry_run_option,
     new_key_option,
     new_node_option,
-    sync_option,
+    with_sync,
 )
-from configdb_sync.cli.override_output import format_override_status, show_change_and_sync, show_rule_change
+from configdb_sync.cli.override_output import (
+    format_override_status,
+    format_rule_change,
+    show_change_and_sync,
+    show_errors_or_next_step,
+    show_raw_documents,
+    show_rule_change,
+    sync_changed_nodes,
+)
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.core.inventory.keys import parse_assignment
 from configdb_sync.core.overrides.results import ChangeResult, OverrideOutput
@@ -121,15 +133,12 @@ def override() -> None:
 def _with_change_options(change_rules: Callable[..., ChangeResult]) -> Callable[..., ExitCode]:
     """Add the options that ``set`` and ``unset`` share, print the command's result, and sync if ``--sync`` is given."""
 
-    @with_environment(*RULE_SETTINGS, *SYNC_ONLY_SETTINGS, source=True)
+    @with_sync(*RULE_SETTINGS)
     @selection_options
     @target_option("--all", "all_nodes", is_flag=True, help="All nodes, including those that are added later.")
     @reason_option
-    @dry_run_option
-    @sync_option
     @functools.wraps(change_rules)
     def run(env: Environment, *, dry_run: bool, sync: bool, **options: Any) -> ExitCode:
-        check_sync_options(env, sync=sync, dry_run=dry_run)
         result = change_rules(env, dry_run=dry_run, **options)
         return show_change_and_sync(env, result) if sync else show_rule_change(result, dry_run=dry_run)
 
@@ -190,9 +199,36 @@ def unset_overrides(env: Environment, *, keys: Sequence[str], **options: Any) ->
     """Remove override rules.
 
     Give the scope that the rules were set for: --node, --role or --all. Both the permanent and the temporary rule of a
-    key are removed. Raw overrides are removed with `configdb-sync config rm-override`.
+    key are removed. Raw overrides are removed with `configdb-sync config rm-override`, and all overrides at once
+    with `configdb-sync override clear`.
     """
     return env.overrides.unset(*keys, **options)
+
+
+@override.command("clear", example="configdb-sync override clear --dry-run")
+@with_sync(*RULE_SETTINGS)
+@reason_option
+@yes_option
+def clear_overrides(env: Environment, *, reason: str | None, dry_run: bool, sync: bool, yes: bool) -> ExitCode:
+    """Remove all overrides of an environment.
+
+    Shows the rules and raw overrides, and asks for confirmation. They are removed in one change, which
+    `configdb-sync history undo last` reverses. Services keep their values until you run `configdb-sync deploy`.
+    """
+    preview = env.overrides.clear(reason=reason, dry_run=True)
+    if preview.change is None:
+        show_message(f"Environment {env.id} has no overrides.")
+        return ExitCode.OK
+    show_raw_documents(preview, "removed", dry_run=True)
+    show_escaped_lines([*format_rule_change(preview), *preview.notes])
+    if dry_run:
+        return show_errors_or_next_step(preview, dry_run=True)
+    if not ask_for_confirmation(f"Remove all overrides of environment {env.id}?", yes=yes):
+        show_message("Nothing was changed.")
+        return ExitCode.PARTIAL
+    result = env.overrides.clear(reason=reason, confirmed=preview)
+    show_message(f"Removed all overrides of environment {env.id}.")
+    return sync_changed_nodes(env, result) if sync else show_errors_or_next_step(result)
 
 
 @override.command("list", example="configdb-sync override list --node 2")

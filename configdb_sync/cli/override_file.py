@@ -37,11 +37,11 @@ from configdb_sync.cli.override_options import (
     READ_SETTINGS,
     RULE_SETTINGS,
     change_type_option,
-    dry_run_option,
     new_key_option,
     new_node_option,
+    with_sync,
 )
-from configdb_sync.cli.override_output import show_rule_change
+from configdb_sync.cli.override_output import show_changed_rules, show_rule_change, sync_changed_nodes
 from configdb_sync.core.overrides.file import OverridesFile, parse_file
 from configdb_sync.core.overrides.file_apply import check_overrides_file
 from configdb_sync.core.overrides.file_edit import describe_manager
@@ -124,14 +124,13 @@ def _with_overrides_file(command: Callable[..., ExitCode]) -> Callable[..., Exit
     renamed_flags={"--quick": "--syntax-only"},
 )
 @_with_overrides_file
-@with_environment(*RULE_SETTINGS)
+@with_sync(*RULE_SETTINGS)
 @selection_options
 @target_option("--all", "all_nodes", is_flag=True, help="All nodes, including those that are added later.")
 @click.option("--prune", is_flag=True, help="Remove the rules that the file manages but no longer declares.")
 @click.option(
     "--force", is_flag=True, help="Take over rules that have a different value, and replace a damaged rules document."
 )
-@dry_run_option
 @click.option(
     "--syntax-only", is_flag=True, help="With --dry-run, check only the syntax. Needs no ConfigDB and no secrets."
 )
@@ -142,7 +141,14 @@ def _with_overrides_file(command: Callable[..., ExitCode]) -> Callable[..., Exit
 @change_type_option
 @output_option(ApplyOutput)
 def apply_overrides(
-    env: Environment, *, file: OverridesFile, dry_run: bool, exit_code: bool, output_format: str, **options: Any
+    env: Environment,
+    *,
+    file: OverridesFile,
+    dry_run: bool,
+    sync: bool,
+    exit_code: bool,
+    output_format: str,
+    **options: Any,
 ) -> ExitCode:
     """Set the rules of an overrides file.
 
@@ -152,16 +158,24 @@ def apply_overrides(
 
     A file for Fuel's openstack-config needs --all, --role or --node, and gives one rule per option.
     """
+    if sync and output_format != "text":
+        raise SettingsError(
+            "--sync cannot be combined with --format", hint="omit --sync, and then run `configdb-sync sync`"
+        )
     result = env.overrides.apply(file, dry_run=dry_run, **options)
     if output_format != "text":
         show_json_with_hints(
             _build_apply_output(file.content.name, env.id, result, dry_run=dry_run), env.id, output_format
         )
+    elif sync:
+        show_changed_rules(result)
     else:
         show_rule_change(result, dry_run=dry_run)
     show_notes(_format_notes(result))
     if output_format == "text":
         show_message(_format_total(result, dry_run=dry_run))
+    if sync and (sync_exit_code := sync_changed_nodes(env, result)):
+        return sync_exit_code
     if result.errors:
         return ExitCode.PARTIAL
     return ExitCode.DRIFT if exit_code and result.has_differences else ExitCode.OK

@@ -1,16 +1,20 @@
 """The options that the commands that change overrides share."""
 
+import functools
+from collections.abc import Callable
+from typing import Any
+
 import click
 
 from configdb_sync.api.environment import Environment
-from configdb_sync.cli.options import BUS_SETTINGS, CONNECTION_SETTINGS, READER_SETTINGS
+from configdb_sync.cli.options import BUS_SETTINGS, CONNECTION_SETTINGS, READER_SETTINGS, F, with_environment
 from configdb_sync.errors import SettingsError
 
 READ_SETTINGS = (*CONNECTION_SETTINGS, "levels", "data_sources")
 RULE_SETTINGS = (*READ_SETTINGS, "tenant", "wait", *READER_SETTINGS)
 SYNC_ONLY_SETTINGS = ("writable", "parallel", "unsafe_share", "time_limit", "keep_runs", *BUS_SETTINGS)
 
-sync_option = click.option("--sync", is_flag=True, help="Then sync the nodes that the change concerns.")
+_sync_option = click.option("--sync", is_flag=True, help="Then sync the nodes that the change concerns.")
 dry_run_option = click.option("--dry-run", is_flag=True, help="Show what would change, and change nothing.")
 new_key_option = click.option("--new-key", is_flag=True, help="Accept a key that none of the nodes has or reads.")
 new_node_option = click.option(
@@ -21,7 +25,24 @@ change_type_option = click.option(
 )
 
 
-def check_sync_options(env: Environment, *, sync: bool, dry_run: bool) -> None:
+def with_sync(*setting_names: str, min_id: int = 1) -> Callable[[F], F]:
+    """Like ``with_environment``, for a command that changes overrides: add and check ``--dry-run`` and ``--sync``."""
+
+    def decorate(function: F) -> F:
+        @with_environment(*dict.fromkeys((*setting_names, *SYNC_ONLY_SETTINGS)), min_id=min_id, source=True)
+        @dry_run_option
+        @_sync_option
+        @functools.wraps(function)
+        def wrapper(env: Environment, *, dry_run: bool, sync: bool, **options: Any) -> Any:
+            _check_sync_options(env, sync=sync, dry_run=dry_run)
+            return function(env, dry_run=dry_run, sync=sync, **options)
+
+        return wrapper  # type: ignore[return-value]
+
+    return decorate
+
+
+def _check_sync_options(env: Environment, *, sync: bool, dry_run: bool) -> None:
     """Raise ``ConfigDBSyncError`` if ``--sync`` cannot work, or if it is missing although another option needs it."""
     if sync and dry_run:
         raise SettingsError("--sync cannot be combined with --dry-run", hint="give only one of them")

@@ -43,12 +43,22 @@ def show_rule_change(result: ChangeResult, *, dry_run: bool = False) -> ExitCode
 
 
 def show_change_and_sync(env: Environment, result: ChangeResult) -> ExitCode:
-    """Print a change, without the values and warnings that the sync reports itself, and then sync its nodes."""
-    from configdb_sync.cli import execution  # Deferred: the commands of `config` never sync.
+    """Print a change, and then sync its nodes."""
+    show_changed_rules(result)
+    return sync_changed_nodes(env, result)
 
+
+def show_changed_rules(result: ChangeResult) -> None:
+    """Print a change without the values and warnings that the sync after it reports."""
     if isinstance(result, RawResult):
-        _show_documents(result, "changed", dry_run=False)
+        show_raw_documents(result, "changed", dry_run=False)
     show_escaped_lines([*_format_changed_rules(result, syncing=True), ""])
+
+
+def sync_changed_nodes(env: Environment, result: ChangeResult) -> ExitCode:
+    """Sync the nodes that a change concerns, and print the report."""
+    from configdb_sync.cli import execution  # Deferred: it is slow to import, and needed only for --sync.
+
     exit_code = show_errors_or_next_step(result) if result.errors else ExitCode.OK
     try:
         # Whoever changes an override has not seen the edits on the nodes, and so cannot accept them (U36).
@@ -58,7 +68,8 @@ def show_change_and_sync(env: Environment, result: ChangeResult) -> ExitCode:
         show_escaped_lines(_format_warnings(result, _WARNINGS_OF_SYNC))
 
 
-def _show_documents(result: RawResult, verb: str, *, dry_run: bool) -> None:
+def show_raw_documents(result: RawResult, verb: str, *, dry_run: bool) -> None:
+    """Print the changed keys of each document with a ``verb`` such as "deleted"."""
     if dry_run:
         verb = f"would be {verb}"
     for document in result.documents:
@@ -72,7 +83,7 @@ def _show_documents(result: RawResult, verb: str, *, dry_run: bool) -> None:
 
 def show_raw_change(result: RawResult, verb: str, *, dry_run: bool) -> ExitCode:
     """Print the keys of each document with a ``verb`` such as "deleted", then the effect on the nodes."""
-    _show_documents(result, verb, dry_run=dry_run)
+    show_raw_documents(result, verb, dry_run=dry_run)
     show_escaped_lines(format_rule_change(result))
     show_notes(result.notes)
     has_changed_keys = any(document.changed_keys for document in result.documents)
