@@ -16,7 +16,6 @@ import click
 from click.shell_completion import CompletionItem
 
 from configdb_sync.basics.common.hints import SUGGESTED_COMMAND, add_environment
-from configdb_sync.basics.common.names import find_similar_names
 from configdb_sync.errors import ConfigDBSyncError
 
 CommandTable: TypeAlias = Mapping[str, Mapping[str, tuple[str, str]]]
@@ -255,7 +254,7 @@ class DocumentedCommand(click.Command):
 
 
 class CommandGroup(click.Group):
-    """A group that lists its commands in declaration order and suggests a correction for a misspelled name."""
+    """A group that lists its commands in declaration order."""
 
     command_class = DocumentedCommand
 
@@ -271,11 +270,9 @@ class CommandGroup(click.Group):
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
         """Return the command that the arguments name. Raises ``click.UsageError``."""
-        names = self.list_commands(ctx)
-        if args[0] not in names and not args[0].startswith("-"):
-            matches = list(find_similar_names(args[0], names))
-            suggestion = f" Did you mean {matches[0]!r}?" if matches else ""
-            ctx.fail(f"No such command {args[0]!r}.{suggestion}")
+        if args[0] not in self.list_commands(ctx) and not args[0].startswith("-"):
+            # What follows an equals sign may be a secret. `guesses` suggests a command, so click must not.
+            ctx.fail(f"No such command {args[0].partition('=')[0]!r}.")
         return super().resolve_command(ctx, args)
 
 

@@ -48,11 +48,19 @@ COMMANDS: CommandTable = {
     },
 }
 
+# \b keeps click from wrapping the lines, so that they can be copied.
+_EPILOG = f"""\b
+{SETTINGS_REFERENCE}
+For all commands on one page, on a Fuel master: man configdb-sync
+For tab completion, which a Fuel master has already:
+  eval "$({shell.COMPLETION_VARIABLE}=bash_source configdb-sync)"
+"""
+
 
 @click.group(
     cls=LazyGroup,
     table=COMMANDS,
-    epilog=SETTINGS_REFERENCE,
+    epilog=_EPILOG,
     context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 110},
 )
 @click.version_option(__version__, prog_name="configdb-sync")
@@ -75,9 +83,7 @@ def main(arguments: list[str] | None = None) -> None:
     except ConfigDBSyncError as error:
         _exit_with_error(str(error), get_exit_code(error))
     except click.ClickException as error:
-        usage = io.StringIO()
-        error.show(usage)
-        output.show_message(usage.getvalue().rstrip(), err=True)
+        _show_usage_error(error, sys.argv[1:] if arguments is None else arguments)
         sys.exit(ExitCode.USAGE)
     except UnicodeEncodeError:
         # File names may be arbitrary bytes, and have their own errors. All other arguments must be valid text.
@@ -93,6 +99,23 @@ def main(arguments: list[str] | None = None) -> None:
             "interrupted; nothing was left half written, so you can run the command again", ExitCode.INTERNAL
         )
     sys.exit(exit_code if isinstance(exit_code, int) else ExitCode.OK)
+
+
+def _show_usage_error(error: click.ClickException, arguments: list[str]) -> None:
+    """Print an error of the parser, followed by the command that was probably meant."""
+    from configdb_sync.cli.guesses import format_advice  # Deferred: a valid command line does not need it.
+
+    if isinstance(error, click.NoSuchOption):
+        error.possibilities = None  # click compares the dashes too, and so offers --debug for --node.
+    usage = io.StringIO()
+    error.show(usage)
+    sentences = [usage.getvalue().rstrip()]
+    # A group without arguments shows its help instead of an error.
+    if isinstance(error, click.UsageError) and "\nError: " in sentences[0]:
+        if sentences[0].endswith(")"):
+            sentences[0] += "."
+        sentences += format_advice(cli, arguments, error)
+    output.show_message(" ".join(sentences), err=True)
 
 
 def _get_color_mode() -> bool | None:

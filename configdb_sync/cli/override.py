@@ -202,6 +202,8 @@ def unset_overrides(env: Environment, *, keys: Sequence[str], **options: Any) ->
     key are removed. Raw overrides are removed with `configdb-sync config rm-override`, and all overrides at once
     with `configdb-sync override clear`.
     """
+    if any("=" in key and not {"'", '"'} & set(key) for key in keys):
+        raise SettingsError("a key is given with a value", hint="give only the key, without = and what follows it")
     return env.overrides.unset(*keys, **options)
 
 
@@ -214,6 +216,8 @@ def clear_overrides(env: Environment, *, reason: str | None, dry_run: bool, sync
 
     Shows the rules and raw overrides, and asks for confirmation. They are removed in one change, which
     `configdb-sync history undo last` reverses. Services keep their values until you run `configdb-sync deploy`.
+
+    These are the first steps of "Uninstall" in the installation guide.
     """
     preview = env.overrides.clear(reason=reason, dry_run=True)
     if preview.change is None:

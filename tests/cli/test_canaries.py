@@ -49,6 +49,7 @@ INVOCATIONS = {
     "diff": ["--key copies.whole", "--details", f"{ASTUTE} --values", ASTUTE, f"{GLOBALS} --values"],
     "override set": ["db=null --all --dry-run", "pair.value=x copies.whole=x tokens=null --all --dry-run"],
     "override unset": ["motd --all --dry-run"],
+    "override clear": ["--dry-run"],
     "override list": ["", "--details"],
     "override export": [""],
     "override apply": ["{directory}/overrides.yaml --dry-run --force"],

@@ -80,8 +80,8 @@ STATUS = "status --env 1"
 
 ERROR_CASES: list[tuple[str, ExitCode, str, str, str]] = [
     # Names of commands and options
-    ("overide --env 1", USAGE, "command", "overide", "Did you mean 'override'?"),
-    ("override exprt --env 1", USAGE, "command", "exprt", "Did you mean 'export'?"),
+    ("overide --env 1", USAGE, "command", "overide", "Did you mean `configdb-sync override list --env 1"),
+    ("override exprt --env 1", USAGE, "command", "exprt", "Did you mean `configdb-sync override export --env 1"),
     (f"{RAW_OVERRIDE} --kee debug {VALUE_TRUE}", USAGE, "option", "--kee", "--key"),
     ("config get --env 1 --level nodes=2 -r globals --format xml", USAGE, "--format", "xml", "'yaml'"),
     ("lookup debug --env 1 --node 2 --merge deeper", USAGE, "--merge", "deeper", "'deep'"),
@@ -229,7 +229,7 @@ ERROR_CASES: list[tuple[str, ExitCode, str, str, str]] = [
     (f"{SET_RULE} --until 2099-01-01 --for 8h", USAGE, "expiry", "duration", "one of them"),
     (f"{RAW_OVERRIDE} --set debug", USAGE, "argument", "KEY=VALUE", "debug=true"),
     (f"{RAW_OVERRIDE} --set db_password={CANARY}", USAGE, "secret", "db_password", "--value-file"),
-    ("override list --env 1 --expiring soon", USAGE, "time span", "'soon'", "7d"),
+    ("override list --env 1 --expiring soon", USAGE, "--expiring", "'soon'", "7d"),
     # Files of overrides
     ("override apply TMP/none.yaml", USAGE, "overrides file", "TMP/none.yaml", "check the path"),
     ("override apply TMP/list.yaml", USAGE, "TMP/list.yaml", "got 'array'", "docs/reference/overrides.md"),
@@ -294,7 +294,7 @@ ERROR_CASES: list[tuple[str, ExitCode, str, str, str]] = [
     # Settings: options, variables, files
     ("sync --env 1 --from TMP/cloud --parallel 0", USAGE, "--parallel", "'0'", "1 to 64"),
     ("sync --env 1 --from TMP/cloud --unsafe-share 50%", USAGE, "--unsafe-share", "'50%'", "0 to 1"),
-    ("sync --env 1 --from TMP/cloud --time-limit 5m", USAGE, "--time-limit", "'5m'", "1 to 86400"),
+    ("sync --env 1 --from TMP/cloud --time-limit 2d", USAGE, "--time-limit", "'2d'", "1 to 86400"),
     ("sync --env 1 --from TMP/cloud --levels nodes", USAGE, "--levels", "'nodes'", "outermost first"),
     ("sync --env 1 --from TMP/cloud --levels nodes=%{uid", USAGE, "levels", "nodes=%{uid", "nodes=%{uid}"),
     ("sync --env 1 --from TMP/cloud --writable etc", USAGE, "--writable", "'etc'", "absolute path"),

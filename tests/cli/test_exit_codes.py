@@ -36,6 +36,7 @@ COMMANDS: dict[str, tuple[str, ...]] = {
     "config del": KEY,
     "override set": ("use_syslog=false", "--all"),
     "override unset": ("use_syslog", "--all"),
+    "override clear": ("--yes",),
     "override list": (),
     "override export": (),
     "override apply": ("FILE",),

@@ -112,17 +112,6 @@ def test_stage_choices_match_the_stages() -> None:
     assert list(option.type.choices) == [stage.value for stage in Stage]
 
 
-@pytest.mark.parametrize(
-    ("words", "suggested"),
-    [
-        (["snyc"], "Did you mean 'sync'?"),
-        (["config", "rm_override"], "Did you mean 'rm-override'?"),
-        (["tenant", "creat"], "Did you mean 'create'?"),
-        (["plan", "--evn", "1"], "--env"),
-        (["xyzzy"], "No such command 'xyzzy'."),
-    ],
-)
-def test_misspelled_name_gets_a_suggestion(words: list[str], suggested: str) -> None:
-    result = CliRunner().invoke(cli, words)
-    assert result.exit_code == 2
-    assert suggested in result.output
+def test_help_mentions_the_man_page_and_completion() -> None:
+    assert "man configdb-sync" in get_help()
+    assert 'eval "$(_CONFIGDB_SYNC_COMPLETE=bash_source configdb-sync)"' in get_help()

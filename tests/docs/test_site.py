@@ -27,6 +27,9 @@ def test_site_builds_and_its_search_finds_every_public_name(tmp_path: Path) -> N
     entries = json.loads((tmp_path / "search/search_index.json").read_bytes())["docs"]
     names = {entry["location"].rpartition(".")[2] for entry in entries}
     assert {*public.__all__, "set_many"} - names == set()
+    assert ("docs/how-to/install.html#uninstall", "Uninstall") in {
+        (item["location"], item["title"]) for item in entries
+    }
 
 
 @pytest.mark.parametrize(

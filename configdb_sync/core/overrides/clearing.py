@@ -25,7 +25,7 @@ def clear_overrides(editor: OverrideEditor, *, reason: str | None, confirmed: Ch
         if confirmed is not None and _get_subjects(change) != _get_subjects(confirmed.change):
             raise PlanChangedError(
                 "the overrides have changed since they were shown; nothing was removed",
-                hint="run `configdb-sync override clear` again",
+                hint="run the command again",
             )
 
     request = ChangeRequest("clear", lambda _current: (), reason, check=check_confirmed)

@@ -382,7 +382,7 @@ def _check_mergeable(rule: Rule, roles: Collection[str], reader_map: ReaderMap) 
         if type_name not in expected_types:
             raise TypeMismatchError(
                 f"{reader.task} reads {format_key(rule.key)} as a {expected_types[0]}, but the value is a {type_name}",
-                hint=_explain_type(rule.key, expected_types[0], None),
+                hint=_explain_type(rule.key, expected_types[0], rule.value, None),
             )
 
 
@@ -432,17 +432,19 @@ def convert_value(key: KeyPath, value: Json, replaced_values: Sequence[Json], sp
     expected_type = " or ".join(sorted(type_names))
     raise TypeMismatchError(
         f"{format_key(key)} is a {expected_type}, but the new value is a {_TYPE_NAMES[type(value)]}",
-        hint=_explain_type(key, expected_type, spelling),
+        hint=_explain_type(key, expected_type, value, spelling),
     )
 
 
-def _explain_type(key: KeyPath, type_name: str, spelling: Json) -> str:
+def _explain_type(key: KeyPath, type_name: str, value: Json, spelling: Json) -> str:
     """Return how to write a value of a type. Only text that was typed on a command line is repeated."""
     key_text = format_key(key)
     if type_name == "list":
         is_repeatable = isinstance(spelling, str) and _PLAIN_ITEMS.fullmatch(spelling) and not may_be_secret(spelling)
         items = spelling.replace(",", " ").split() if is_repeatable else ("a", "b")
-        return f"write a list in brackets: {key_text}='[{', '.join(items)}]'"
+        hint = f"write a list in brackets: {key_text}='[{', '.join(items)}]'"
+        # A string is almost always a list without its brackets, and changing the type would break the key's readers.
+        return hint if isinstance(value, str) else f"{hint}, or use `change_type`"
     if type_name == "mapping":
         return (
             f"set a key in it, as in {key_text}.NAME=VALUE, or pass a mapping, as in {key_text}='{{NAME: VALUE}}';"

@@ -154,6 +154,18 @@ def test_options_that_fuels_task_skips_are_written_and_reverted(fuel: FuelCloud,
     assert fuel.read_nova(4).get(NEW_OPTION) == own_entry.get("value")
 
 
+def test_steps_for_uninstalling_give_the_services_their_own_values_again(fuel: FuelCloud) -> None:
+    original_options = [fuel.read_nova(node_id) for node_id in (2, 4)]
+    fuel.env.overrides.set(NEW_KEY, "xfs", node=4)
+    fuel.env.config.override({"workers": 9}, node=2)
+    fuel.deploy()
+    assert "`configdb-sync deploy" in fuel.cloud.cli("override", "clear", "--yes").out
+    assert "has no overrides" not in fuel.cloud.cli("override", "list").out
+    fuel.deploy()
+    assert "has no overrides" in fuel.cloud.cli("override", "list").out
+    assert [fuel.read_nova(node_id) for node_id in (2, 4)] == original_options
+
+
 def test_other_keys_removals_and_older_releases_run_tasks(fuel: FuelCloud) -> None:
     fuel.env.overrides.set(MANAGED_KEY, 9, node=2)
     fuel.deploy(redeploy=True)

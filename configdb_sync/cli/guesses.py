@@ -1,0 +1,348 @@
+"""Turn a command line that cannot be parsed into the one that was probably meant (U26).
+
+A guess is only printed, never run. The tables hold what cannot be derived from the commands themselves.
+"""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+
+import click
+
+from configdb_sync.basics.common.names import find_similar_names, sanitize_line
+from configdb_sync.basics.common.secret_patterns import is_secret_name, may_be_secret
+from configdb_sync.cli.help import DocumentedCommand, is_shared_option
+
+_SYNONYMS = {
+    "": {
+        "lookup": "get query",
+        "find": "search grep",
+        "diff": "compare",
+        "status": "info state env envs environments",
+        "watch": "check drift findings",
+        "deploy": "rollout redeploy push",
+        "sync": "init upload pull",
+        "override set": "set",
+        "override unset": "rm remove delete",
+        "override list": "rules overrides",
+        "override apply": "import apply",
+        "override clear": "uninstall reset",
+        "node list": "nodes roles",
+        "history list": "log logs audit runs changes",
+        "history undo": "rollback revert",
+    },
+    "override": {
+        "override set": "add create update edit",
+        "override unset": "rm remove delete del",
+        "override list": "ls show get status",
+        "override apply": "import load",
+        "override apply --dry-run": "diff check validate plan",
+        "override export": "dump save",
+        "override clear": "reset purge unset-all remove-all",
+    },
+    "history": {"history list": "ls log", "history undo": "rollback revert", "history show": "diff"},
+    "node": {"node list": "ls", "node show": "info status get", "node forget": "rm remove delete", "sync": "add"},
+    "config": {"config del": "rm remove delete unset", "config get": "show", "find --stored": "list ls"},
+    "tenant": {"tenant list": "ls", "tenant create": "add new", "tenant delete": "rm remove", "tenant set": "update"},
+}
+"""For each group, the commands that users look for in it, with the words that they try."""
+
+_FLAG_SYNONYMS = {
+    "--format json": "--json",
+    "--format yaml": "--yaml",
+    "--format csv": "--csv",
+    "--format": "--output",
+    "--output": "-o --file",
+    "--for": "--expires --expire --expiry --ttl --duration",
+    "--limit": "-n --last --count",
+    "--node": "-n --host --hostname --node-id",
+    "--env": "-e --environment --cluster --env-id",
+    "--reason": "-m --message --comment",
+    "--details": "-v --verbose",
+    "--explain": "-v --verbose --why",
+    "--dry-run": "--check --noop --preview",
+    "--delete": "--yes -y",
+    "--replace": "--force",
+    "--remove-overrides": "--force",
+}
+"""Options, with those that users try instead. The first that the command has is used."""
+
+_NEEDLESS_FLAGS = ("--all", "--yes", "-y", "--once")
+"""A command that lacks one of these does what it asks for anyway."""
+_FOLLOW_UPS = {"--sync": "sync", "--deploy": "deploy"}
+_DEFAULT_OPERANDS = {"ID": "last", "PATTERN": "*"}
+_FLAGS_FOR_OPERANDS = ("--key", "-k", "--node", "--file", "-f", "--output", "-o", "--name", "--id", "--tenant")
+_NODE_NAMES = re.compile(r"(node-)?[0-9]+(,(node-)?[0-9]+)*|node-[0-9]+\..*")
+_FLAGS_BY_COMMAND = {
+    "diff": "--key",
+    "config get": "--key",
+    "config del": "--key",
+    "config rm-override": "--key",
+    "config override": "--set",
+    "override export": "--output",
+    "history list": "--limit",
+    "status": "--env",
+    "watch": "--env",
+}
+"""The option that an extra argument stands for, unless it is a node or a directory of nodes."""
+_NEEDED_FLAGS = {"lookup": ["--node", "--role"], "config get": ["--data-source"]}
+"""The commands that need one of these options, although the parser does not."""
+_SPECIAL_CASES = {
+    ("sync", "--dry-run"): "plan",
+    ("override unset", "--all"): "override clear",
+    ("status", "--node"): "node show",
+    ("lookup", "--all"): "diff",
+}
+"""The command that does what another was expected to do with an option."""
+_MAX_GUESSES = 3
+_MIN_FLAG_SIMILARITY = 0.8
+
+
+@dataclass(frozen=True)
+class _Line:
+    """A command line. Each of ``options`` is a flag, followed by its value if it has one."""
+
+    path: tuple[str, ...]
+    operands: list[str] = field(default_factory=list)
+    options: list[tuple[str, ...]] = field(default_factory=list)
+    follow_ups: list[str] = field(default_factory=list)
+
+    @property
+    def words(self) -> list[str]:
+        return [*self.path, *self.operands, *(word for option in self.options for word in option)]
+
+
+def format_advice(root: click.Group, arguments: Sequence[str], error: click.UsageError) -> list[str]:
+    """Return the sentences to print after a usage error: corrected commands, or else how the command is used.
+
+    Values that may be secret are replaced with VALUE.
+    """
+    if isinstance(error, click.BadParameter) and not isinstance(error, click.MissingParameter):
+        is_environment = error.param is not None and "--env" in error.param.opts
+        return ["`configdb-sync status` lists the environments with their IDs."] if is_environment else []
+    words = list(arguments)
+    if words[:1] in (["help"], ["version"]):
+        return [f"Did you mean `{_join([*words[1:], f'--{words[0]}'])}`?"]
+    commands = list(_guess_commands(root, (), words))
+    lines = (_repair(root, path, rest) for path, rest in commands)
+    if guesses := [f"`{_format_line(line)}`" for line in lines if line is not None and _differs(line, words)]:
+        return [f"Did you mean {' or '.join(guesses[:_MAX_GUESSES])}?"]
+    if len(commands) == 1:
+        return _describe_command(_get_command(root, commands[0][0]))
+    return [] if error.ctx is None else _describe_command(error.ctx.command)
+
+
+def _describe_command(command: click.Command) -> list[str]:
+    if isinstance(command, click.Group):
+        return [f"The commands are: {', '.join(command.list_commands(click.Context(command)))}."]
+    options = dict.fromkeys(_get_options(command).values())
+    own_flags = [option.opts[0] for option in options if not is_shared_option(option)]
+    examples = command.example.splitlines() if isinstance(command, DocumentedCommand) else []
+    lines = [f"For example: `{example}`." for example in examples[:1]]
+    return [*lines, f"Its options are: {', '.join(own_flags)}."] if own_flags else lines
+
+
+def _differs(line: _Line, words: Sequence[str]) -> bool:
+    """Return whether a line is more than the typed words in another order. If not, a value in it was refused."""
+    typed_words = [part for word in words for part in _split_flag(word)]
+    return tuple(typed_words[: len(line.path)]) != line.path or sorted(typed_words) != sorted(line.words)
+
+
+def _get_command(root: click.Group, path: Sequence[str]) -> click.Command:
+    command: click.Command | None = root
+    for name in path:
+        command = command.get_command(click.Context(command), name) if isinstance(command, click.Group) else None
+    if command is None:
+        raise LookupError(path)
+    return command
+
+
+def _list_subcommands(root: click.Group, path: Sequence[str]) -> list[str]:
+    command = _get_command(root, path)
+    return command.list_commands(click.Context(command)) if isinstance(command, click.Group) else []
+
+
+def _find_namesakes(root: click.Group, path: tuple[str, ...], name: str) -> Iterator[tuple[str, ...]]:
+    """Yield the paths of the commands with this name below ``path``. At the top level, this imports them all."""
+    children = _list_subcommands(root, path)
+    if name in children:
+        yield (*path, name)
+    for child in children:
+        yield from _find_namesakes(root, (*path, child), name)
+
+
+def _guess_commands(
+    root: click.Group, path: tuple[str, ...], words: list[str]
+) -> Iterator[tuple[tuple[str, ...], list[str]]]:
+    """Yield the path of each command that may be meant, with the words that are left for it."""
+    names = _list_subcommands(root, path)
+    if not names:
+        yield path, words
+    elif words and not words[0].startswith("-"):
+        for target, rest in _guess_subcommands(root, path, words):
+            yield from _guess_commands(root, target, rest)
+    elif name := next((word for word in words if word in names), None):
+        # Options were given before the command.
+        position = words.index(name)
+        yield from _guess_commands(root, (*path, name), [*words[position + 1 :], *words[:position]])
+    elif "list" in names:
+        yield (*path, "list"), words
+
+
+def _guess_subcommands(
+    root: click.Group, path: tuple[str, ...], words: list[str]
+) -> list[tuple[tuple[str, ...], list[str]]]:
+    """Return what the first word may stand for in a group, according to the first rule that knows it."""
+    name, *rest = words
+    names = _list_subcommands(root, path)
+    if name in names:
+        return [((*path, name), rest)]
+    for target, synonyms in _SYNONYMS.get(" ".join(path), {}).items():
+        if name in synonyms.split():
+            target_path, separator, flag = target.partition(" --")
+            return [(tuple(target_path.split()), [*rest, *([f"--{flag}"] if separator else [])])]
+    if namesakes := [*_find_namesakes(root, path, name)] or [*_find_namesakes(root, (), name)]:
+        return [(namesake, rest) for namesake in namesakes]
+    if "=" in name and path in {(), ("override",)}:
+        return [(("override", "set"), words)]
+    if similar_name := next(iter(find_similar_names(name, names, 0.7)), None):
+        return [((*path, similar_name), rest)]
+    return [((*path, "show"), words)] if "show" in names else []
+
+
+def _get_options(command: click.Command) -> dict[str, click.Option]:
+    return {flag: option for option in command.params if isinstance(option, click.Option) for flag in option.opts}
+
+
+def _split_flag(word: str) -> list[str]:
+    return word.split("=", 1) if word.startswith("--") else [word]
+
+
+def _repair(root: click.Group, path: tuple[str, ...], words: Sequence[str]) -> _Line | None:
+    """Return a line that the command can parse, or None if there is no obvious one."""
+    if not {"--help", "-h"}.isdisjoint(words):
+        return _Line(path, options=[("--help",)])
+    for (name, flag), target in _SPECIAL_CASES.items():
+        # With a key, `override unset KEY --all` is a valid line.
+        if name == " ".join(path) and flag in words and (name != "override unset" or list(words) == [flag]):
+            return _repair(root, tuple(target.split()), [word for word in words if word != flag or flag == "--node"])
+    command = _get_command(root, path)
+    line = _repair_options(command, path, words)
+    return None if line is None else _repair_operands(command, line)
+
+
+def _repair_options(command: click.Command, path: tuple[str, ...], words: Sequence[str]) -> _Line | None:
+    options = _get_options(command)
+    has_arguments = any(isinstance(parameter, click.Argument) for parameter in command.params)
+    line, remaining = _Line(path), [part for word in words for part in _split_flag(word)]
+    while remaining:
+        word = remaining.pop(0)
+        if word == "-" or not word.startswith("-"):
+            line.operands.append(word)
+        elif word in options and options[word].is_flag:
+            line.options.append((word,))
+        elif word in options:
+            line.options.append((word, remaining.pop(0) if remaining else options[word].metavar or "VALUE"))
+        elif replacement := _guess_flag(word, options):
+            remaining[:0] = replacement
+        elif word in _FOLLOW_UPS and path[0] in {"override", "history", "node", "config", "admin"}:
+            line.follow_ups.append(_FOLLOW_UPS[word])
+        elif not (word in _NEEDLESS_FLAGS or (word in _FLAGS_FOR_OPERANDS and has_arguments)):
+            return None
+    return line
+
+
+def _guess_flag(flag: str, options: dict[str, click.Option]) -> list[str]:
+    """Return the words to use instead of an unknown flag, or none."""
+    for replacement, synonyms in _FLAG_SYNONYMS.items():
+        if flag in synonyms.split() and replacement.split()[0] in options:
+            return replacement.split()
+    long_names = [name.removeprefix("--") for name in options if name.startswith("--")]
+    typed_name = flag.lstrip("-")
+    for name, similarity in find_similar_names(typed_name, long_names).items():
+        # One wrong letter in a short name is a typing error, but --sync does not mean --since.
+        if similarity >= _MIN_FLAG_SIMILARITY or len(name) == len(typed_name):
+            return [f"--{name}"]
+    return []
+
+
+def _repair_operands(command: click.Command, line: _Line) -> _Line | None:
+    """Make options of the operands that the command does not take, and add placeholders for what it lacks."""
+    options = _get_options(command)
+    arguments = [parameter for parameter in command.params if isinstance(parameter, click.Argument)]
+    operands, new_options = list(line.operands), list(line.options)
+    if all(argument.nargs == 1 for argument in arguments) and len(operands) > len(arguments):
+        nodes = [operand for operand in operands if _NODE_NAMES.fullmatch(operand)] if "--node" in options else []
+        if nodes:
+            new_options.insert(0, ("--node", ",".join(nodes)))
+        operands = [operand for operand in operands if operand not in nodes]
+        operands, extra_operands = operands[: len(arguments)], operands[len(arguments) :]
+        if extra_operands:
+            flag = _guess_flag_of_operand(line.path, extra_operands[0], options)
+            if flag is None or extra_operands[1:]:
+                return None
+            new_options.insert(0, (flag, extra_operands[0]))
+    for argument in arguments[len(operands) :]:
+        if argument.required:
+            name = argument.human_readable_name.strip("[].")
+            operands.append(_DEFAULT_OPERANDS.get(name, name))
+    given_flags = {options[flag].opts[0] for flag, *_ in new_options}
+    required_flags = [option.opts[:1] for option in dict.fromkeys(options.values()) if option.required]
+    choices = (*required_flags, _NEEDED_FLAGS.get(" ".join(line.path), []))
+    missing_flags = [flags[0] for flags in choices if flags and given_flags.isdisjoint(flags)]
+    new_options += [(flag, flag.removeprefix("--").upper()) for flag in missing_flags]
+    return replace(line, operands=operands, options=new_options)
+
+
+def _guess_flag_of_operand(path: tuple[str, ...], operand: str, options: dict[str, click.Option]) -> str | None:
+    if "--from" in options and (operand in {"mcollective", "nailgun"} or _is_directory(operand)):
+        return "--from"
+    if path[0] == "config" and (operand in {"globals", "astute", "cluster", "node"} or operand.startswith("override/")):
+        return "--data-source"
+    flag = _FLAGS_BY_COMMAND.get(" ".join(path))
+    if flag in {"--env", "--limit"} and not operand.isdecimal():
+        return "--since" if "--since" in options and operand[:1].isdecimal() else None
+    if (
+        flag is None
+        and path[0] in {"plan", "sync", "deploy", "doctor", "lookup"}
+        and operand.replace("-", "").isalpha()
+    ):
+        return "--role"
+    return flag
+
+
+def _is_directory(name: str) -> bool:
+    try:
+        return Path(name).is_dir()
+    except (OSError, ValueError):
+        return False
+
+
+def _format_line(line: _Line) -> str:
+    target = [word for option in line.options if option[0] == "--env" for word in option]
+    return " && ".join(map(_join, [line.words, *([name, *target] for name in line.follow_ups)]))
+
+
+def _join(words: Sequence[str]) -> str:
+    return shlex.join(["configdb-sync", *_hide_secrets(words)])
+
+
+def _hide_secrets(words: Sequence[str]) -> list[str]:
+    """Return printable words, with VALUE for each that may be a secret. The error may end up in a log."""
+    shown_words = []
+    for previous, word in zip(["", *words], words, strict=False):
+        name, separator, value = word.partition("=")
+        follows_secret_key = is_secret_name(previous) and not previous.startswith("-") and "=" not in previous
+        looks_secret = may_be_secret(word) and not word.startswith("req-") and previous not in {"--digest", "approve"}
+        is_operand = not word.startswith("-")
+        if separator and not may_be_secret(name) and (is_secret_name(name) or may_be_secret(value) or "{" in value):
+            shown_words.append(f"{sanitize_line(name)}=VALUE")
+        elif looks_secret or previous in {"--value", "-v"} or (follows_secret_key and is_operand):
+            shown_words.append("VALUE")
+        else:
+            shown_words.append(sanitize_line(word))
+    return shown_words

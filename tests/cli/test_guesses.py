@@ -1,0 +1,221 @@
+"""A first guess either works, or its error has the command that does (U26, U28)."""
+
+from __future__ import annotations
+
+import re
+import shlex
+import shutil
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+
+import click
+import pytest
+
+from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.basics.common.times import parse_duration, parse_future_time, parse_past_time
+from configdb_sync.basics.settings.loader import PARSERS
+from configdb_sync.cli import guesses
+from configdb_sync.cli.main import main
+from configdb_sync.core.overrides.expiry import parse_expiry
+from configdb_sync.errors import SettingsError
+from tests.cli.support import ALL_COMMANDS, LEAF_COMMANDS
+from tests.support.command_line import CommandLine
+from tests.support.fixtures import ROOT
+
+NOW = datetime(2027, 3, 10, 12, tzinfo=UTC)
+GUESSES = {
+    "diff debug": "diff --key debug",
+    "diff 1 node-2": "diff --node 1,node-2",
+    "history --since 7d": "history list --since 7d",
+    "history 2": "history show 2",
+    "history req-c361a80d": "history show req-c361a80d",
+    "history list -n 5": "history list --limit 5",
+    "history --env 1 list": "history list --env 1",
+    "backup /var/backups/state.tgz": "admin backup /var/backups/state.tgz",
+    "backup --help": "admin backup --help",
+    "admin backup --output state.tgz": "admin backup state.tgz",
+    "snyc": "sync",
+    "config rm_override -k debug": "config rm-override -k debug",
+    "tenant creat acme": "tenant create acme",
+    "plan --evn=1": "plan --env 1",
+    "help override set": "override set --help",
+    "--env 1 status": "status --env 1",
+    "status --json": "status --format json",
+    "status --node 2": "node show 2",
+    "undo": "history undo last",
+    "get debug": "lookup debug --node NODE",
+    "lookup 2 debug": "lookup debug --node 2",
+    "lookup debug --all": "diff --key debug",
+    "find --key debug": "find debug",
+    "sync /": "sync --from /",
+    "sync --dry-run --node 2": "plan --node 2",
+    "deploy compute": "deploy --role compute",
+    "deploy --all": "deploy",
+    "set debug=true --all": "override set debug=true --all",
+    "override debug=true --all --expires 8h": "override set debug=true --all --for 8h",
+    "override rm debug --all": "override unset debug --all",
+    "override unset --all": "override clear",
+    "override import cloud.yaml": "override apply cloud.yaml",
+    "override diff cloud.yaml": "override apply cloud.yaml --dry-run",
+    "override export cloud.yaml": "override export --output cloud.yaml",
+    "node delete 3 --yes": "node forget 3 --delete",
+    "config get globals": "config get --data-source globals",
+    "config override debug=true --node 2": "config override --set debug=true --node 2",
+}
+
+
+def get_usage_error(line: str, capsys: pytest.CaptureFixture[str]) -> str:
+    with pytest.raises(SystemExit) as exit_request:
+        main(shlex.split(line))
+    assert exit_request.value.code == ExitCode.USAGE
+    return capsys.readouterr().err
+
+
+@pytest.mark.parametrize("line", GUESSES)
+def test_wrong_command_line_gets_the_right_one(line: str, capsys: pytest.CaptureFixture[str]) -> None:
+    assert get_usage_error(line, capsys).endswith(f"Did you mean `configdb-sync {GUESSES[line]}`?\n")
+    words = shlex.split(GUESSES[line])
+    path = next(path for path in LEAF_COMMANDS if tuple(words[: len(path)]) == path)
+    if "--help" not in words:
+        LEAF_COMMANDS[path].make_context(path[-1], words[len(path) :])
+
+
+def test_every_subcommand_is_found_from_the_top_level(capsys: pytest.CaptureFixture[str]) -> None:
+    names = [path[-1] for path in ALL_COMMANDS]
+    for path in LEAF_COMMANDS:
+        # A word that several groups have, or that is a synonym, leads to the most common commands instead.
+        if path[1:] and names.count(path[-1]) == 1 and path[-1] not in {"get", "delete", "remove", "check", "audit"}:
+            assert f"`configdb-sync {' '.join(path)}" in get_usage_error(path[-1], capsys)
+
+
+def test_tables_name_only_commands_and_options_that_exist() -> None:
+    targets = [target.partition(" --")[0] for synonyms in guesses._SYNONYMS.values() for target in synonyms]
+    for name in (*targets, *guesses._SPECIAL_CASES.values()):
+        assert tuple(name.split()) in LEAF_COMMANDS
+    for name, flag in guesses._FLAGS_BY_COMMAND.items():
+        assert any(flag in parameter.opts for parameter in LEAF_COMMANDS[tuple(name.split())].params)
+
+
+@pytest.mark.parametrize(
+    ("line", "advice"),
+    [
+        ("override set debug=true --all --deploy --env 1", "--all --env 1 && configdb-sync deploy --env 1`"),
+        ("override show debug", "For example: `configdb-sync override list"),
+        ("history list --node 2", "Its options are: --env"),
+        ("status --env production", "`configdb-sync status` lists the environments"),
+        ("xyzzy", "The commands are: plan, sync"),
+    ],
+)
+def test_line_without_one_equivalent_gets_advice(line: str, advice: str, capsys: pytest.CaptureFixture[str]) -> None:
+    assert advice in get_usage_error(line, capsys)
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "set rabbit.password=CANARY --all",
+        "set rabbit.password CANARY --all",
+        "set 'rabbit={password: CANARY}' --all",
+        "override rabbit.password=CANARY --all",
+        "find --value CANARY",
+        "backup file --database=postgresql://user:CANARY@host/db",
+    ],
+)
+def test_suggestion_repeats_no_secret(line: str, capsys: pytest.CaptureFixture[str]) -> None:
+    error = get_usage_error(line, capsys)
+    assert "VALUE" in error
+    assert "CANARY" not in error
+
+
+def test_every_option_for_a_length_of_time_takes_a_duration() -> None:
+    for command in LEAF_COMMANDS.values():
+        for option in command.params:
+            if option.metavar in {"SECONDS", "DAYS"}:
+                parse = PARSERS.get(str(option.name)) or (lambda text, option=option: option.type(text, option))
+                assert parse("30m") == (1800 if option.metavar == "SECONDS" else 1 / 48), option.name
+                assert parse("30") == 30
+
+
+@pytest.mark.parametrize(("text", "seconds"), [("90s", 90), ("1h30m", 5400), ("2 days", 172800), ("5min", 300)])
+def test_duration_is_also_a_time_before_or_after_now(text: str, seconds: int) -> None:
+    duration = parse_duration(text, "it")
+    assert duration == timedelta(seconds=seconds)
+    assert (parse_past_time(text, "it", NOW), parse_future_time(text, "it", NOW)) == (NOW - duration, NOW + duration)
+    with pytest.raises(SettingsError):
+        parse_expiry(text)
+
+
+@pytest.mark.parametrize(
+    ("text", "start", "end"),
+    [
+        ("2027-12", "2027-12-01T00:00", "2028-01-01T00:00"),
+        ("2027-02-28", "2027-02-28T00:00", "2027-03-01T00:00"),
+        ("2027-03-01 18:00 UTC", "2027-03-01T18:00", "2027-03-01T18:00"),
+        ("2027-03-01T18:00+01:00", "2027-03-01T17:00", "2027-03-01T17:00"),
+    ],
+)
+def test_period_means_its_start_in_the_past_and_its_end_in_the_future(text: str, start: str, end: str) -> None:
+    assert parse_past_time(text, "it", NOW) == datetime.fromisoformat(f"{start}Z")
+    assert parse_future_time(text, "it", NOW) == datetime.fromisoformat(f"{end}Z")
+
+
+@pytest.mark.parametrize("text", ["3600", "1M", "2 months", "-1h", "1.5h", ""])
+def test_ambiguous_time_is_refused(text: str) -> None:
+    with pytest.raises(SettingsError, match="8h"):
+        parse_future_time(text, "it", NOW)
+
+
+def test_every_command_that_changes_overrides_takes_sync() -> None:
+    for path, command in LEAF_COMMANDS.items():
+        flags = {flag for option in command.params if isinstance(option, click.Option) for flag in option.opts}
+        # These change values, which a sync replaces with the nodes' own.
+        if {"--reason", "--dry-run"} <= flags and path not in {("config", "set"), ("config", "del")}:
+            assert "--sync" in flags, path
+
+
+@pytest.fixture
+def example(cli: CommandLine, tmp_path: Path) -> CommandLine:
+    """A command line on a synced copy of the example cloud."""
+    shutil.copytree(ROOT / "examples/small-cloud", tmp_path / "cloud", symlinks=True)
+    assert cli("sync", "--from", tmp_path / "cloud").code == ExitCode.OK
+    return cli
+
+
+@pytest.mark.slow
+def test_find_lists_keys_by_a_part_of_their_path(example: CommandLine) -> None:
+    assert "external_ntp.ntp_list" in example("find", "ntp").out
+    assert "rabbit.password" in example("find", "*rabbit*password*").out
+    assert "`configdb-sync find ntp --env 1`" in example("lookup", "ntp", "--node", 2).err
+
+
+@pytest.mark.slow
+def test_list_without_brackets_gets_the_assignment_that_works(example: CommandLine) -> None:
+    error = example("override", "set", "external_ntp.ntp_list=x.org,y.org", "--all").err
+    assert "--change-type" not in error
+    (assignment,) = shlex.split(re.findall(r"external_ntp\S+'.*'", error)[0])
+    assert example("override", "set", assignment, "--all").code == ExitCode.OK
+    assert example("lookup", "external_ntp.ntp_list", "--node", 2, "-f", "json").json == ["x.org", "y.org"]
+    assert "true or false" in example("override", "set", "debug=yes", "--all").err
+
+
+@pytest.mark.slow
+def test_messages_name_only_what_the_user_chose(example: CommandLine) -> None:
+    assert "no node has the key degub" in example("override", "set", "degub=true", "--all").err
+    assert "no node with role compute has" in example("override", "set", "degub=true", "--role", "compute").err
+    assert "node 2 does not have the key" in example("override", "set", "degub=true", "--node", 2).err
+    output = example("override", "set", "debug=true", "nova.conf:DEFAULT/debug=true", "--node", 2).out
+    assert (output.count("Changes on node 2:"), output.count("~ debug"), "override/" in output) == (1, 1, False)
+    assert "level" not in example("lookup", "debug", "--node", 2, "--explain").out
+    assert "give only the key" in example("override", "unset", "debug=true", "--node", 2).err
+
+
+@pytest.mark.slow
+def test_options_for_a_point_in_time_take_both_durations_and_dates(example: CommandLine, tmp_path: Path) -> None:
+    (tmp_path / "usage.log").touch()
+    for time in ("8h", "2099-01-01"):
+        for command in ("override set debug=true --all --for", "override set debug=true --all --until"):
+            assert example(*command.split(), time).code == ExitCode.OK
+        assert "debug" in example("override", "list", "--expiring", time).out
+    for time in ("8h", "2001-01-01"):
+        assert "debug" in example("history", "list", "--since", time).out
+        assert example("tenant", "usage", tmp_path / "usage.log", "--since", time, with_state=False).code == ExitCode.OK
