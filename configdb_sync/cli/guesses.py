@@ -51,6 +51,14 @@ _SYNONYMS = {
 }
 """For each group, the commands that users look for in it, with the words that they try."""
 
+_SUBCOMMAND_NAMES = """
+    add-key adopt api apply audit backup check clear configdb convert create create-key del delete drop-key dump
+    encryption export finish-nodes forget get hiera-backend keystone list list-keys load move override policy purge
+    recover register remove repair replace restore rm-override services set show status status-page tenants token undo
+    unset usage
+"""
+"""Only for these words are all commands imported and searched, which takes a second. A test keeps the list complete."""
+
 _FLAG_SYNONYMS = {
     "--format json": "--json",
     "--format yaml": "--yaml",
@@ -205,7 +213,8 @@ def _guess_subcommands(
         if name in synonyms.split():
             target_path, separator, flag = target.partition(" --")
             return [(tuple(target_path.split()), [*rest, *([f"--{flag}"] if separator else [])])]
-    if namesakes := [*_find_namesakes(root, path, name)] or [*_find_namesakes(root, (), name)]:
+    if name in _SUBCOMMAND_NAMES.split() or name in _list_subcommands(root, ()):
+        namesakes = [*_find_namesakes(root, path, name)] or [*_find_namesakes(root, (), name)]
         return [(namesake, rest) for namesake in namesakes]
     if "=" in name and path in {(), ("override",)}:
         return [(("override", "set"), words)]

@@ -88,7 +88,8 @@ def test_every_subcommand_is_found_from_the_top_level(capsys: pytest.CaptureFixt
             assert f"`configdb-sync {' '.join(path)}" in get_usage_error(path[-1], capsys)
 
 
-def test_tables_name_only_commands_and_options_that_exist() -> None:
+def test_tables_match_the_commands() -> None:
+    assert set(guesses._SUBCOMMAND_NAMES.split()) == {path[-1] for path in ALL_COMMANDS if path[1:]}
     targets = [target.partition(" --")[0] for synonyms in guesses._SYNONYMS.values() for target in synonyms]
     for name in (*targets, *guesses._SPECIAL_CASES.values()):
         assert tuple(name.split()) in LEAF_COMMANDS

@@ -134,6 +134,8 @@ class Search:
             is_match = self._pattern.matches_key(path) and not _is_option_mapping(path, value)
             if is_match and self._pattern.matches_value(path, value, self.masker):
                 yield path, value
+                if self._pattern.value is not None:
+                    continue  # The value [5] is also a glob for its own item.
             if type(value) is dict:
                 yield from self._find_matches_recursively(path, value.items())
             elif type(value) is list:

@@ -155,15 +155,16 @@ def test_options_that_fuels_task_skips_are_written_and_reverted(fuel: FuelCloud,
 
 
 def test_steps_for_uninstalling_give_the_services_their_own_values_again(fuel: FuelCloud) -> None:
-    original_options = [fuel.read_nova(node_id) for node_id in (2, 4)]
+    original_options = dict(fuel.read_nova(4))
     fuel.env.overrides.set(NEW_KEY, "xfs", node=4)
-    fuel.env.config.override({"workers": 9}, node=2)
+    fuel.env.config.override({"workers": 9}, node=4)
     fuel.deploy()
+    assert fuel.read_nova(4).items() >= {NEW_OPTION: "xfs", MANAGED_OPTION: 9}.items()
     assert "`configdb-sync deploy" in fuel.cloud.cli("override", "clear", "--yes").out
     assert "has no overrides" not in fuel.cloud.cli("override", "list").out
     fuel.deploy()
     assert "has no overrides" in fuel.cloud.cli("override", "list").out
-    assert [fuel.read_nova(node_id) for node_id in (2, 4)] == original_options
+    assert fuel.read_nova(4) == original_options
 
 
 def test_other_keys_removals_and_older_releases_run_tasks(fuel: FuelCloud) -> None:

@@ -155,7 +155,7 @@ def test_every_command_takes_and_prints_the_short_form(cloud: Cloud, tmp_path: P
     options = cloud.read(2, "override/node")["configuration"]
     assert options == {"nova_config": {"DEFAULT/cpu_allocation_ratio": {"value": 4, "ensure": "present"}}}
     assert OPTION in cloud.cli("lookup", "cpu_allocation_ratio", "--node", 2).err
-    assert "'nova.conf:*'" in cloud.cli("find", "nova.conf").err
+    assert OPTION in cloud.cli("find", "nova.conf").out
     assert OPTION in cloud.cli("find", "nova.conf:*").out
     assert OPTION in cloud.cli("override", "unset", "nova.DEFAULT.cpu_allocation_ratio", "--node", 2).err
     assert f"- {OPTION}: 4" in cloud.cli("override", "unset", OPTION, "--node", 2).out
