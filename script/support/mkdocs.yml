@@ -16,10 +16,14 @@ theme:
   name: material
   # A master often has no internet access.
   font: false
-  features: [navigation.footer, search.highlight]
+  features: [content.code.copy, navigation.footer, search.highlight]
+extra_css: [docs/site.css]
 
 markdown_extensions:
-  - pymdownx.highlight
+  - pymdownx.highlight:
+      # With these, the style sheet can tell a command's lines from those of its output.
+      line_spans: __line
+      pygments_lang_class: true
   - pymdownx.superfences
   - toc:
       permalink: true

@@ -26,14 +26,14 @@ class Command:
     """How far the clock is advanced for this command."""
 
 
-def parse_commands(document: str) -> list[Command]:
-    """Return the commands in a document's ``console`` blocks, except for the skipped ones.
+def parse_commands(document: str, *, include_skipped: bool = False) -> list[Command]:
+    """Return the commands in a document's ``console`` blocks, by default without the skipped ones.
 
     Raises ``ValueError`` if a block does not start with a command.
     """
     commands = []
     for block in _BLOCK.finditer(document):
-        if block["exempt"]:
+        if block["exempt"] and not include_skipped:
             continue
         first_line_number = document.count("\n", 0, block.start("body")) + 1
         commands += [
