@@ -79,6 +79,14 @@ class CheckError(click.ClickException):
     """The check failed or cannot run."""
 
 
+def list_reported_problems(output: str) -> list[str]:
+    """Return the messages of the problems in a JSON report of ``deploy``, and none for any other output."""
+    try:
+        return [str(problem["message"]) for problem in json.loads(output)["problems"]]
+    except (ValueError, KeyError, TypeError):
+        return []
+
+
 @dataclass(frozen=True)
 class Master:
     """A root shell on the master. ``ssh`` is a command that takes a shell command line as its last argument."""
@@ -86,7 +94,7 @@ class Master:
     ssh: Sequence[str]
 
     def run(self, *arguments: str, seconds: int = COMMAND_SECONDS) -> str:
-        """Run a command and return its output. Raises ``CheckError``, without the output: it may hold passwords."""
+        """Run a command and return its output. Raises ``CheckError``, without the data: it may hold passwords."""
         command_name = " ".join(arguments[:2])
         try:
             process = subprocess.run(
@@ -104,9 +112,8 @@ class Master:
         except subprocess.TimeoutExpired:
             raise CheckError(f"`{command_name}` did not finish on the master in {seconds} s") from None
         if process.returncode:
-            raise CheckError(
-                f"`{command_name}` exited with {process.returncode} on the master: {process.stderr.strip()}"
-            )
+            reasons = "\n".join([process.stderr.strip(), *list_reported_problems(process.stdout)])
+            raise CheckError(f"`{command_name}` exited with {process.returncode} on the master: {reasons.strip()}")
         return process.stdout
 
     def query(self, *arguments: str, seconds: int = COMMAND_SECONDS) -> JSONObject:

@@ -416,3 +416,9 @@ def test_file_that_is_no_data_source_is_named_but_not_compared(
 def test_os_password_is_not_passed_to_commands_on_the_master(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("OS_PASSWORD", PASSWORD)
     assert PASSWORD not in acceptance.Master(["sh", "-c"]).run("env")
+
+
+def test_failed_command_shows_the_problems_of_its_report_but_no_data() -> None:
+    report = json.dumps({"problems": [{"message": "nova-compute is down"}], "value": PASSWORD})
+    with pytest.raises(acceptance.CheckError, match=r"exited with 3 on the master: nova-compute is down$"):
+        acceptance.Master(["sh", "-c"]).run("sh", "-c", 'echo "$1"; exit 3', "sh", report)
