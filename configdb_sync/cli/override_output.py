@@ -315,6 +315,8 @@ def _format_value_change(change: ValueChange) -> str:
     else:
         sign = "~"
     before, after = format_distinct_values([change.before, change.after])
+    if before == after and change.before_origin not in {"default", "unknown"}:
+        return f"= {format_key(change.key)}: stays {after}"  # The service's file has this line already.
     if change.before_origin == "default":
         before += " (default)"
     elif change.before_origin == "unknown":

@@ -281,6 +281,13 @@ def test_the_preview_has_each_nodes_old_value(cloud: Cloud, nodes: InstalledServ
     assert old_values == ["(unknown)", "1.5", "0.0 (default)"]
 
 
+@pytest.mark.usefixtures("nodes")
+def test_the_preview_shows_no_change_for_a_value_that_the_file_has_already(cloud: Cloud) -> None:
+    output = cloud.cli("override", "set", f"{RATIO}=1.5", "--node", 2, "--dry-run").out
+    assert f"    = {RATIO}: stays 1.5\n" in output
+    assert "->" not in output
+
+
 def test_a_new_value_that_the_service_calls_secret_stays_masked(cloud: Cloud, nodes: InstalledServices) -> None:
     key, secret = "cinder.conf:DEFAULT/dial", "98769876"
     assignment = f"override set {key}={secret} --node 1"
