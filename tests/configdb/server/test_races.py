@@ -252,7 +252,7 @@ class KeyWriter(DocumentWriter):
         for level in self.change.list_level_names():
             deletion_count, path = self.change.deletion_count, self.build_url(level)
             if self.last_write is None or self.last_write.deletion_count < deletion_count:
-                # Key operations need an existing document, and the structural change may have deleted it.
+                # The structural change may have deleted the document, so start again from a known one.
                 if self.is_success_or_record_error(self.api.put(path, {})):
                     self.last_write = AcknowledgedWrite(deletion_count, {})
                 continue
@@ -269,6 +269,9 @@ class KeyWriter(DocumentWriter):
                 document.pop(key)
             else:
                 succeeded = self.is_success_or_record_error(self.api.put(f"{path}/keys/set", [[key, iteration]]))
+                if self.change.deletion_count > deletion_count:
+                    # Either the key was set in the emptied document, or it has been deleted with the others.
+                    document = {}
                 document[key] = iteration
             if succeeded:
                 self.last_write = self.last_write._replace(data=document)
