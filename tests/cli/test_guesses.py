@@ -220,3 +220,23 @@ def test_options_for_a_point_in_time_take_both_durations_and_dates(example: Comm
     for time in ("8h", "2001-01-01"):
         assert "debug" in example("history", "list", "--since", time).out
         assert example("tenant", "usage", tmp_path / "usage.log", "--since", time, with_state=False).code == ExitCode.OK
+
+
+@pytest.mark.slow
+def test_mistaken_scope_or_value_gets_the_right_spelling(example: CommandLine, tmp_path: Path) -> None:
+    (tmp_path / "plain.yaml").write_text("debug: true\n")
+    assert example("override", "set", "debug=true", "--role", "compute").code == ExitCode.OK
+    for line, fix in {
+        "override set debug=true --node all": "give --all",
+        "override set debug=true --role all": "give --all",
+        "override set debug=true --role 2": "give --node 2",
+        "lookup debug --node compute": "give --role compute",
+        "override unset debug --all": "give --role compute",
+        "override unset * --all": "`configdb-sync override clear",
+        "override set external_ntp.ntp_list=[a, b] --all": "KEY='[a, b]'",
+        "override set rabbit.user=[a,b] --all": "rabbit.user=a,b",
+        "lookup rabbit.* --node 2": "`configdb-sync find 'rabbit.*'",
+        f"override apply {tmp_path}/plain.yaml": "`configdb-sync override export",
+    }.items():
+        result = example(*line.split())
+        assert (result.code, fix in result.err) == (ExitCode.USAGE, True), result.err

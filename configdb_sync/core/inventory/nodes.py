@@ -90,6 +90,8 @@ def resolve_node(name: str, nodes: Sequence[Node]) -> Node:
         raise AmbiguousNodeError(f"nodes {node_ids} all have the name {name!r}", hint="use the node's ID")
     if not matches:
         hint = suggest_names(name, (alias for node in nodes for alias in node.aliases)).strip()
+        if any(node.has_role(name) for node in nodes):
+            hint = f"that is a role; give `role={name}`"
         node_ids = format_names(node.id for node in nodes) or "none"
         raise UnknownNodeError(f"there is no node {name!r}", hint=hint or f"known nodes: {node_ids}")
     return matches[0]
@@ -115,6 +117,8 @@ def _find_by_role(role: str, nodes: Sequence[Node]) -> list[Node]:
     if not matches:
         roles = list_roles(nodes)
         hint = suggest_names(role, roles).strip() or f"known roles: {', '.join(roles) or 'none'}"
+        if any(node.id == role or node.has_name(role) for node in nodes):
+            hint = f"that is a node; give `node={role}`"
         raise UnknownNodeError(f"no node has the role {role!r}", hint=hint)
     return matches
 

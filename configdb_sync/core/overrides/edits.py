@@ -62,6 +62,10 @@ def unset_rules(current: RuleSet, scopes: Collection[Scope], keys: Collection[Ke
                 if overlapping_rules
                 else suggest_names(format_key(key), map(format_key, existing_keys))
             )
+            if other_scopes := dict.fromkeys(rule.scope for rule in current.rules if rule.key == key):
+                hint_prefix += f"give {' or '.join(map(_format_selector, other_scopes))}; "
+            elif key == ("*",):
+                hint_prefix = "to remove all overrides, see `configdb-sync override clear --dry-run`; "
             raise NoSuchRuleError(
                 f"there is no rule on {format_key(key)} for {format_names(map(str, scopes))}",
                 hint=f"{hint_prefix}`configdb-sync override list` shows rules and raw overrides",
@@ -71,10 +75,17 @@ def unset_rules(current: RuleSet, scopes: Collection[Scope], keys: Collection[Ke
     return [rule for rule in current.rules if rule.scope not in scopes or rule.key not in unset_keys]
 
 
+def _format_selector(scope: Scope) -> str:
+    return "`all_nodes`" if scope.kind == "all" else f"`{scope.kind}={scope.name}`"
+
+
 def resolve_scopes(inventory: Inventory, node: Names | None, role: Names | None, *, all_nodes: bool) -> list[Scope]:
     """Return the distinct scopes. Raises ``SettingsError`` unless exactly one of the three selectors is given."""
     if [node is not None, role is not None, bool(all_nodes)].count(True) != 1:
         raise SettingsError("an override needs exactly one kind of scope", hint="give `node`, `role` or `all_nodes`")
+    is_all_a_name = any(known.has_name("all") or known.has_role("all") for known in inventory.nodes)
+    if "all" in (*parse_names(node, "node"), *parse_names(role, "role")) and not is_all_a_name:
+        raise SettingsError("there is no node or role 'all'", hint="for all nodes, give `all_nodes` instead")
     scopes = [Scope("node", inventory.resolve_id(name)) for name in parse_names(node, "node")]
     scopes += [Scope("role", name) for name in parse_names(role, "role")]
     return [ALL_NODES] if all_nodes else list(dict.fromkeys(scopes))

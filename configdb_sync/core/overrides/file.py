@@ -39,7 +39,9 @@ _StructT = TypeVar("_StructT", bound=msgspec.Struct)
 class InvalidFileError(SettingsError):
     """The text is not a valid overrides file."""
 
-    hint: str = "docs/reference/overrides.md describes the format"
+    hint: str = (
+        "`configdb-sync override export` prints an example, and docs/reference/overrides.md describes the format"
+    )
 
 
 class Reference(msgspec.Struct, frozen=True, omit_defaults=True):

@@ -71,9 +71,10 @@ class Untyped:
             try:
                 return load_yaml(self.text)
             except ValueError as error:
-                raise InvalidRuleError(
-                    f"the value is invalid: {error}", hint="quote the value if it is a string"
-                ) from None
+                hint = "quote the value if it is a string"
+                if self.text.startswith(("[", "{")) and not self.text.endswith(("]", "}")):
+                    hint = f"a shell splits at spaces, so write KEY='[a, b]'; {hint}"
+                raise InvalidRuleError(f"the value is invalid: {error}", hint=hint) from None
         return None if self.text == "null" else _parse_scalar(self.text)
 
     @property
@@ -445,6 +446,9 @@ def _explain_type(key: KeyPath, type_name: str, value: Json, spelling: Json) -> 
         hint = f"write a list in brackets: {key_text}='[{', '.join(items)}]'"
         # A string is almost always a list without its brackets, and changing the type would break the key's readers.
         return hint if isinstance(value, str) else f"{hint}, or use `change_type`"
+    if type_name == "string" and isinstance(value, list):
+        # Fuel keeps some lists in one string.
+        return f"write the items without brackets, as in {key_text}=a,b; to make it a list, use `change_type`"
     if type_name == "mapping":
         return (
             f"set a key in it, as in {key_text}.NAME=VALUE, or pass a mapping, as in {key_text}='{{NAME: VALUE}}';"

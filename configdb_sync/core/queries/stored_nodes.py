@@ -171,8 +171,8 @@ class StoredNodes:
 def build_missing_key_error(message: str, key: KeyPath, nodes: Iterable[NodeSettings]) -> MissingKeyError:
     """Return an error that appends the key to ``message``, and suggests similar keys that the nodes have."""
     suggestions = suggest_keys((layer.document for node in nodes for layer in node.layers), key)
-    quoted_key = shlex.quote(format_key(key[-1:]))
-    hint = f"`configdb-sync find {quoted_key}` lists the keys that contain this name"
+    quoted_key = shlex.quote(format_key(key if "*" in key[-1] else key[-1:]))
+    hint = f"`configdb-sync find {quoted_key}` searches all keys"
     if suggestions:
         hint = f"did you mean {' or '.join(suggestions)}?"
     if format_key(key) in suggestions:
