@@ -106,7 +106,8 @@ def _show_usage_error(error: click.ClickException, arguments: list[str]) -> None
     from configdb_sync.cli.guesses import format_advice  # Deferred: a valid command line does not need it.
 
     if isinstance(error, click.NoSuchOption):
-        error.possibilities = None  # click compares the dashes too, and so offers --debug for --node.
+        # This drops click's own suggestions. It compares the dashes too, and so offers --debug for --node.
+        error = click.NoSuchOption(error.option_name, ctx=error.ctx)
     usage = io.StringIO()
     error.show(usage)
     sentences = [usage.getvalue().rstrip()]

@@ -132,7 +132,7 @@ def test_every_option_for_a_length_of_time_takes_a_duration() -> None:
     for command in LEAF_COMMANDS.values():
         for option in command.params:
             if option.metavar in {"SECONDS", "DAYS"}:
-                parse = PARSERS.get(str(option.name)) or (lambda text, option=option: option.type(text, option))
+                parse = PARSERS.get(str(option.name)) or option.type
                 assert parse("30m") == (1800 if option.metavar == "SECONDS" else 1 / 48), option.name
                 assert parse("30") == 30
 

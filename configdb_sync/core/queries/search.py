@@ -46,6 +46,12 @@ class Pattern:
     def _at_end(self) -> re.Pattern[str]:
         return _compile_glob(f"*{self._glob}", re.IGNORECASE)
 
+    @cached_property
+    def required_text(self) -> str:
+        """Text that the name of every matching key contains in lower case, unless it is a parameter of an option."""
+        *_, last_literal = re.split(r"[.*?\]]", self._glob.lower())
+        return last_literal if self.value is None and last_literal.isascii() else ""
+
     def matches_key(self, path: KeyPath) -> bool:
         """Return whether the pattern occurs in a key's dotted path, or in its form as a service option.
 
@@ -74,6 +80,12 @@ class Pattern:
         if text == self.value or self.exact:
             return text == self.value
         return is_json_equal(masker.mask(path, value), value) and _compile_glob(self.value).fullmatch(text) is not None
+
+    def repeats_option(self, path: KeyPath, value: Json) -> bool:
+        """Return whether a key adds nothing to an option's own row: the mapping around it, or that it is present."""
+        if isinstance(value, dict):
+            return bool(value) and all(_is_option_parameter((*path, name)) for name in value)
+        return _is_option_parameter(path) and (path[-1], value) == ("ensure", "present") and "ensure" not in self._glob
 
     def probes_secret(self, masked_match: KeyMatch) -> bool:
         """Return whether a match tells something about a secret: that its value, or a part of its key, was guessed."""
@@ -129,12 +141,15 @@ class Search:
     def _find_matches_recursively(
         self, parent_path: KeyPath, children: Iterable[tuple[str, Json]]
     ) -> Iterator[tuple[KeyPath, Json]]:
+        pattern, required_text = self._pattern, self._pattern.required_text
         for key, value in children:
             path = (*parent_path, key)
-            is_match = self._pattern.matches_key(path) and not _is_option_mapping(path, value)
-            if is_match and self._pattern.matches_value(path, value, self.masker):
+            # Most keys do not match, and this rules them out without building their dotted path.
+            is_candidate = required_text in key.lower() or key in OPTION_PARAMETERS
+            is_match = is_candidate and pattern.matches_key(path) and not pattern.repeats_option(path, value)
+            if is_match and pattern.matches_value(path, value, self.masker):
                 yield path, value
-                if self._pattern.value is not None:
+                if pattern.value is not None:
                     continue  # The value [5] is also a glob for its own item.
             if type(value) is dict:
                 yield from self._find_matches_recursively(path, value.items())
@@ -158,11 +173,6 @@ def group_matches(matches: Iterable[tuple[str, str, KeyPath, Json]]) -> list[Key
 
 def _is_option_parameter(path: KeyPath) -> bool:
     return path[0] == CONFIGURATION_KEY and len(path) == 4 and path[3] in OPTION_PARAMETERS
-
-
-def _is_option_mapping(path: KeyPath, value: Json) -> bool:
-    """Return whether a key is only the mapping around the parameters of an option, which match too."""
-    return isinstance(value, dict) and bool(value) and all(_is_option_parameter((*path, name)) for name in value)
 
 
 @lru_cache(maxsize=100)

@@ -51,7 +51,7 @@ def test_keys_in_a_matching_mapping_are_not_repeated_unless_a_value_is_searched_
 
 @pytest.mark.parametrize("pattern", ["debug", "nova.conf", "nova.conf:*", "nova*debug", "default/debug"])
 def test_option_is_found_once_whether_it_is_set_or_removed(pattern: str) -> None:
-    options = {"DEFAULT/debug": {"value": True}, "DEFAULT/debug_x": {"ensure": "absent"}}
+    options = {"DEFAULT/debug": {"value": True, "ensure": "present"}, "DEFAULT/debug_x": {"ensure": "absent"}}
     matches = Search(parse_pattern(pattern), MASKER).find_matches("g", {"configuration": {"nova_config": options}})
     assert [path[2:] for path, _ in matches] == [("DEFAULT/debug", "value"), ("DEFAULT/debug_x", "ensure")]
 
