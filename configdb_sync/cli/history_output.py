@@ -29,6 +29,7 @@ from configdb_sync.configdb.client.model import DocumentAddress, DocumentVersion
 from configdb_sync.core.history.entries import ChangeDetails, ChangeEntry, Log, RunDetails
 from configdb_sync.core.history.versions import VersionDiff
 from configdb_sync.core.overrides.expiry import format_time
+from configdb_sync.core.overrides.file_edit import describe_origin
 from configdb_sync.core.overrides.rules import Change, Rule
 from configdb_sync.core.sync.diff import LeafChange
 from configdb_sync.core.sync.report.outputs import LeafChangeOutput, ReportOutput, convert_leaf_change
@@ -108,10 +109,11 @@ class RunDetailsOutput(RunRow):
 
 
 class ChangeDetailsOutput(ChangeRow):
-    """A change with the rules that it removed and added, and the raw blocks that it wrote. Secrets are masked."""
+    """A change with the rules that it removed, added or only took over, and its raw blocks. Secrets are masked."""
 
     removed: tuple[Rule, ...]
     added: tuple[Rule, ...]
+    taken_over: tuple[Rule, ...]
     blocks: list[BlockChangeRow]
 
 
@@ -280,7 +282,7 @@ def _build_change_row(entry: ChangeEntry) -> ChangeRow:
         environment=entry.environment_id,
         kind=change.action,
         author=change.author,
-        summary=_summarize_change(change),
+        summary=_summarize_entry(entry),
         reason=change.reason,
     )
 
@@ -297,7 +299,10 @@ def _build_change_details(details: ChangeDetails) -> ChangeDetailsOutput:
         for block, leaf_changes in details.differences.items()
     ]
     row_fields = msgspec.structs.asdict(_build_change_row(details))
-    return ChangeDetailsOutput(**row_fields, removed=details.change.removed, added=details.change.added, blocks=blocks)
+    change = details.change
+    return ChangeDetailsOutput(
+        **row_fields, removed=change.removed, added=change.added, taken_over=details.taken_over, blocks=blocks
+    )
 
 
 def _convert_leaf_changes(leaf_changes: Iterable[LeafChange]) -> list[LeafChangeOutput]:
@@ -316,12 +321,17 @@ def _summarize_run(run: StoredRun) -> str:
     return f"{run.outcome}: {problems}{run.uploads} uploaded, {run.writes} written"
 
 
+def _summarize_entry(entry: ChangeEntry) -> str:
+    takeover_text = f"{format_count(len(entry.taken_over), 'rule')} taken over" if entry.taken_over else ""
+    return "; ".join(filter(None, [_summarize_change(entry.change), takeover_text])) or "no rules"
+
+
 def _summarize_change(change: Change) -> str:
     rules = (*change.added, *change.removed)
     keys = [*(rule.key for rule in rules), *((block.key,) for block in change.blocks)]
     targets = [str(rule.scope) for rule in rules] or [format_level_path(block.levels) for block in change.blocks]
     if not keys:
-        return "no rules"
+        return ""
     return f"{format_names(dict.fromkeys(map(format_key, keys)))} for {format_names(dict.fromkeys(targets))}"
 
 
@@ -356,6 +366,8 @@ def _format_change(details: ChangeDetails) -> Iterator[str]:
             yield f"{verb} {format_assignment(rule, rule.value)}"
             if format_rule_author(rule) != author_text:
                 yield f"  {format_rule_author(rule)}"
+    for rule in details.taken_over:
+        yield f"Took over {format_assignment(rule, rule.value)} from {describe_origin(rule)}"
     for block, leaf_changes in details.differences.items():
         yield f"Changed {block}"
         yield from (

@@ -189,8 +189,8 @@ def _build_apply_output(name: str, environment_id: int, result: ApplyResult, *, 
         name=name,
         environment=environment_id,
         dry_run=dry_run,
-        added=mask(result.change.added if result.change else ()),
-        removed=mask(result.change.removed if result.change else ()),
+        added=mask(result.added_rules),
+        removed=mask(result.removed_rules),
         taken_over=mask(result.taken_over),
         undeclared=mask(result.undeclared),
         unmanaged=mask(result.unmanaged),
@@ -226,11 +226,12 @@ def _format_total(result: ApplyResult, *, dry_run: bool) -> str:
     # The history records a changed rule as one that is removed and one that is added, with the same ID.
     new_ids = {rule.id for rule in result.added_rules}
     old_ids = {rule.id for rule in result.removed_rules}
+    takeover_text = f" ({len(result.takeovers)} taken over)" if result.takeovers else ""
     counts = [
         f"{format_count(len(new_ids - old_ids), 'rule')} added",
         f"{len(new_ids & old_ids)} changed",
         f"{len(old_ids - new_ids)} removed",
-        f"{len(result.statuses) - len(new_ids)} unchanged",
+        f"{len(result.statuses) - len(new_ids)} unchanged{takeover_text}",
     ]
     if other_count := len(result.undeclared) + len(result.unmanaged):
         counts.append(f"{other_count} not in the file")

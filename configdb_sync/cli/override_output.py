@@ -18,6 +18,7 @@ from configdb_sync.basics.hiera.keys import format_key, format_option_key, get_o
 from configdb_sync.cli.help import replace_parameter_names
 from configdb_sync.cli.output import show_error, show_escaped_lines, show_message, show_notes
 from configdb_sync.core.overrides.expiry import format_time
+from configdb_sync.core.overrides.file_edit import describe_origin
 from configdb_sync.core.overrides.node_data import RawOverride
 from configdb_sync.core.overrides.raw_documents import RawResult
 from configdb_sync.core.overrides.results import ChangeResult, OverrideStatus, RemovedOverride, ValueChange
@@ -132,8 +133,9 @@ def _format_changed_rules(result: ChangeResult, *, syncing: bool = False) -> Ite
           nodes 1, 2: pending
     """
     statuses = {status.override: status for status in result.statuses if isinstance(status.override, Rule)}
-    new_rules = [rule for rule in statuses if rule in result.added_rules]
-    existing_rules = [rule for rule in statuses if rule not in result.added_rules]
+    added_rules = set(result.added_rules)
+    new_rules = [rule for rule in statuses if rule in added_rules]
+    existing_rules = [rule for rule in statuses if rule not in added_rules]
     successors = _find_successors(result.removed_rules, new_rules)
     # A raw change lists an existing rule only if that rule is blocked.
     existing_label = "Blocked rule:" if isinstance(result, RawResult) else "Unchanged:"
@@ -175,10 +177,9 @@ def _format_predecessors(rules: Sequence[Rule], successors: Mapping[Rule, Rule],
     replaced_rules = [old for old, new in successors.items() if new in rules]
     for group in _group_rules(replaced_rules):
         yield f"  replaces {_format_rules(group, result.masker)}"
-        old_file = group[0].manager
-        if old_file != rules[0].manager:
-            origin = f"the file {old_file}" if old_file else "the command line"
-            yield f"  taken over from {origin}"
+    old_rules = [*replaced_rules, *(old for old, new in result.takeovers.items() if new in rules)]
+    for origin in dict.fromkeys(describe_origin(old) for old in old_rules if old.manager != rules[0].manager):
+        yield f"  taken over from {origin}"
     covered_rules = [result.covered[rule] for rule in rules if rule in result.covered]
     for group in _group_rules(covered_rules):
         yield f"  temporarily covers {_format_rules(group, result.masker)}"

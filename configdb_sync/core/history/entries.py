@@ -20,10 +20,14 @@ from configdb_sync.infrastructure.store.runs import RunNode, StoredRun
 
 @dataclass(frozen=True)
 class ChangeEntry:
-    """A change of an environment. The values of its rules are masked."""
+    """A change of an environment. The values of its rules are masked.
+
+    The rules that only got another manager are not in ``change``. ``taken_over`` has them as they were before.
+    """
 
     environment_id: int
     change: Change
+    taken_over: tuple[Rule, ...] = field(default=(), kw_only=True)
 
     @classmethod
     def from_change(cls, environment_id: int, change: Change, masker: Masker) -> ChangeEntry:
@@ -32,7 +36,9 @@ class ChangeEntry:
         def mask(rules: Iterable[Rule]) -> tuple[Rule, ...]:
             return tuple(rule.mask(masker) for rule in rules)
 
-        return cls(environment_id, replace(change, added=mask(change.added), removed=mask(change.removed)))
+        shown = change.without_takeovers()
+        shown = replace(shown, added=mask(shown.added), removed=mask(shown.removed))
+        return cls(environment_id, shown, taken_over=mask(change.takeovers))
 
 
 Entry: TypeAlias = StoredRun | ChangeEntry
@@ -92,4 +98,4 @@ def read_change_details(documents: RawDocuments, change: Change, masker: Masker)
                 old, new = ({} if values[key] is ABSENT else {key: values[key]} for values in (old_values, new_values))
                 differences[block] = diff.diff_documents(old, new, masker)
     entry = ChangeEntry.from_change(storage.environment_id, change, masker)
-    return ChangeDetails(entry.environment_id, entry.change, differences)
+    return ChangeDetails(entry.environment_id, entry.change, differences, taken_over=entry.taken_over)

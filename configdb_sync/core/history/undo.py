@@ -79,7 +79,17 @@ def undo_change(documents: RawEditor, revision: int | None, *, reason: str | Non
         for rule in change.removed
         if rule.expires_at and rule.is_expired(editor.now)
     ]
-    return replace(result, notes=(*result.notes, *notes))
+    return replace(result, notes=(*result.notes, *notes, *_warn_about_files(change, rule_set)))
+
+
+def _warn_about_files(change: Change, rule_set: RuleSet) -> list[str]:
+    """Return a warning for each rule of ``change`` that a file has taken over since, and so still declares."""
+    added_by_id = {rule.id: rule for rule in change.without_takeovers().added}
+    return [
+        f"Warning: the file {rule.manager} declares {rule}; change the file before you apply it again."
+        for rule in rule_set.rules
+        if rule.manager and rule.id in added_by_id and rule.takes_over(added_by_id[rule.id])
+    ]
 
 
 def group_blocks_by_document(
@@ -133,13 +143,22 @@ def _restore_blocks(
 
 
 def _reverse_rules(change: Change, rule_set: RuleSet) -> list[Rule]:
-    """Return the current rules with ``change`` reversed. Raises ``UndoConflictError`` if its rules changed since."""
+    """Return the current rules with ``change`` reversed. Raises ``UndoConflictError`` if its rules changed since.
+
+    A takeover is no change, so it causes no conflict. A rule that ``change`` has only taken over is handed back,
+    unless it has changed since.
+    """
     current_by_id = {rule.id: rule for rule in rule_set.rules}
-    added_by_id = {rule.id: rule for rule in change.added}
-    for rule in (*change.added, *change.removed):
-        if current_by_id.get(rule.id) != added_by_id.get(rule.id):
+    edits = change.without_takeovers()
+    added_by_id = {rule.id: rule for rule in edits.added}
+    for rule in (*edits.added, *edits.removed):
+        current, added = current_by_id.get(rule.id), added_by_id.get(rule.id)
+        if current != added and not (current and added and current.takes_over(added)):
             raise _build_conflict_error(rule_set, change, rule)
-    return [*(rule for rule in rule_set.rules if rule.id not in added_by_id), *change.removed]
+    handed_back = {new: old for old, new in change.takeovers.items() if current_by_id.get(new.id) == new}
+    if change.takeovers and not (handed_back or edits.added or edits.removed):
+        raise _build_conflict_error(rule_set, change, change.added[0])
+    return [*(handed_back.get(rule, rule) for rule in rule_set.rules if rule.id not in added_by_id), *edits.removed]
 
 
 def _build_undo_edits(documents: RawDocuments, rule_set: RuleSet, change: Change) -> list[RawEdit]:
@@ -164,7 +183,9 @@ def _build_undo_edits(documents: RawDocuments, rule_set: RuleSet, change: Change
 def _build_conflict_error(rule_set: RuleSet, change: Change, subject: Rule | BlockChange) -> UndoConflictError:
     """Return the error for a rule or block that was modified after ``change``, naming the later change if known."""
     prefix = f"change {change.revision} cannot be undone: {subject} was changed again by"
-    for later_change in reversed(rule_set.history):
+    is_takeover = any(rule.id == subject.id for rule in change.takeovers)
+    for entry in reversed(rule_set.history):
+        later_change = entry if is_takeover else entry.without_takeovers()
         changed_ids = {
             *(rule.id for rule in (*later_change.added, *later_change.removed)),
             *(block.id for block in later_change.blocks),

@@ -202,6 +202,7 @@ class OverrideEditor(OverrideView):
         proposals = (entry for entry in entries if isinstance(entry, Proposal) and entry.rule in rules_with_new_value)
         validation.check_services(proposals, node_data)
         rules = [self._build_rule_to_store(entry, rules_with_new_value, node_data, current) for entry in entries]
+        rules = _keep_authors(rules, current)
         change = self._build_validated_change(request, current, rules)
         rule_set = current.apply(change)
         failures_in_force: Failures = ()
@@ -453,6 +454,17 @@ class OverrideEditor(OverrideView):
             conflicts.append(error)
         access.record_nodes(changed_nodes, keys, not conflicts)
         return tuple(conflicts)
+
+
+def _keep_authors(rules: Iterable[Rule], current: RuleSet) -> list[Rule]:
+    """Return the rules, where each that is only taken over still says who has set it, and when."""
+    current_by_id = {rule.id: rule for rule in current.rules}
+    return [
+        replace(rule, author=old.author, created_at=old.created_at)
+        if (old := current_by_id.get(rule.id)) and rule.takes_over(old)
+        else rule
+        for rule in rules
+    ]
 
 
 def _unwrap_rule(rule_or_proposal: Rule | Proposal) -> Rule:

@@ -22,6 +22,11 @@ def describe_manager(rule: Rule) -> str:
     return f"the file {rule.manager!r}" if rule.manager else rule.author
 
 
+def describe_origin(rule: Rule) -> str:
+    """Return where a rule is taken over from, as a noun phrase."""
+    return f"the file {rule.manager}" if rule.manager else "the command line"
+
+
 @dataclass(frozen=True)
 class FileEdit:
     """The entries of one overrides file.

@@ -217,13 +217,18 @@ class ChangeResult:
 
     @property
     def added_rules(self) -> Sequence[Rule]:
-        """The rules that the change adds, including the new versions of changed rules."""
-        return self.change.added if self.change else ()
+        """The rules that the change adds, including the new versions of changed rules. A takeover is no change."""
+        return self.change.without_takeovers().added if self.change else ()
 
     @property
     def removed_rules(self) -> Sequence[Rule]:
         """The rules that the change removes, including the old versions of changed rules."""
-        return self.change.removed if self.change else ()
+        return self.change.without_takeovers().removed if self.change else ()
+
+    @property
+    def takeovers(self) -> Mapping[Rule, Rule]:
+        """The rules that only get another manager: the new version of each, by its old version."""
+        return self.change.takeovers if self.change else {}
 
 
 @dataclass(frozen=True, kw_only=True)

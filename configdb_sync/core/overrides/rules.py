@@ -190,6 +190,15 @@ class Rule:
         """Return whether setting this rule removes ``other``. A temporary rule never removes a permanent one."""
         return self.id == other.id or (self.expires_at is None and (self.scope, self.key) == (other.scope, other.key))
 
+    def takes_over(self, other: Rule) -> bool:
+        """Return whether the rule is ``other`` under another manager, which is no change of the rule (U28).
+
+        It may differ in ``sensitive`` too, because a file refers to each value that its export has masked.
+        """
+        return (
+            self.manager != other.manager and replace(self, manager=other.manager, sensitive=other.sensitive) == other
+        )
+
 
 def select_active_rules(rules: Iterable[Rule], node: Node, now: datetime) -> list[Rule]:
     """Return the rules that are in force on a node, in the order in which they are applied."""
@@ -225,6 +234,8 @@ class BlockChange:
 class Change:
     """One history entry: what one command did to the rules (U17). A replaced rule is in both lists.
 
+    So is a rule that was only taken over. Whatever reports or reverses changes uses ``without_takeovers``.
+
     Attributes:
         revision: The revision of the rules that the change created.
         action: The operation, such as ``set`` or ``apply``.
@@ -239,6 +250,21 @@ class Change:
     removed: tuple[Rule, ...] = ()
     added: tuple[Rule, ...] = ()
     blocks: tuple[BlockChange, ...] = ()
+
+    @cached_property
+    def takeovers(self) -> Mapping[Rule, Rule]:
+        """The rules that only got another manager: the new version of each, by its old version."""
+        added_by_id = {rule.id: rule for rule in self.added}
+        return {old: new for old in self.removed if (new := added_by_id.get(old.id)) and new.takes_over(old)}
+
+    def without_takeovers(self) -> Change:
+        """Return the entry with only the rules that it has set, changed or unset."""
+        kept_ids = {rule.id for rule in self.takeovers}
+        return replace(
+            self,
+            removed=tuple(rule for rule in self.removed if rule.id not in kept_ids),
+            added=tuple(rule for rule in self.added if rule.id not in kept_ids),
+        )
 
 
 class FailedLeaf(NamedTuple):

@@ -9,6 +9,7 @@ import msgspec
 
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import parse_level_path
+from configdb_sync.basics.common.wording import format_count
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.configdb.client.addresses import Addresses
 from configdb_sync.configdb.client.model import OVERRIDES, OverrideSummary
@@ -84,7 +85,8 @@ def matches_removed_override(item: RemovedOverrideItem, query: OverridesQuery) -
 def build_change_items(history: Sequence[Change], masker: Masker) -> list[OverrideChangeItem]:
     """Return who changed which rules and raw overrides, newest first. No value is included (U17)."""
     items = []
-    for change in reversed(history):
+    for entry in reversed(history):
+        change = entry.without_takeovers()
         old_rules, new_rules = ({rule.id: rule for rule in rules} for rules in (change.removed, change.added))
         descriptions = []
         for rule in (old_rules | new_rules).values():
@@ -96,6 +98,8 @@ def build_change_items(history: Sequence[Change], masker: Masker) -> list[Overri
                 verb = "set"
             descriptions.append(f"{verb} {format_key(masker.mask_path(rule.key))} for {rule.scope}")
         descriptions += [f"changed {block}" for block in change.blocks if block.kind == OVERRIDES]
+        if entry.takeovers:
+            descriptions.append(f"took over {format_count(len(entry.takeovers), 'rule')}")
         if descriptions:
             items.append(
                 OverrideChangeItem(

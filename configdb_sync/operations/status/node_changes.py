@@ -7,13 +7,14 @@ import json
 from collections.abc import Iterable, Iterator
 from datetime import datetime
 
-from configdb_sync.basics.common.jsonvalues import ABSENT
+from configdb_sync.basics.common.jsonvalues import ABSENT, is_json_equal
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import sanitize_line
 from configdb_sync.configdb.client.changes import list_versions
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.model import OVERRIDES, VALUES, DocumentAddress
 from configdb_sync.core.inventory.nodes import Node
+from configdb_sync.core.overrides.expiry import format_time
 from configdb_sync.core.overrides.rules import Rule, RuleSet
 from configdb_sync.core.overrides.storage import RENDER_COMMENT
 from configdb_sync.errors import NotFoundError
@@ -26,21 +27,33 @@ _MAX_VALUE_LENGTH = 100
 
 
 def iter_rule_changes(rule_set: RuleSet, node: Node, masker: Masker) -> Iterator[NodeChangeItem]:
-    """Yield the changes of the rules in whose scope a node is, newest first."""
+    """Yield the changes of the rules in whose scope a node is, newest first.
 
-    def describe(rule: Rule | None) -> str | None:
+    Another reason or manager changes nothing for the node, and is left out.
+    """
+
+    def describe(rule: Rule | None, other: Rule | None) -> str | None:
         if rule is None:
             return None
         value = masker.mask(rule.key, rule.target)
-        return (
-            "(no key)" if value is ABSENT else sanitize_line(json.dumps(value, ensure_ascii=False), _MAX_VALUE_LENGTH)
-        )
+        text = "(no key)" if value is ABSENT else json.dumps(value, ensure_ascii=False)
+        text = sanitize_line(text, _MAX_VALUE_LENGTH)
+        if other and rule.data_source != other.data_source:
+            text += sanitize_line(f" in {rule.data_source or 'all data sources'}")
+        if other and rule.expires_at and rule.expires_at != other.expires_at:
+            text += f" until {format_time(rule.expires_at)}"
+        return text
 
     for change in reversed(rule_set.history):
         old_rules, new_rules = (
             {rule.id: rule for rule in rules if rule.scope.matches(node)} for rules in (change.removed, change.added)
         )
-        if rules := old_rules | new_rules:
+        rules = {
+            rule_id: rule
+            for rule_id, rule in (old_rules | new_rules).items()
+            if not _has_same_effect(old_rules.get(rule_id), new_rules.get(rule_id))
+        }
+        if rules:
             yield NodeChangeItem(
                 time=change.time,
                 kind="rules",
@@ -50,13 +63,21 @@ def iter_rule_changes(rule_set: RuleSet, node: Node, masker: Masker) -> Iterator
                 changes=[
                     KeyChangeItem(
                         key=list(masker.mask_path(rule.key)),
-                        before=describe(old_rules.get(rule.id)),
-                        after=describe(new_rules.get(rule.id)),
+                        before=describe(old_rules.get(rule.id), new_rules.get(rule.id)),
+                        after=describe(new_rules.get(rule.id), old_rules.get(rule.id)),
                     )
                     for rule in list(rules.values())[:_MAX_KEYS_PER_CHANGE]
                 ],
                 omitted_change_count=max(0, len(rules) - _MAX_KEYS_PER_CHANGE),
             )
+
+
+def _has_same_effect(old: Rule | None, new: Rule | None) -> bool:
+    if old is None or new is None:
+        return False
+    return (old.data_source, old.expires_at) == (new.data_source, new.expires_at) and is_json_equal(
+        old.target, new.target
+    )
 
 
 def iter_document_changes(

@@ -318,7 +318,8 @@ def test_unquoted_scalar_keeps_its_spelling_when_it_replaces_a_string(cloud: Clo
 def test_each_rule_is_shown_with_the_one_it_replaces(cloud: Cloud) -> None:
     entries = (WORKERS, f"{WORKERS}, until: 2027-03-01")
     cloud.env.overrides.apply(write_overrides_file(cloud, *entries))
-    output = cloud.cli("override", "apply", write_overrides_file(cloud, *entries, name="b")).out
+    path = write_overrides_file(cloud, *(f"{entry}, reason: new" for entry in entries), name="b")
+    output = cloud.cli("override", "apply", path).out
     _, *rule_sections = output.split("Set ")
     assert [section.count("replaces") for section in rule_sections] == [1, 1]
 

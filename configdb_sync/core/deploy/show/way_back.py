@@ -27,6 +27,7 @@ from configdb_sync.core.overrides.rules import Change
 def find_causes(history: Sequence[Change], keys: Iterable[tuple[Node, KeyPath]], now: datetime) -> list[Change]:
     """Return the changes whose undo would revert these keys on these nodes. The newest is first."""
     causes = {}
+    history = [change.without_takeovers() for change in history]
     for node, key in keys:
         change = next((change for change in reversed(history) if _concerns(change, node, key)), None)
         if change is None or change.action.startswith("undo"):
