@@ -18,15 +18,20 @@ from configdb_sync.core.overrides.replacement import Replacement, replace_node
 from configdb_sync.core.overrides.results import OverrideStatus
 from configdb_sync.core.sync.cleanup.removed_nodes import ExistingNodes, ForgetResult, RemovedNodeCleaner
 from configdb_sync.errors import SettingsError
-from configdb_sync.operations.findings.lifecycle import record_deletion, record_forgotten_nodes
+from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
+from configdb_sync.operations.findings.lifecycle import record_deletion, record_removed_nodes
 from configdb_sync.operations.findings.store import FindingStore
 
 
 @dataclass(frozen=True)
 class KnownNode(Node):
-    """A node that has been synced. ``is_missing`` means that the last full sync did not find it."""
+    """A node that has been synced.
+
+    ``is_missing`` means that the last full sync did not find it, and ``is_removed`` that it no longer exists.
+    """
 
     is_missing: bool = False
+    is_removed: bool = False
 
 
 @dataclass(frozen=True)
@@ -51,7 +56,7 @@ class EnvironmentNodes:
     source: str | Path | None = None
 
     def list(self, *, node: Names | None = None, role: Names | None = None) -> Sequence[KnownNode]:
-        """Return all nodes ordered by ID, or only those with these names or roles."""
+        """Return the nodes that exist, ordered by ID, or those with these names or roles."""
         with self.session.open_client() as client:
             inventory = self.session.load_inventory(client, self.environment_id)
         selected_nodes = inventory.select(*parse_selection(node, role))
@@ -108,7 +113,10 @@ class EnvironmentNodes:
                 return cleaner.find(names)
             result = cleaner.forget(names, remove_overrides=remove_overrides)
             findings = FindingStore(database, self.session.clock)
-            record_forgotten_nodes(findings, self.environment_id, result.forgotten_ids or ())
+            removed_ids = RemovedNodeStore(database, self.environment_id).load()
+            record_removed_nodes(
+                findings, self.environment_id, removed_ids | cleaner.select_forgotten_ids(result, names)
+            )
             is_complete = not names and len(result.forgotten_ids or ()) == len(result.nodes)
             if result.is_environment_gone and is_complete and is_deleted_in_fuel(self.session, self.environment_id):
                 record_deletion(findings, self.environment_id, forget=True)
@@ -143,5 +151,7 @@ class EnvironmentNodes:
 
 
 def _build_known_node(node: Node, inventory: Inventory) -> KnownNode:
-    """Return a copy of a node that also says whether the last full sync failed to find it."""
-    return KnownNode(**vars(node), is_missing=node.id in inventory.missing_ids)
+    """Return a copy of a node that also says whether it is missing or removed."""
+    return KnownNode(
+        **vars(node), is_missing=node.id in inventory.missing_ids, is_removed=node.id in inventory.removed_ids
+    )

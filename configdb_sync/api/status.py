@@ -7,7 +7,7 @@ from dataclasses import replace
 from functools import partial
 
 from configdb_sync.api.service import ServiceApi
-from configdb_sync.api.wiring.deleted_environments import is_deleted_in_fuel
+from configdb_sync.api.wiring.deleted_environments import check_removed_nodes, is_deleted_in_fuel
 from configdb_sync.api.wiring.override_access import build_view
 from configdb_sync.api.wiring.rollout_findings import check_interrupted_batch, check_stages
 from configdb_sync.api.wiring.session import Session
@@ -32,11 +32,11 @@ def export_status(session: Session, environment_id: int | None, *, with_html: bo
     session.open_database().close()  # Creates or migrates the tables.
     with closing(session.open_registry()) as registry, session.open_client() as client:
         run_store = RunStore(registry.database, session.clock)
-        deployments = {
-            synced_id: refresh_deployments(session, synced_id)
-            for synced_id in run_store.list_environments()
-            if environment_id in {None, synced_id} and not is_deleted_in_fuel(session, synced_id)
-        }
+        deployments = {}
+        for synced_id in run_store.list_environments():
+            if environment_id in {None, synced_id} and not is_deleted_in_fuel(session, synced_id):
+                check_removed_nodes(session, synced_id)
+                deployments[synced_id] = refresh_deployments(session, synced_id)
         for synced_id in deployments:
             with log_tracking_errors():
                 check_interrupted_batch(session, registry.database, synced_id)

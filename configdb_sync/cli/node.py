@@ -176,6 +176,7 @@ def show_node(env: Environment, *, name: str, show_secrets: bool, output_format:
         [
             f"Names:     {', '.join(details.node.aliases)}",
             *(["Status:    missing (the last full sync did not find it)"] if details.node.is_missing else []),
+            *(["Status:    removed (its data is kept until it is forgotten)"] if details.node.is_removed else []),
             f"Roles:     {', '.join(details.node.roles) or 'none'}",
             f"Level:     {format_level_path(details.node.levels)}",
             f"Hierarchy: {', '.join(details.hierarchy) or 'unknown'}",
@@ -265,7 +266,8 @@ def forget_nodes(
 
 def _build_node_row(node: KnownNode) -> InventoryNodeRow:
     level = format_level_path(node.levels)
-    return InventoryNodeRow(node.id, node.fqdn, node.name, node.roles, level, "missing" if node.is_missing else None)
+    status = "removed" if node.is_removed else "missing" if node.is_missing else None
+    return InventoryNodeRow(node.id, node.fqdn, node.name, node.roles, level, status)
 
 
 def _build_forget_output(environment_id: int, result: ForgetResult) -> ForgetOutput:

@@ -1,4 +1,4 @@
-"""Find out whether Fuel has deleted an environment (U29)."""
+"""Find out whether Fuel has deleted an environment, or some of its nodes (U29)."""
 
 from __future__ import annotations
 
@@ -6,9 +6,11 @@ from contextlib import closing, suppress
 
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.errors import ConfigDBSyncError
+from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
 from configdb_sync.operations.findings.lifecycle import (
     record_deletion,
     record_existence,
+    record_removed_nodes,
 )
 from configdb_sync.operations.findings.store import FindingStore
 
@@ -30,3 +32,13 @@ def is_deleted_in_fuel(session: Session, environment_id: int) -> bool:
         elif was_deleted and not is_deleted:
             record_existence(store, environment_id)
         return is_deleted
+
+
+def check_removed_nodes(session: Session, environment_id: int) -> None:
+    """Ask Nailgun which nodes an environment has, and store which are gone. Without a reply, nothing changes (R8)."""
+    with suppress(ConfigDBSyncError):
+        if nailgun := session.for_environment(environment_id, offline=True).connect_nailgun(fail_fast=True):
+            with nailgun, closing(session.open_database()) as database:
+                listed_ids = {node.uid for node in nailgun.list_nodes(environment_id)}
+                removed_ids = RemovedNodeStore(database, environment_id).find_unlisted(listed_ids)
+                record_removed_nodes(FindingStore(database, session.clock), environment_id, removed_ids)

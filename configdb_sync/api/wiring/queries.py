@@ -42,6 +42,9 @@ def open_stored_nodes(session: Session, environment_id: int, selection: Selectio
             findings = FindingStore(database, session.clock).list_open(environment_id)
         files = describe_differing_files(findings, {node.id for node in nodes})
         missing_ids = [node.id for node in nodes if node.id in inventory.missing_ids]
+        notes = [_describe_missing_nodes(session, environment_id, missing_ids)] if missing_ids else []
+        if removed_ids := [node.id for node in nodes if node.id in inventory.removed_ids]:
+            notes.append(f"This includes old data of nodes that were removed: {format_names(removed_ids)}.")
         yield StoredNodes(
             client,
             changes.require_environment(client, environment_id),
@@ -51,7 +54,7 @@ def open_stored_nodes(session: Session, environment_id: int, selection: Selectio
             session.masker,
             LayerBuilder(session.settings.data_sources or inventory.data_sources),
             session.reader_threads,
-            [_describe_missing_nodes(session, environment_id, missing_ids)] if missing_ids else [],
+            notes,
             f"ConfigDB differs from {files}; see `configdb-sync plan --env {environment_id}`" if files else None,
         )
 

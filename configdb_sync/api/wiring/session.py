@@ -49,6 +49,7 @@ from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.engine import with_key_file
 from configdb_sync.infrastructure.store.keyring import Keyring
 from configdb_sync.infrastructure.store.records import load_fqdns
+from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
 
 if TYPE_CHECKING:
     from configdb_sync.fuel.nailgun.client import NailgunClient
@@ -173,17 +174,14 @@ class Session:
 
         return Registry(open_registry(self.database_url, connections=connections))
 
-    def load_known_fqdns(self, environment_id: int) -> dict[str, tuple[str, ...]]:
-        """Return the FQDNs that earlier runs recorded, by node ID."""
-        with closing(self.open_database()) as database:
-            return load_fqdns(database, environment_id)
-
     def load_inventory(self, client: ConfigDBClient, environment_id: int) -> Inventory:
         """Return an environment's nodes. Raises ``UnknownNameError`` if it does not exist, and ``ConfigDBError``."""
-        settings, fqdns = self.settings, self.load_known_fqdns(environment_id)
-        return load_inventory(
-            client, environment_id, levels=settings.levels, data_sources=settings.data_sources, fqdns=fqdns
+        with closing(self.open_database()) as database:
+            fqdns, removed_ids = load_fqdns(database, environment_id), RemovedNodeStore(database, environment_id).load()
+        inventory = load_inventory(
+            client, environment_id, levels=self.settings.levels, data_sources=self.settings.data_sources, fqdns=fqdns
         )
+        return inventory.set_aside(removed_ids)
 
     def connect_nailgun(self, *, fail_fast: bool = False) -> NailgunClient | None:
         """Return a Nailgun client, or None if Nailgun is not configured.

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from collections.abc import Collection, Iterable, Sequence
+from dataclasses import dataclass, replace
+from functools import cached_property
 
 from configdb_sync.basics.common.jsonvalues import Json
 from configdb_sync.basics.common.names import LevelPath, format_names, suggest_names
@@ -128,10 +129,11 @@ class Inventory:
     """The nodes that have been uploaded to ConfigDB.
 
     Attributes:
-        nodes: The nodes, ordered by ID.
+        nodes: The nodes that exist, ordered by ID.
         data_sources: The ``data_sources`` setting of the last sync.
-        vacant_levels: Levels that exist in ConfigDB but contain no node. They may still hold raw overrides.
+        vacant_levels: Levels that exist in ConfigDB but contain none of ``nodes``. They may still hold raw overrides.
         missing_ids: The nodes that the last sync of all nodes did not find. They may be removed, or just powered off.
+        removed_nodes: The nodes that no longer exist, but have not been forgotten. Only a name selects one.
     """
 
     addresses: Addresses
@@ -139,10 +141,53 @@ class Inventory:
     data_sources: tuple[Json, ...] = ()
     vacant_levels: tuple[LevelPath, ...] = ()
     missing_ids: tuple[str, ...] = ()
+    removed_nodes: tuple[Node, ...] = ()
+
+    @cached_property
+    def removed_ids(self) -> frozenset[str]:
+        """The IDs of ``removed_nodes``."""
+        return frozenset(node.id for node in self.removed_nodes)
+
+    @property
+    def stored_nodes(self) -> tuple[Node, ...]:
+        """All nodes that ConfigDB has data of, including the removed ones."""
+        return (*self.nodes, *self.removed_nodes)
+
+    def set_aside(self, removed_ids: Collection[str]) -> Inventory:
+        """Return the inventory in which these nodes no longer exist. See ``store.removed_nodes``."""
+        removed_nodes = tuple(node for node in self.nodes if node.id in removed_ids)
+        return replace(
+            self,
+            nodes=tuple(node for node in self.nodes if node.id not in removed_ids),
+            vacant_levels=(*self.vacant_levels, *(node.levels for node in removed_nodes)),
+            missing_ids=tuple(node_id for node_id in self.missing_ids if node_id not in removed_ids),
+            removed_nodes=(*self.removed_nodes, *removed_nodes),
+        )
+
+    def with_removed_nodes(self) -> Inventory:
+        """Return the inventory in which the removed nodes are among ``nodes`` again."""
+        removed_levels = {node.levels for node in self.removed_nodes}
+        vacant_levels = tuple(path for path in self.vacant_levels if path not in removed_levels)
+        return replace(self, nodes=self.stored_nodes, vacant_levels=vacant_levels, removed_nodes=())
 
     def resolve(self, name: str) -> Node:
-        """Return the node with this name; see ``resolve_node``."""
-        return resolve_node(name, self.nodes)
+        """Return the node with this name, or else a removed one that had it; see ``resolve_node``."""
+        try:
+            return resolve_node(name, self.nodes)
+        except UnknownNodeError:
+            if not any(node.has_name(name) for node in self.removed_nodes):
+                raise
+        return resolve_node(name, self.removed_nodes)
+
+    def resolve_existing(self, name: str) -> Node:
+        """Like ``resolve``, but raise ``UnknownNodeError`` for a removed node too."""
+        node = self.resolve(name)
+        if node.id in self.removed_ids:
+            raise UnknownNodeError(
+                f"node {node.id} was removed from the environment",
+                hint="`configdb-sync node list` shows the nodes that exist",
+            )
+        return node
 
     def resolve_id(self, name: str) -> str:
         """Return the ID for a node name. ``7`` and ``node-7`` are accepted even if there is no such node."""
@@ -160,7 +205,8 @@ class Inventory:
 
     def select(self, names: Iterable[str] = (), roles: Iterable[str] = ()) -> list[Node]:
         """Return the nodes with any of these names or roles; see ``select_nodes``."""
-        return select_nodes(self.nodes, names, roles)
+        selected_nodes = [*map(self.resolve, names), *(node for role in roles for node in self.find_by_role(role))]
+        return list(dict.fromkeys(selected_nodes) or self.nodes)
 
     def resolve_levels(self, levels: LevelPath, *, allow_new: bool = False) -> LevelPath:
         """Resolve the node name in a level path such as ``(("nodes", "<FQDN>"),)``, and add omitted outer levels.

@@ -90,6 +90,11 @@ def add_to_index(
     return _replace_index(bookkeeping, replace(index, data_sources=tuple(data_sources)))
 
 
+def list_indexed_ids(bookkeeping: Document) -> list[str]:
+    """Return the IDs of the nodes in the index."""
+    return [node.id for node in _parse_index(bookkeeping).nodes]
+
+
 def find_missing_ids(bookkeeping: Document, nodes: Collection[Node], existing_ids: Collection[str]) -> tuple[str, ...]:
     """Return the IDs of the nodes that ``add_to_index`` would mark as missing."""
     return _merge_nodes_into_index(_parse_index(bookkeeping), nodes, existing_ids).missing_ids

@@ -226,10 +226,9 @@ class OverrideEditor(OverrideView):
     def _build_failure_editor(
         self, before: RuleSet, after: RuleSet, keys: Collection[str], node_data: Sequence[NodeData]
     ) -> FailureEditor:
-        nodes = [data for data in node_data if data.node.id not in self._removed_ids]
         read_versions = cache(lambda address: list(self.storage.iter_raw_versions(address)))
         masker = self.load_masker(after)
-        return FailureEditor(before, after, keys, nodes, self._deployments, self.now, masker, read_versions)
+        return FailureEditor(before, after, keys, node_data, self._deployments, self.now, masker, read_versions)
 
     def _validate_and_select_new_values(
         self, rules_and_proposals: Sequence[Rule | Proposal], current: RuleSet

@@ -116,9 +116,10 @@ def export_overrides_file(view: OverrideView, name: str | None) -> ExportResult:
     check_name(name)
     rule_set = view.read_rules()
     rules = rule_set.rules
-    nodes = list(view.read_nodes(view.inventory.nodes, {rule.key[0] for rule in rules}))
+    stored = list(view.read_nodes(view.inventory.stored_nodes, {rule.key[0] for rule in rules}))
+    nodes = [data for data in stored if data.node.id not in view.inventory.removed_ids]
     # A value's label may be in another rule, or on any node.
-    documents = (document for data in nodes for document in render(data, rule_set, view.now).effective.values())
+    documents = (document for data in stored for document in render(data, rule_set, view.now).effective.values())
     variables_by_rule = assign_secret_variables(rules, view.load_masker(rule_set).with_secrets_in(documents))
     proposals = [build_proposal_to_recreate(rule, rules, nodes, view.now) for rule in rules]
     entries = tuple(build_entry(proposal, variables_by_rule.get(proposal.rule)) for proposal in proposals)

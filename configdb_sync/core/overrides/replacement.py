@@ -57,8 +57,8 @@ def _list_raw_overrides(view: OverrideView, node_id: str) -> list[RawAddress]:
     """Return the addresses of a node's raw overrides, even if the node no longer exists."""
     inventory, addresses = view.inventory, view.inventory.addresses
     node_level = addresses.node_level, addresses.get_level_value(node_id, None)
-    level_paths = [node.levels for node in inventory.nodes if node.id == node_id]
-    level_paths += [path for path in inventory.vacant_levels if path[-1] == node_level]
+    level_paths = [node.levels for node in inventory.stored_nodes if node.id == node_id]
+    level_paths += [path for path in inventory.vacant_levels if path[-1] == node_level and path not in level_paths]
     return [override.address for path in level_paths for override in view.storage.read_raw_overrides(path)]
 
 

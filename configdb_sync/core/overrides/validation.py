@@ -199,7 +199,7 @@ def check_proposal(proposal: Proposal, inventory: Inventory, data_sources: Colle
             hint=f"{suggest_names(rule.data_source, data_sources)}available: {', '.join(sorted(data_sources))}",
         )
     if rule.scope.kind != "all" and not proposal.new_node:
-        find_nodes = inventory.find_by_role if rule.scope.kind == "role" else inventory.resolve
+        find_nodes = inventory.find_by_role if rule.scope.kind == "role" else inventory.resolve_existing
         try:
             find_nodes(rule.scope.name)
         except UnknownNodeError as error:

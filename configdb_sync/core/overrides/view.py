@@ -53,12 +53,8 @@ class OverrideView:
         return self.load_tracked()
 
     @cached_property
-    def _removed_ids(self) -> set[str]:
-        return {node_id for node_id, node in self._tracked.items() if node.check.is_removed}
-
-    @cached_property
-    def _missing_ids(self) -> set[str]:
-        return self._removed_ids.union(self.inventory.missing_ids)
+    def _missing_ids(self) -> frozenset[str]:
+        return self.inventory.removed_ids.union(self.inventory.missing_ids)
 
     @cached_property
     def _deployments(self) -> Deployments:
@@ -77,7 +73,7 @@ class OverrideView:
         Fuel gives all nodes the same passwords, so reading one node is enough.
         """
         is_node = any(node.levels == levels for node in self.inventory.nodes)
-        sample_paths = [] if is_node else [node.levels for node in self.inventory.nodes[:1]]
+        sample_paths = [] if is_node else [node.levels for node in self.inventory.stored_nodes[:1]]
         return self.storage.load_masker(self.base_masker, rule_set, [levels, *sample_paths])
 
     def read_nodes(self, nodes: Iterable[Node], keys: Collection[str] | None = None) -> Iterator[NodeData]:
@@ -171,9 +167,7 @@ class OverrideView:
     ) -> list[KeyState]:
         """Return the state of each key that is or was overridden, on all nodes except ``skipped_ids`` (U29)."""
         rule_set = self.storage.read_rules()
-        nodes = [
-            node for node in self.inventory.nodes if node.id not in skipped_ids and node.id not in self._removed_ids
-        ]
+        nodes = [node for node in self.inventory.nodes if node.id not in skipped_ids]
         nodes = self._select_overridden_nodes(nodes, rule_set)
         states: list[KeyState] = []
         for data in self.read_nodes(node for node in nodes if node.id not in self._missing_ids):
@@ -204,7 +198,7 @@ class OverrideView:
     def _check_rules_not_lost(self, rule_set: RuleSet) -> RuleSet:
         """Return ``rule_set``. Raises ``DamagedRulesError`` if it is missing although a node has rendered blocks."""
         if rule_set.revision == 0:
-            for node in self.inventory.nodes:
+            for node in self.inventory.stored_nodes:
                 ledger = self.storage.read_ledger(node.levels)
                 if ledger.needs_rules:
                     # Read again: another master may have just set the first rule.
@@ -216,7 +210,7 @@ class OverrideView:
         """Return the override's state by the node's ID, or nothing if the node has left the override's scope."""
         node = rendering.data.node
         is_own = override.scope.kind == "node" if isinstance(override, Rule) else override.address.levels == node.levels
-        if node.id in self._removed_ids and not is_own:
+        if node.id in self.inventory.removed_ids and not is_own:
             return {}
         if isinstance(override, RawOverride) and not is_own and is_left_out(rendering.data, override):
             return {}

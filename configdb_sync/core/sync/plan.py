@@ -182,6 +182,7 @@ class Plan:
     Attributes:
         warnings: Warnings about overrides that belong to none of the nodes.
         missing_ids: The nodes that were synced before but were not found now. Empty if only some nodes were selected.
+        removed_ids: The known nodes that no longer exist. They are not among ``missing_ids``.
         default_source: The source that was read because the caller named none.
         seen_digests: For each node with overrides whose files were parsed, what they hold; see ``KeyCheck.seen``.
     """
@@ -193,6 +194,7 @@ class Plan:
     missing_ids: tuple[str, ...] = ()
     default_source: str | None = None
     seen_digests: Mapping[str, frozenset[KeyDigest] | None] = field(default_factory=dict, repr=False)
+    removed_ids: frozenset[str] = frozenset()
 
     def iter_changes(self) -> Iterator[tuple[NodePlan, DocumentChange]]:
         """Yield every document that changes, with its node."""

@@ -15,7 +15,7 @@ from configdb_sync.basics.common.clock import Clock
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.core.inventory.nodes import Inventory, Node, get_innermost_value, select_nodes
-from configdb_sync.core.inventory.storage import find_missing_ids, load_inventory
+from configdb_sync.core.inventory.storage import find_missing_ids, list_indexed_ids, load_inventory
 from configdb_sync.core.overrides.ledger import KeyDigest
 from configdb_sync.core.overrides.tracking.observations import KeyTracker
 from configdb_sync.core.overrides.tracking.pending import digest_files
@@ -40,6 +40,7 @@ from configdb_sync.fuel.nodes.node_files import Nodes, NodeSnapshot
 from configdb_sync.infrastructure.store.approvals import UnsafeChange
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.records import RecordStore, load_fqdns
+from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
 from configdb_sync.infrastructure.store.runs import Problem, RunJournal
 
 T = TypeVar("T")
@@ -101,9 +102,15 @@ class Run(RunInputs):
             plans.append(outcome)
         warnings = self._find_orphan_warnings(context, plans, all_node_ids)
         missing_ids = self._find_missing_ids(context, plans, node_ids)
-        change = context.remote.planned_change
+        removed_ids = self._find_removed_ids(context, plans)
         return PrintablePlan(
-            self.options.environment, change, sort_node_plans(plans), warnings, missing_ids, seen_digests=seen_digests
+            self.options.environment,
+            context.remote.planned_change,
+            sort_node_plans(plans),
+            warnings,
+            tuple(node_id for node_id in missing_ids if node_id not in removed_ids),
+            seen_digests=seen_digests,
+            removed_ids=removed_ids,
         )
 
     def sync(
@@ -173,6 +180,7 @@ class Run(RunInputs):
         """Store what is written once for all nodes: the index, the tracked keys, the fingerprints and the FQDNs."""
         plans = [report.plan for report in progress.reports]
         progress.missing_ids = self._find_missing_ids(context, plans, node_ids)
+        progress.removed_ids = self._find_removed_ids(context, plans)
         self._update_inventory(context, plans, progress, self._collect_found_ids(plans, node_ids))
         if self.tracker is not None and self.source.supports_writes:
             self._track_keys(self.tracker, context, progress)
@@ -191,9 +199,6 @@ class Run(RunInputs):
         reports = [report for report in progress.reports if report.plan.inventory_node]
         checks = {report.plan.node: KeyCheck(report.pending_keys) for report in reports}
         checks |= dict.fromkeys(progress.missing_ids, KeyCheck(is_missing=True))
-        if self.roster is not None:
-            removed_ids = find_missing_ids(context.remote.root_bookkeeping, (), self.roster.by_id)
-            checks |= dict.fromkeys(removed_ids, KeyCheck(is_removed=True))
         has_failed_write = any(len(report.problems) > len(report.plan.problems) for report in reports)
         is_complete = progress.fatal_error is None and not has_failed_write
         tracker.record([report.observation for report in reports if report.observation], checks, is_complete)
@@ -207,6 +212,13 @@ class Run(RunInputs):
         found_ids = self._collect_found_ids(plans, node_ids)
         nodes = [plan.inventory_node for plan in plans if plan.inventory_node]
         return () if found_ids is None else find_missing_ids(context.remote.root_bookkeeping, nodes, found_ids)
+
+    def _find_removed_ids(self, context: RunContext, plans: list[NodePlan]) -> frozenset[str]:
+        """Return the IDs of the known nodes that no longer exist. See ``store.removed_nodes``."""
+        store = RemovedNodeStore(self.database, self.options.environment)
+        if self.roster is None:
+            return store.load() - {plan.node for plan in plans if not plan.is_skipped}
+        return store.find_unlisted(self.roster.by_id, list_indexed_ids(context.remote.root_bookkeeping))
 
     def _update_inventory(
         self, context: RunContext, plans: list[NodePlan], progress: RunProgress, existing_ids: set[str] | None

@@ -129,6 +129,14 @@ NODES = sa.Table(
     sa.Column("run", sa.Text, nullable=False),
 )
 
+REMOVED_NODES = sa.Table(
+    "removed_nodes",
+    metadata,
+    sa.Column("environment", sa.Integer, primary_key=True),
+    sa.Column("node", sa.Text, primary_key=True),
+)
+"""The nodes that no longer exist, although other tables and ConfigDB may still have their data (U29)."""
+
 FINDINGS = sa.Table(
     "findings",
     metadata,

@@ -16,6 +16,7 @@ from sqlalchemy import Connection
 from configdb_sync.basics.common.hints import shorten_message
 from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
 from configdb_sync.infrastructure.store.runs import DIED, FAILED, IS_WAITING, RUNNING, Problem, RunStore, StoredRun
 from configdb_sync.infrastructure.store.schema import NODES, OPEN_PROBLEMS, RECORDS, RUN_NODES
 
@@ -55,10 +56,12 @@ def read_source_states(database: Database, run_store: RunStore, environment_id: 
         building = SourceState(SyncState.BUILD, f"run {active_run.id} is in progress")
         return dict.fromkeys(node_ids_by_data_source, building)
 
+    removed_ids = RemovedNodeStore(database, environment_id).load()
     last_dead_ids = {run.id for run in run_store.list_recent(environment_id, limit=1) if run.outcome == DIED}
     dead_runs = {node: run for node, run in run_store.get_awaited_runs(environment_id).items() if run.outcome == DIED}
     states = {}
-    for data_source, node_ids in node_ids_by_data_source.items():
+    for data_source, known_ids in node_ids_by_data_source.items():
+        node_ids = known_ids - removed_ids
         # A later run for other nodes does not make up for the nodes that a killed run has left.
         dead_run_ids = last_dead_ids | {dead_runs[node_id].id for node_id in node_ids & dead_runs.keys()}
         problem_texts = [f"run {run_id} died" for run_id in sorted(dead_run_ids)]
@@ -138,7 +141,7 @@ def read_matrix_version(database: Database, run_store: RunStore, environment_id:
     """Return a cheap value that changes whenever the environment's matrix may have changed.
 
     The matrix changes only through runs and the removal of nodes. So the value consists of the latest run, its
-    progress, and the row counts of the underlying tables.
+    progress, the removed nodes, and the row counts of the underlying tables.
     """
     latest_runs = run_store.list_recent(environment_id, limit=1)
     count_queries = [
@@ -149,7 +152,8 @@ def read_matrix_version(database: Database, run_store: RunStore, environment_id:
     selected_count = sa.select(sa.func.count()).select_from(RUN_NODES).where(RUN_NODES.c.run == latest_run_id)
     count_queries += [selected_count, selected_count.where(IS_WAITING)]
     query = sa.select(*(count_query.scalar_subquery() for count_query in count_queries))
-    return (*latest_runs, *database.read(lambda connection: tuple(connection.execute(query).one())))
+    removed_ids = RemovedNodeStore(database, environment_id).load()
+    return (*latest_runs, removed_ids, *database.read(lambda connection: tuple(connection.execute(query).one())))
 
 
 def read_matrix(
@@ -159,7 +163,7 @@ def read_matrix(
     data_sources: Collection[str],
     watch_problems: Mapping[str, Sequence[Problem]] | None = None,
 ) -> SyncMatrix:
-    """Return an environment's matrix for ``data_sources`` and all others that have records.
+    """Return an environment's matrix of existing nodes, for ``data_sources`` and all others that have records.
 
     ``watch_problems`` are the failures that the watch has found, by node ID. They count like those of a sync.
     """
@@ -170,6 +174,9 @@ def read_matrix(
         fqdns.setdefault(node_id, None)
         failed_sources = {problem.data_source for problem in problems.setdefault(node_id, [])}
         problems[node_id] += [problem for problem in node_problems if problem.data_source not in failed_sources]
+    for node_id in RemovedNodeStore(database, environment_id).load():
+        for by_node in (fqdns, documents, problems):
+            by_node.pop(node_id, None)
     runs = _list_last_runs_of_nodes(run_store, environment_id, set(fqdns))
     inputs = MatrixInput(fqdns, documents, problems, runs, run_store.get_awaited_runs(environment_id))
     return build_matrix(environment_id, inputs, data_sources)

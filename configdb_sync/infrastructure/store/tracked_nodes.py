@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import zlib
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
@@ -12,6 +12,7 @@ from sqlalchemy import Connection
 
 from configdb_sync.basics.common.clock import generate_request_id
 from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.removed_nodes import select_removed_ids
 from configdb_sync.infrastructure.store.schema import FINGERPRINTS, TRACKED_NODES
 
 _COUNT_STAMP_SOURCE = ""
@@ -99,12 +100,13 @@ class TrackedNodeStore:
         self.database.write(lambda connection: connection.execute(statement))
 
     def count_keys(self) -> DeploymentCounts:
-        """Return the totals of all nodes. All are 0 if nothing is tracked."""
-        return DeploymentCounts(*self._sum_columns(*DeploymentCounts._fields))
+        """Return the totals of the nodes that exist. All are 0 if nothing is tracked."""
+        exists = TRACKED_NODES.c.node.not_in(select_removed_ids(self.environment_id))
+        return DeploymentCounts(*self._sum_columns(DeploymentCounts._fields, exists))
 
     def read_stamp(self) -> int:
         """Return a cheap value that changes whenever a row does. It is 0 if there are no rows."""
-        (stamp,) = self._sum_columns("stamp")
+        (stamp,) = self._sum_columns(["stamp"])
         return stamp
 
     def load_count_stamp(self) -> bytes | None:
@@ -123,8 +125,8 @@ class TrackedNodeStore:
 
         self.database.write(replace_row, retry_on_conflict=True)
 
-    def _sum_columns(self, *names: str) -> list[int]:
-        query = self._select(*(sa.func.sum(TRACKED_NODES.c[name]) for name in names))
+    def _sum_columns(self, names: Iterable[str], *conditions: sa.ColumnElement[bool]) -> list[int]:
+        query = self._select(*(sa.func.sum(TRACKED_NODES.c[name]) for name in names)).where(*conditions)
         return [int(total or 0) for total in self.database.read(lambda connection: connection.execute(query).one())]
 
     def _select(self, *columns: sa.ColumnElement[Any]) -> sa.Select[Any]:

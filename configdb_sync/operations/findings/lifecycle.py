@@ -21,7 +21,9 @@ from configdb_sync.core.sync.options import ChangeHandling, RunOptions
 from configdb_sync.core.sync.plan import Plan
 from configdb_sync.core.sync.report.outcome import NodeReport, Report
 from configdb_sync.errors import DoubtError
+from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
 from configdb_sync.infrastructure.store.runs import RunStore
+from configdb_sync.infrastructure.store.tracked_nodes import TrackedNodeStore
 from configdb_sync.operations.findings.detection import (
     abbreviate_names,
     collect_outage_findings,
@@ -71,6 +73,7 @@ def record_sync(run: Run, report: Report) -> None:
         return finding.kind is FindingKind.RUN_FAILED and report.outcome is ExitCode.OK
 
     store = FindingStore(run.database, run.clock)
+    record_removed_nodes(store, environment_id, report.removed_ids)
     if synced_ids:
         record_existence(store, environment_id)
     unsafe_digest = None if options.is_narrowed else report.unsafe_digest
@@ -181,9 +184,19 @@ def record_missed_stages(store: FindingStore, environment_id: int, text: str | N
     )
 
 
-def record_forgotten_nodes(store: FindingStore, environment_id: int, node_ids: Collection[str]) -> None:
-    """Resolve the findings of nodes whose data was deleted."""
-    store.resolve(environment_id, lambda finding: finding.node in node_ids)
+def record_removed_nodes(store: FindingStore, environment_id: int, removed_ids: Collection[str]) -> None:
+    """Store that exactly these nodes no longer exist, and resolve their findings. See ``store.removed_nodes``."""
+    nodes = RemovedNodeStore(store.database, environment_id)
+    old_ids = nodes.load()
+    returned_ids = old_ids.difference(removed_ids)
+    if returned_ids:
+        # No change of the overrides has counted their keys meanwhile.
+        TrackedNodeStore(store.database, environment_id).save_count_stamp(None)
+    nodes.update(set(removed_ids) - old_ids, returned_ids)
+    if removed_ids:
+        # An open batch must still be closed, even if its nodes are gone.
+        kept_kind = FindingKind.ROLLOUT_INTERRUPTED
+        store.resolve(environment_id, lambda finding: finding.node in removed_ids and finding.kind is not kept_kind)
 
 
 def record_deletion(store: FindingStore, environment_id: int, *, forget: bool = False) -> None:

@@ -17,7 +17,7 @@ from typing import Any
 from configdb_sync.basics.common.clock import Clock
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary
-from configdb_sync.core.overrides.tracking.states import KeyCheck, KeyState
+from configdb_sync.core.overrides.tracking.states import KeyState
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.core.sync.plan import Plan
@@ -37,7 +37,7 @@ from configdb_sync.operations.findings.detection import (
     get_findings_exit_code,
     is_unreadable,
 )
-from configdb_sync.operations.findings.lifecycle import can_judge_nodes, record_check
+from configdb_sync.operations.findings.lifecycle import can_judge_nodes, record_check, record_removed_nodes
 from configdb_sync.operations.findings.model import Finding, FindingKind, StoredFinding
 from configdb_sync.operations.findings.overrides import OverrideFindings
 from configdb_sync.operations.findings.store import SKIPPED, FindingStore, WatchRound
@@ -170,6 +170,7 @@ class Watch:
                 plan = run.plan()
                 if _get_latest_run(RunStore(self.database, self.clock), environment_id) != run_before:
                     return _PlanFindings([])  # What the plan saw is outdated, and the round is skipped.
+                record_removed_nodes(self._store, environment_id, plan.removed_ids)
                 overrides, key_states = self._check_overrides(run, plan)
                 findings = [*collect_plan_findings(plan, key_states), *overrides.collect()]
                 if run.roster is None:  # A node that Nailgun no longer lists was removed on purpose.
@@ -192,8 +193,6 @@ class Watch:
         tracker_stamp = tracker.store.read_stamp()
         read_ids = {node.node for node in plan.nodes if node.inventory_node and run.source.supports_writes}
         tracker.record_seen({node_id: plan.seen_digests.get(node_id) for node_id in read_ids})
-        if run.roster is not None:
-            tracker.record_checks(dict.fromkeys({*plan.missing_ids} - {*run.roster.by_id}, KeyCheck(is_removed=True)))
         with self.open_view(plan.environment) as view:
             # The other nodes that were read have no overrides, or are just as a complete sync left them.
             key_states = view.list_key_states(skipped_ids=read_ids - plan.seen_digests.keys())

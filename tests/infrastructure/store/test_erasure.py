@@ -44,6 +44,7 @@ PUBLIC_COLUMNS = {
     "nodes": "source node fqdn run",
     "open_problems": "source node data_source run",
     "records": "source node data_source run",
+    "removed_nodes": "node",
     "resource_definitions": "name",
     "run_nodes": "run node outcome",
     "run_reports": "run",

@@ -37,7 +37,7 @@ def digest_inputs(rendering: Rendering, tracked_keys: Iterable[KeyPath]) -> froz
 def is_described(node: TrackedNode, rule_keys: Iterable[KeyPath]) -> bool:
     """Return whether a node has a digest for each key of its rules, and for each that is or was overridden."""
     keys = _widen([*rule_keys, *(entry.key for entry in node.keys), *node.check.pending, *node.check.untracked])
-    return node.check.is_present and {(), *keys} <= {entry.key for entry in node.inputs}
+    return not node.check.is_missing and {(), *keys} <= {entry.key for entry in node.inputs}
 
 
 def _widen(keys: Collection[KeyPath]) -> set[KeyPath]:

@@ -118,7 +118,7 @@ class SyncTracker:
         """Store what is new. Nailgun is contacted only if an observation is, or by the stage ``pre``."""
         with log_tracking_errors():
             self.tracker.record_checks(checks)
-            self._record_keys(observations, {node_id for node_id, check in checks.items() if check.is_present})
+            self._record_keys(observations, {node_id for node_id, check in checks.items() if not check.is_missing})
             self.tracker.record_inputs({entry.node_id: entry.inputs for entry in observations})
             if is_complete:
                 CountStamp(self.tracker.store, self.client).advance(self.run_id)

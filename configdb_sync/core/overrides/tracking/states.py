@@ -231,19 +231,12 @@ class KeyCheck(msgspec.Struct, frozen=True, omit_defaults=True):
         untracked: The synced keys whose sync this master has not recorded.
         seen: Replaces ``Ledger.synced`` if the watch, which does not write to ConfigDB, saw something else.
         is_missing: The last full sync did not find the node, so none of its keys count.
-        is_removed: Nailgun no longer lists the node, so only overrides that name it are still listed for it.
     """
 
     pending: frozenset[KeyPath] = frozenset()
     untracked: frozenset[KeyPath] = frozenset()
     seen: frozenset[KeyDigest] | None = None
     is_missing: bool = False
-    is_removed: bool = False
-
-    @property
-    def is_present(self) -> bool:
-        """Whether the node is neither missing nor removed."""
-        return not (self.is_missing or self.is_removed)
 
 
 def list_untouched_options(keys: NodeKeys) -> frozenset[ServiceOption]:
@@ -303,5 +296,5 @@ class TrackedNode(msgspec.Struct, frozen=True):
     def synced_keys(self) -> NodeKeys:
         """The listed keys whose tracked value is the one that the files should have."""
         outdated_keys = self.check.pending | self.check.untracked
-        keys = self.listed_keys if self.check.is_present else ()
+        keys = () if self.check.is_missing else self.listed_keys
         return tuple(entry for entry in keys if entry.key not in outdated_keys)

@@ -34,6 +34,7 @@ from configdb_sync.core.overrides.tracking.states import (
     TrackedNode,
 )
 from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
 from configdb_sync.infrastructure.store.tracked_nodes import TrackedNodeStore, TrackedRow
 
 if TYPE_CHECKING:
@@ -74,7 +75,8 @@ class DeploymentTracker:
 
     def summarize(self, unknown_reason: str | None = None) -> DeploymentSummary:
         """Return the synced keys as of the last refresh, and the numbers that the metrics have too."""
-        nodes, counts = self.load(), self.store.count_keys()
+        removed_ids, counts = RemovedNodeStore(self.database, self.environment_id).load(), self.store.count_keys()
+        nodes = {node_id: node for node_id, node in self.load().items() if node_id not in removed_ids}
         return DeploymentSummary(
             {node_id: keys for node_id, node in nodes.items() if (keys := node.synced_keys)},
             KeyProgress(counts.pending, counts.synced, None if unknown_reason or counts.unknown else counts.deployed),
@@ -87,9 +89,7 @@ class DeploymentTracker:
 
     def record_seen(self, seen_by_node: Mapping[str, frozenset[KeyDigest] | None]) -> None:
         """Store what the watch saw in the files of these nodes. See ``KeyCheck.seen``."""
-        self._update_checks(
-            seen_by_node, lambda node_id, node: replace(node.check, seen=seen_by_node[node_id], is_removed=False)
-        )
+        self._update_checks(seen_by_node, lambda node_id, node: replace(node.check, seen=seen_by_node[node_id]))
 
     def record_pending(
         self, pending_by_node: Mapping[str, frozenset[KeyPath]], top_level_keys: Collection[str] | None
@@ -221,7 +221,7 @@ class DeploymentTracker:
         self._update_nodes(self.store.load(), _mark_restored)
 
     def refresh(self, nailgun: NailgunClient, find_own: FindOwnTransaction) -> None:
-        """Apply Fuel's new transactions, and store the keys."""
+        """Apply Fuel's new transactions, and store the keys. A node that Nailgun no longer lists is removed."""
         bodies = self.store.load()
         stored = decode_nodes(bodies)
         current_keys = FuelHistory(nailgun, self.database, self.environment_id, find_own).apply(stored)
@@ -230,8 +230,7 @@ class DeploymentTracker:
             if node_id in current_keys:
                 keys, unwatched_id = current_keys[node_id], node.first_unwatched_id
                 rows[node_id] = encode_node(replace(node, keys=keys, is_restored=False, unwatched_id=unwatched_id))
-            else:
-                rows[node_id] = encode_node(TrackedNode(check=KeyCheck(is_removed=True)))
+        RemovedNodeStore(self.database, self.environment_id).update(stored.keys() - current_keys.keys())
         if any(row is None or row.body != bodies[node_id] for node_id, row in rows.items()):
             # A row that a sync has changed meanwhile is left to the next refresh.
             self.store.update(

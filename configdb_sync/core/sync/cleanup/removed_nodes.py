@@ -118,6 +118,8 @@ class RemovedNodeCleaner:
         self._editor = editor
         self._database = database
         self._existing = existing_nodes
+        # What may be deleted follows only from the new list of nodes, not from what was noted about them before.
+        self._inventory = editor.inventory.with_removed_nodes()
         self._storage = editor.storage
         self._client = editor.storage.client
         self._environment_id = editor.storage.environment_id
@@ -128,7 +130,7 @@ class RemovedNodeCleaner:
         """Return the named nodes, or all removed ones. Raises ``SettingsError`` for a node that may still exist."""
         rules = self._editor.read_rules().rules
         candidates = self._select_missing_nodes(node_names) if node_names else self._list_missing_nodes()
-        indexed_ids = {node.id for node in self._editor.inventory.nodes}
+        indexed_ids = {node.id for node in self._inventory.nodes}
         nodes, unconfirmed_ids = [], []
         for candidate in candidates:
             removed_node = self._collect_node_data(candidate, rules)
@@ -183,6 +185,20 @@ class RemovedNodeCleaner:
         forgotten_ids = tuple(removed.node.id for removed in nodes if removed.node.id not in failed_ids)
         return replace(result, forgotten_ids=forgotten_ids, errors=tuple(errors))
 
+    def select_forgotten_ids(self, result: ForgetResult, node_names: Sequence[str]) -> set[str]:
+        """Return the IDs of the nodes that are forgotten now, given the result of ``forget``."""
+        forgotten_ids = set(result.forgotten_ids or ())
+        if not node_names:
+            # A node that was forgotten before may have kept records, but is no longer in the inventory.
+            known_ids = {node.id for node in (*self._existing.nodes, *self._inventory.nodes)}
+            forgotten_ids |= {
+                node_id
+                for node_id in self._records.keys() - known_ids
+                if not self._may_exist_elsewhere(self._collect_node_data(Node(node_id), ()))
+            }
+        # A level without a node may be named like a node that exists.
+        return forgotten_ids - {node.id for node in self._existing.nodes}
+
     def _has_data_to_forget(self, removed_node: RemovedNode) -> bool:
         """Return whether anything of a node is stored beyond what is always kept."""
         has_documents = any(document.digests or document.has_record for document in removed_node.documents)
@@ -197,8 +213,8 @@ class RemovedNodeCleaner:
     def _select_missing_nodes(self, node_names: Sequence[str]) -> list[Node]:
         """Return the absent nodes with these names. Raises ``SettingsError`` if one of them still exists."""
         missing_nodes = self._list_missing_nodes()
-        nodes_by_id = {node.id: node for node in (*self._existing.nodes, *missing_nodes, *self._editor.inventory.nodes)}
-        inventory = replace(self._editor.inventory, nodes=tuple(nodes_by_id.values()))
+        nodes_by_id = {node.id: node for node in (*self._existing.nodes, *missing_nodes, *self._inventory.nodes)}
+        inventory = replace(self._inventory, nodes=tuple(nodes_by_id.values()))
         selected_nodes = []
         for node_id in dict.fromkeys(map(inventory.resolve_id, node_names)):
             if any(node.id == node_id for node in self._existing.nodes):
@@ -211,7 +227,7 @@ class RemovedNodeCleaner:
 
         A level that belongs to no known node is returned as a node too, with the level's value as its ID.
         """
-        inventory, addresses = self._editor.inventory, self._editor.inventory.addresses
+        inventory, addresses = self._inventory, self._inventory.addresses
         present_ids = {node.id for node in self._existing.nodes}
         vacant_levels = {
             get_innermost_value(path): path
@@ -241,7 +257,7 @@ class RemovedNodeCleaner:
     @cached_property
     def _level_values_in_use(self) -> set[str]:
         """The level values of the nodes that exist. A replacement may have inherited one with the old node's FQDN."""
-        inventory = self._editor.inventory
+        inventory = self._inventory
         indexed_values = {node.id: get_innermost_value(node.levels) for node in inventory.nodes}
         occupied_values = set()
         for node in self._existing.nodes:

@@ -92,7 +92,7 @@ class Report:
         planned_change: What the run had to create. None means the same as ``environment_change``.
         fatal_error: The error that stopped the run before all nodes were processed.
         unattempted_nodes: The IDs of the nodes that were not processed because of that error.
-        missing_ids, default_source: As in ``Plan``. A missing node is not a failure, because it may have been removed.
+        missing_ids, removed_ids, default_source: As in ``Plan``. A missing node may be gone, so it is no failure.
         deployment: Which keys are deployed, after a ``post`` stage or a manual sync that changed overridden keys (U34).
     """
 
@@ -109,6 +109,7 @@ class Report:
     missing_ids: tuple[str, ...] = ()
     default_source: str | None = None
     deployment: DeploymentSummary | None = None
+    removed_ids: frozenset[str] = frozenset()
 
     @property
     def changed_keys(self) -> set[tuple[str, KeyPath]]:

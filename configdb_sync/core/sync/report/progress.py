@@ -31,6 +31,7 @@ class RunProgress:
         self._fatal_error: ConfigDBSyncError | None = None
         self._lock = threading.Lock()
         self.missing_ids: tuple[str, ...] = ()
+        self.removed_ids: frozenset[str] = frozenset()
 
     def start(
         self,
@@ -87,7 +88,8 @@ class RunProgress:
             unattempted_nodes=tuple(remaining_ids) if self._fatal_error else (),
             stage=self._stage,
             planned_change=self._get_planned_change(),
-            missing_ids=self.missing_ids,
+            missing_ids=tuple(node_id for node_id in self.missing_ids if node_id not in self.removed_ids),
+            removed_ids=self.removed_ids,
         )
 
 

@@ -1,0 +1,69 @@
+"""Which of an environment's known nodes no longer exist. This is the only place that says so (U29, U35).
+
+A node is *removed* once Nailgun's list of the environment lacks it, or ``node forget`` has forgotten it.
+Silence proves nothing, so a node that is offline, unreadable or merely not found still exists. A removed node is not
+counted, planned or shown, but the mark deletes nothing. It ends when Nailgun lists the node again or, without Nailgun,
+when a sync finds it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+from dataclasses import dataclass
+
+import sqlalchemy as sa
+from sqlalchemy import Connection
+
+from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.schema import (
+    FINDINGS,
+    NODES,
+    OPEN_PROBLEMS,
+    RECORDS,
+    REMOVED_NODES,
+    TRACKED_NODES,
+)
+
+
+def select_removed_ids(environment_id: int) -> sa.Select[tuple[str]]:
+    """Return the query for the IDs of an environment's removed nodes."""
+    return sa.select(REMOVED_NODES.c.node).where(REMOVED_NODES.c.environment == environment_id)
+
+
+@dataclass(frozen=True)
+class RemovedNodeStore:
+    """The removed nodes of one environment. Methods raise ``StateError`` if the database is unavailable."""
+
+    database: Database
+    environment_id: int
+
+    def load(self) -> frozenset[str]:
+        """Return the IDs of the removed nodes."""
+        return self._read_ids(select_removed_ids(self.environment_id))
+
+    def find_unlisted(self, listed_ids: Collection[str], stored_ids: Iterable[str] = ()) -> frozenset[str]:
+        """Return the removed nodes, given Nailgun's list. ``stored_ids`` are nodes that only ConfigDB may know."""
+        tables = (NODES, RECORDS, OPEN_PROBLEMS, TRACKED_NODES, REMOVED_NODES, FINDINGS)
+        queries = [
+            sa.select(table.c.node).where(table.c.environment == self.environment_id, table.c.node != "")
+            for table in tables
+        ]
+        return self._read_ids(sa.union(*queries)).union(stored_ids).difference(listed_ids)
+
+    def update(self, removed_ids: Collection[str], existing_ids: Collection[str] = ()) -> None:
+        """Mark some nodes as removed, and others as existing."""
+        query = select_removed_ids(self.environment_id)
+
+        def write_rows(connection: Connection) -> None:
+            new_ids = set(removed_ids).difference(connection.scalars(query))
+            if new_ids:
+                rows = [{"environment": self.environment_id, "node": node_id} for node_id in sorted(new_ids)]
+                connection.execute(sa.insert(REMOVED_NODES), rows)
+            in_environment = REMOVED_NODES.c.environment == self.environment_id
+            connection.execute(sa.delete(REMOVED_NODES).where(in_environment, REMOVED_NODES.c.node.in_(existing_ids)))
+
+        if removed_ids or existing_ids:
+            self.database.write(write_rows, retry_on_conflict=True)
+
+    def _read_ids(self, query: sa.Executable) -> frozenset[str]:
+        return self.database.read(lambda connection: frozenset(connection.scalars(query)))
