@@ -11,7 +11,7 @@ import fcntl
 import os
 import shutil
 import sqlite3
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import IO
@@ -52,6 +52,24 @@ def snapshot_databases(copy_paths_by_source: Mapping[Path, Path]) -> None:
                 readers[source].backup(copy_connection)
                 # Leave WAL mode, so that the copy is a single file.
                 copy_connection.execute("PRAGMA journal_mode=DELETE")
+
+
+def has_rows(path: Path, ignored_tables: Collection[str]) -> bool:
+    """Return whether a database may have a row outside ``ignored_tables``. One that cannot be read may (R8)."""
+    if not path.exists() or not path.stat().st_size:
+        return False
+    # A connection that can write would move the write-ahead log into a damaged file.
+    uri = f"{path.absolute().as_uri()}?mode=ro"
+    try:
+        with contextlib.closing(sqlite3.connect(uri, uri=True, timeout=BUSY_SECONDS)) as connection:
+            tables = connection.execute(
+                "SELECT name FROM sqlite_master WHERE type = 'table' AND name NOT LIKE 'sqlite_%'"
+            )
+            names = [name.replace('"', '""') for (name,) in tables.fetchall() if name not in ignored_tables]
+            queries = (f'SELECT 1 FROM "{name}" LIMIT 1' for name in names)  # noqa: S608  # the names are quoted
+            return any(connection.execute(query).fetchone() for query in queries)
+    except (sqlite3.Error, UnicodeError):
+        return True
 
 
 def overwrite_database(source: Path, target: Path) -> None:

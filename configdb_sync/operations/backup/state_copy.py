@@ -19,8 +19,10 @@ from configdb_sync.basics.common.staging import create_staging_directory, remove
 from configdb_sync.basics.settings.state_directory import StateDirectory, read_secret
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.errors import StateError
+from configdb_sync.infrastructure.store import schema
 from configdb_sync.infrastructure.store.conversion import convert_database
 from configdb_sync.infrastructure.store.damage import DamagedDatabaseError, build_damage_error
+from configdb_sync.infrastructure.store.encryption import ENCRYPTION_STATES
 from configdb_sync.infrastructure.store.engine import format_hosts, parse_database_url, with_key_file
 from configdb_sync.infrastructure.store.keyring import EncryptionKeyError
 from configdb_sync.infrastructure.store.lease import acquire_file_lock
@@ -38,6 +40,21 @@ from configdb_sync.operations.backup.verification import CONFIGDB_DATABASE, STAT
 
 _DATABASE_KINDS = {STATE_DATABASE_NAME: STATE_DATABASE, CONFIGDB_DATABASE_NAME: CONFIGDB_DATABASE}
 """In the order of a restore: if that is interrupted, the records already tell a sync that they are from a backup."""
+_DISPOSABLE_TABLES = frozenset(
+    table.name
+    for table in (
+        ENCRYPTION_STATES,
+        schema.FINDINGS,
+        schema.FINDING_CHANGES,
+        schema.FINGERPRINTS,
+        schema.LEASES,
+        schema.REMOVED_NODES,
+        schema.TRACKED_NODES,
+        schema.WATCH_ROUNDS,
+        schema.WITHHELD,
+    )
+)
+"""The tables that a command that only reads may fill. Without a sync's records, the next check finds the same again."""
 _LOCK_FILE_PATTERN = re.compile(r"environment-(?P<environment_id>\d+)\.lock")
 
 
@@ -154,11 +171,11 @@ def restore_backup(path: Path, state_files: StateFiles, *, replace: bool, wait: 
     directory in the state directory (R8). If a key file is set, the restored databases are encrypted.
 
     Raises ``StateError`` if the archive is invalid, comes from a newer version or needs a missing key, or if the state
-    is not empty and ``replace`` is false. Raises ``BusyError`` if a run is still active after ``wait`` seconds, or a
+    holds data and ``replace`` is false. Raises ``BusyError`` if a run is still active after ``wait`` seconds, or a
     process uses a database that is not intact.
     """
     directory = state_files.directory.path
-    if not replace and (existing_names := list(_iter_nonempty_file_names(state_files))):
+    if not replace and (existing_names := _list_files_with_data(state_files)):
         raise StateError(
             f"the state directory already contains {', '.join(existing_names)}; nothing was changed",
             hint="pass `replace=True` to overwrite it; unless it is damaged, back it up first",
@@ -180,9 +197,22 @@ def restore_backup(path: Path, state_files: StateFiles, *, replace: bool, wait: 
         ) from None
 
 
-def _iter_nonempty_file_names(files: StateFiles) -> Iterator[str]:
-    for paths in (files.databases, files.secrets):
-        yield from (name for name, path in paths.items() if path.exists() and path.stat().st_size)
+def _list_files_with_data(files: StateFiles) -> list[str]:
+    """Return the names of the files whose contents a restore would lose.
+
+    After the state is lost, the watch, a service or any command may create new databases and secrets before the
+    operator gets to the restore. So what counts is what the files hold, not that they exist. A token counts only if
+    there is data that it may protect, and the masking key protects none.
+    """
+    names = [
+        name
+        for name, path in files.databases.items()
+        if sqlite_copy.has_rows(path, {*_DISPOSABLE_TABLES, _DATABASE_KINDS[name].tables.version_table})
+    ]
+    if names or files.external_databases:
+        tokens = {name: path for name, path in files.secrets.items() if path != files.directory.mask_key_file}
+        names += [name for name, path in tokens.items() if path.exists() and path.stat().st_size]
+    return names
 
 
 def _prepare_databases(staged_paths: Mapping[str, Path], files: StateFiles) -> None:
