@@ -234,7 +234,7 @@ def _describe_success(report: Report) -> str:
     if has_omitted_nodes:
         outcome = shorten_message(summarize_outcome(report))
         return outcome.removesuffix(".") if does_line_continue else outcome
-    return "all in sync" if does_line_continue else "all in sync, nothing to do"
+    return "all in sync, nothing to do" if report.is_idle and not does_line_continue else "all in sync"
 
 
 def _suggest_next_step(report: Report, result: StageResult) -> str:

@@ -14,9 +14,10 @@ from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.hints import shorten_message
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.sync.plan import Digests, DocumentChange, EnvironmentChange, FileAction, NodePlan
+from configdb_sync.core.sync.plan import Digests, DocumentChange, EnvironmentChange, FileAction, NodePlan, Plan
 from configdb_sync.core.sync.report.markdown import render_report_markdown
 from configdb_sync.core.sync.report.outcome import NodeReport, Report
+from configdb_sync.core.sync.report.text import render_plan_text
 from configdb_sync.core.sync.stages import (
     DEFAULT_POLICY,
     FailureKind,
@@ -29,6 +30,8 @@ from configdb_sync.core.sync.stages import (
 )
 from configdb_sync.infrastructure.store.approvals import UnsafeChange
 from configdb_sync.operations.findings.detection import build_error_finding, find_failed
+from tests.support.command_line import CommandLine
+from tests.support.trees import create_node_trees
 
 DOCUMENT_ERROR = errors.DocumentError("broken")
 OUTAGE_ERROR = errors.UnavailableError("unavailable")
@@ -213,3 +216,21 @@ def test_failed_file_counts_only_in_the_stages_after_which_puppet_may_read_wrong
 ) -> None:
     node = NodeReport(NodePlan("1", inventory_node=Node("1"), **plan_fields))
     assert {stage for stage in Stage if may_cause_wrong_values(problem, node, stage)} == stages
+
+
+@pytest.mark.slow
+def test_only_a_stage_that_changed_nothing_had_nothing_to_do(cli: CommandLine, tmp_path: Path) -> None:
+    nodes = create_node_trees(tmp_path / "trees", "2")
+
+    def run_stage() -> str:
+        return cli("sync", "--env", 5, "--from", nodes, "--stage", "main").out.splitlines()[-1]
+
+    assert run_stage() == "ok: all in sync"
+    assert cli("override", "set", "use_syslog=false", "--all").code == ExitCode.OK
+    assert [run_stage(), run_stage()] == ["ok: all in sync", "ok: all in sync, nothing to do"]
+
+
+def test_skipped_node_is_not_said_to_have_nothing_to_do() -> None:
+    nodes = (NodePlan("1"), NodePlan("2", notes=("the node is offline",), is_skipped=True))
+    plan = Plan(5, EnvironmentChange(False, "", ()), nodes)
+    assert "Nothing to do on 1 node: 1" in render_plan_text(plan, brief=True)

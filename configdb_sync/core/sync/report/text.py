@@ -165,7 +165,9 @@ def _render_environment_change(change: EnvironmentChange, create_verb: str, add_
 
 
 def _is_unchanged(plan: NodePlan, shared_notes: Collection[str]) -> bool:
-    return not plan.changes and not plan.problems and all(note in shared_notes for note in collect_notes(plan))
+    if plan.changes or plan.problems or plan.is_skipped:  # Nobody knows what a skipped node needs.
+        return False
+    return all(note in shared_notes for note in collect_notes(plan))
 
 
 def _format_node_heading(plan: NodePlan) -> str:
