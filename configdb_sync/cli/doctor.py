@@ -38,9 +38,10 @@ def doctor(session: Session, *, environment: int | None, output_format: str, **s
     """Show all settings and test every connection.
 
     Prints each setting with its origin, reads the databases in full to find damage, and checks Keystone, ConfigDB,
-    Nailgun, the manifests, the services, the broker and the nodes. Nodes have 5 seconds to reply, unless --mco-timeout
-    is given. With --node or --role, only those nodes are checked. Nothing is changed, except that a missing state
-    directory is created, the scan of the manifests is cached, and the databases of an older version are upgraded.
+    Nailgun, that the plugin is enabled, the manifests, the services, the broker and the nodes. Nodes have 5 seconds to
+    reply, unless --mco-timeout is given. With --node or --role, only those nodes are checked. Nothing is changed,
+    except that a missing state directory is created, the scan of the manifests is cached, and the databases of an
+    older version are upgraded.
     """
     environment_id = environment or session.settings.env
     if environment_id is not None:

@@ -37,6 +37,7 @@ def test_default_settings_pass_all_checks(cli: CommandLine) -> None:
         "Keystone": "skipped",
         "ConfigDB": "ok",
         "Nailgun": "skipped",
+        "plugin": "skipped",
         "manifests": "skipped",
         "services": "skipped",
         "broker": "skipped",
@@ -101,7 +102,7 @@ def test_failed_checks_have_hints_and_do_not_stop_the_others(cli: CommandLine, m
     assert "ok    ConfigDB" in result.out
     assert "FAIL  Nailgun" in result.out
     assert "--nailgun" in result.out
-    assert "2 of 10 checks failed." in result.out
+    assert "2 of 11 checks failed." in result.out
 
 
 def test_unused_keystone_is_skipped(cli: CommandLine, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -15,7 +15,9 @@ from configdb_sync.api.wiring.runs import SyncJob
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.core.sync.options import RunOptions
+from configdb_sync.errors import SettingsError
 from configdb_sync.fuel.plugin.fuel_settings import Master
+from configdb_sync.operations.doctor.master import check_plugin
 from tests.fuel.nailgun.conftest import create_small_nailgun
 from tests.support.clocks import ManualClock
 from tests.support.command_line import CommandLine
@@ -135,3 +137,30 @@ def test_stage_uses_the_time_that_the_release_allows(
     with Workspace(tmp_path / "state", clock=ManualClock()) as workspace:
         job = SyncJob(workspace.session, RunOptions(5, stage=Stage.MAIN))
     assert job.deadline.remaining_seconds == limit
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("selection", [("--env", 5), ()])
+def test_doctor_fails_while_the_plugin_is_disabled(cli: CommandLine, selection: tuple[object, ...]) -> None:
+    nailgun = create_small_nailgun()
+    nailgun.attributes = build_attributes()
+    with serve_with_login(nailgun) as url:
+        assert "enabled in environment 5" in cli("doctor", *selection, "--nailgun", url).out
+        nailgun.attributes["editable"]["configdb-sync"]["metadata"]["enabled"] = False
+        result = cli("doctor", *selection, "--nailgun", url)
+    assert (result.code, "1 of 11 checks failed." in result.out) == (ExitCode.USAGE, True)
+    assert "disabled in environment 5" in result.out
+
+
+def test_doctor_takes_the_last_deployment_without_nailgun(cli: CommandLine, master_root: Path) -> None:
+    write_plugin_settings(master_root)
+    with (master_root / FILE).open("a") as file:
+        file.write("plugins: []\n")
+    checks = cli("doctor", "--env", 5, "--format", "json").json["checks"]
+    assert [check["result"] for check in checks if check["name"] == "plugin"] == ["failed"]
+
+
+def test_plugin_may_be_disabled_only_in_an_environment_that_was_never_synced() -> None:
+    assert check_plugin({1: True, 2: False}, required_ids=[1]) == "enabled in environment 1"
+    with pytest.raises(SettingsError, match="disabled in environment 2"):
+        check_plugin({1: True, 2: False}, required_ids=[1, 2])

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from contextlib import closing
+from contextlib import closing, suppress
 
 from configdb_sync.api.admin.services import ServiceDefinition, check_services
 from configdb_sync.api.wiring import sources
@@ -17,6 +17,7 @@ from configdb_sync.core.deploy.interruption import RolloutInterruptedError
 from configdb_sync.core.inventory.selection import Names
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.fuel.nailgun.roster import get_skip_reason
+from configdb_sync.fuel.plugin.fuel_settings import PLUGIN_NAME
 from configdb_sync.infrastructure.store.runs import RunStore
 from configdb_sync.operations.backup.verification import CONFIGDB_DATABASE, STATE_DATABASE, verify_database
 from configdb_sync.operations.doctor import bus, master
@@ -51,7 +52,12 @@ def run_checks(
         "Keystone", lambda: master.check_keystone(session.settings, session.environ, session.get_default_trust)
     )
     yield run_check("ConfigDB", lambda: _check_configdb(session, environment_id))
-    yield run_check("Nailgun", lambda: _check_nailgun(session, environment_id))
+    nailgun_check = run_check("Nailgun", lambda: _check_nailgun(session, environment_id))
+    yield nailgun_check
+    if nailgun_check.result == "failed":
+        yield HealthCheck("plugin", "skipped", "not checked, because Nailgun failed")
+    else:
+        yield run_check("plugin", lambda: _check_plugin(session, environment_id))
     yield _check_manifests(session, environment_id)
     yield run_check("services", lambda: check_services(session, services))
     uses_bus = node is not None or role is not None or bus.is_bus_configured(session.settings)
@@ -104,6 +110,27 @@ def _check_nailgun(session: Session, environment_id: int | None) -> str | None:
         return None
     with client:
         return master.check_nailgun(client, environment_id)
+
+
+def _check_plugin(session: Session, environment_id: int | None) -> str | None:
+    """Check that the plugin is enabled in an environment or, for None, in some and in all that have been synced."""
+    required_ids = [] if environment_id is None else [environment_id]
+    if environment_id is None:
+        # The check of the database reports its errors.
+        with suppress(ConfigDBSyncError), closing(session.open_database()) as database:
+            deleted_ids = FindingStore(database, session.clock).list_deleted()
+            required_ids = sorted(set(RunStore(database, session.clock).list_environments()) - deleted_ids.keys())
+    client = session.connect_nailgun()
+    if client is None:
+        # The master's files show what the last deployment had.
+        on_file = [key for key in required_ids if session.master.find_environment_file(key)]
+        return master.check_plugin(
+            {key: session.master.read_environment(key)[0] is not None for key in on_file}, on_file
+        )
+    with client:
+        listed_ids = client.list_cluster_ids() if environment_id is None else required_ids
+        plugins = {key: client.get_plugin_settings(key, PLUGIN_NAME) for key in listed_ids}
+    return master.check_plugin({key: plugin.enabled for key, plugin in plugins.items() if plugin}, required_ids)
 
 
 def _check_manifests(session: Session, environment_id: int | None) -> HealthCheck:

@@ -164,6 +164,10 @@ class NailgunClient:
             )
         return cluster
 
+    def list_cluster_ids(self) -> list[int]:
+        """Return the IDs of all environments."""
+        return self._get_required("/api/clusters", model.parse_cluster_ids)
+
     def is_cluster_deleted(self, env: int) -> bool:
         """Return whether Nailgun itself says that it has no such environment. A proxy's 404 is an error (R8)."""
         path = f"/api/clusters/{env}"

@@ -207,6 +207,10 @@ class _NodeBody(msgspec.Struct):
         check_printable(status=self.status, fqdn=self.fqdn or "")
 
 
+class _ClusterID(msgspec.Struct):
+    id: Id
+
+
 class _NodeAssignment(msgspec.Struct):
     id: Id
     cluster: int | float | None
@@ -338,6 +342,11 @@ def parse_role_tags(body: Json) -> dict[str, tuple[str, ...]]:
 def parse_node_ids(body: Json, env: int) -> set[str]:
     """Return the IDs of an environment's nodes from the list of all nodes."""
     return {str(node.id) for node in convert_body(body, list[_NodeAssignment], "the node list") if node.cluster == env}
+
+
+def parse_cluster_ids(body: Json) -> list[int]:
+    """Return the sorted IDs from the list of all environments."""
+    return sorted(int(cluster.id) for cluster in convert_body(body, list[_ClusterID], "the environment list"))
 
 
 def parse_plugin_settings(body: Json, plugin: str) -> PluginSettings | None:

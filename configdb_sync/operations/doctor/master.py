@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping, Sequence
 
+from configdb_sync.basics.common.names import format_names
 from configdb_sync.basics.common.staging import list_abandoned_directories
 from configdb_sync.basics.settings.loader import Settings
 from configdb_sync.basics.settings.state_directory import StateDirectory
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.connect import CATALOG
 from configdb_sync.core.readers.model import ReaderMap
-from configdb_sync.errors import StateError
+from configdb_sync.errors import SettingsError, StateError
 from configdb_sync.fuel.nailgun.client import NailgunClient
 from configdb_sync.fuel.nailgun.connect import get_keystone_trust, get_nailgun_trust
 from configdb_sync.fuel.nailgun.roster import get_skip_reason
@@ -80,6 +81,29 @@ def check_nailgun(client: NailgunClient, environment_id: int | None) -> str:
     nodes = client.list_nodes(environment_id)
     ready_count = sum(get_skip_reason(node) is None for node in nodes)
     return f"{description}; environment {environment_id}: {ready_count} of {len(nodes)} nodes can be synced"
+
+
+def check_plugin(enabled_by_id: Mapping[int, bool], required_ids: Collection[int]) -> str | None:
+    """Say where the plugin is enabled, given that by environment ID. Return None if no environment has the plugin.
+
+    Raises ``SettingsError`` if it is disabled everywhere, or in one of ``required_ids``.
+    """
+    enabled_ids = [str(key) for key, is_enabled in enabled_by_id.items() if is_enabled]
+    failed_ids = [
+        str(key)
+        for key, is_enabled in enabled_by_id.items()
+        if not is_enabled and (key in required_ids or not enabled_ids)
+    ]
+    if failed_ids:
+        raise SettingsError(
+            f"disabled in {_format_environments(failed_ids)}, so Fuel's deployments there ignore the overrides",
+            hint="in the Fuel UI, tick ConfigDB synchronization in the environment's Settings, under Other, and save",
+        )
+    return f"enabled in {_format_environments(enabled_ids)}" if enabled_ids else None
+
+
+def _format_environments(ids: Sequence[str]) -> str:
+    return f"environment{'s' if ids[1:] else ''} {format_names(ids)}"
 
 
 def check_manifests(reader_map: ReaderMap | None) -> HealthCheck:
