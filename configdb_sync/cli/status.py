@@ -20,7 +20,7 @@ from configdb_sync.cli.options import CONNECTION_SETTINGS, READER_SETTINGS, env_
 from configdb_sync.cli.output import SHORT_RUN_ID_LENGTH, show_note, show_notes, write_output_file
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.core.overrides.stopping import FAILURE_HINT
-from configdb_sync.operations.findings.model import FindingKind
+from configdb_sync.operations.findings.model import FindingKind, describe_drift_choices
 from configdb_sync.operations.status.export import StatusExport
 from configdb_sync.operations.status.representations import EnvironmentStatus, EnvironmentSummary
 
@@ -121,6 +121,9 @@ def _explain_nodes(environment: EnvironmentStatus) -> Iterator[str]:
 
 
 def _explain_findings(export: StatusExport) -> Iterator[str]:
+    drifted_ids = {finding.environment for finding in export.findings if finding.kind is FindingKind.DRIFT}
+    for environment_id in sorted(drifted_ids):
+        yield f"Environment {environment_id}: files were changed on nodes. {describe_drift_choices(environment_id)}"
     for finding in export.findings:
         if finding.kind is FindingKind.VALUE_FAILED:
             note = f"Environment {finding.environment}: {finding.text}. No further node gets it; {FAILURE_HINT}."

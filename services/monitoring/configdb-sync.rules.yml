@@ -56,8 +56,9 @@ groups:
         annotations:
           summary: "{{ $value }} keys of environment {{ $labels.environment }} were changed on the nodes"
           description: >-
-            Review them with `configdb-sync plan --env {{ $labels.environment }}`, and apply them with
-            `configdb-sync sync --env {{ $labels.environment }}`.
+            Review them with `configdb-sync plan --env {{ $labels.environment }}`.
+            Run `configdb-sync sync --env {{ $labels.environment }}` to accept the edits, or
+            `configdb-sync node restore --env {{ $labels.environment }}` to undo the edits.
       - alert: ConfigDBSyncChangesWithheld
         expr: max by (environment, tenant) (configdb_sync_findings{kind=~"withheld|unknown-origin"}) > 0
         for: 15m

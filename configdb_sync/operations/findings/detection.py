@@ -5,12 +5,16 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from datetime import datetime, timedelta
+from typing import TypeAlias
+
+from msgspec.structs import replace
 
 from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.basics.common.hints import shorten_message
 from configdb_sync.basics.common.names import natural_sort_key, sanitize_line
 from configdb_sync.basics.common.wording import describe_outage, format_node_ids
-from configdb_sync.basics.hiera.keys import format_key
+from configdb_sync.basics.hiera.keys import KeyPath, format_key
+from configdb_sync.core.inventory.keys import is_overlapping
 from configdb_sync.core.overrides.expiry import format_time
 from configdb_sync.core.overrides.rules import DamagedRulesError
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary
@@ -31,6 +35,9 @@ from configdb_sync.errors import (
 from configdb_sync.infrastructure.store.runs import RUNNING, Problem, StoredRun
 from configdb_sync.operations.findings.model import JOURNAL_KINDS, Finding, FindingKind
 
+KeysByFile: TypeAlias = Mapping[tuple[str, str], Sequence[KeyPath]]
+"""Keys by node ID and data source."""
+
 FIXED_BY_SYNC_KINDS = frozenset({FindingKind.PENDING, FindingKind.OVERRIDE_EXPIRED})
 """The findings that ``apply`` syncs for. An idle sync would only hide a failed run, and drift needs a decision."""
 _MAX_LISTED_NAMES = 5
@@ -43,7 +50,25 @@ def collect_plan_findings(plan: Plan, key_states: Iterable[KeyState] = ()) -> li
     """Return the pending and drifted files, and a plan's failures. ``overrides`` handles its warnings."""
     undecided = find_undecided(plan.environment, plan.nodes, plan.unsafe_digest)
     failed = find_failed(plan.environment, {node.node: node.problems for node in plan.nodes})
-    return [*_find_pending(plan, key_states), *_find_drifted(plan), *undecided, *failed]
+    key_states = list(key_states)
+    edited_keys = find_edited_overrides(plan, key_states)
+    return [*_find_pending(plan, key_states, edited_keys), *_find_drifted(plan, edited_keys), *undecided, *failed]
+
+
+def find_edited_overrides(plan: Plan, key_states: Iterable[KeyState]) -> KeysByFile:
+    """Return the pending keys that were changed in their files. The finding about the edit covers them."""
+    edits = {(node.node, change.data_source): change.node_changes for node, change in plan.iter_changes()}
+    edited_keys = defaultdict(list)
+    for file, key in _iter_pending_keys(key_states):
+        if any(is_overlapping(leaf.path, key) for leaf in edits.get(file, ())):
+            edited_keys[file].append(key)
+    return dict(edited_keys)
+
+
+def _iter_pending_keys(key_states: Iterable[KeyState]) -> Iterator[tuple[tuple[str, str], KeyPath]]:
+    for entry in key_states:
+        if entry.state is State.PENDING:
+            yield from (((entry.node, source), entry.key) for source in entry.data_sources)
 
 
 def find_undecided(environment_id: int, node_plans: Iterable[NodePlan], unsafe_digest: str | None) -> Iterator[Finding]:
@@ -113,15 +138,34 @@ def build_error_finding(environment_id: int, error: ConfigDBSyncError) -> Findin
     return Finding(environment_id, kind, shorten_message(str(error)))
 
 
-def collect_deployment_findings(environment_id: int, summary: DeploymentSummary) -> list[Finding]:
-    """Return one finding for each key that is known to wait for a deployment, however many nodes have it."""
+def collect_deployment_findings(
+    environment_id: int, summary: DeploymentSummary, open_findings: Iterable[Finding] = ()
+) -> list[Finding]:
+    """Return one finding for each key that is known to wait for a deployment, however many nodes have it.
+
+    A node on which the key waits because its option was edited keeps the open finding that says so instead (U38).
+    """
+    edits = index_option_edits(open_findings)
     findings = []
-    for key, entries in summary.group_waiting().items():
+    for key, all_entries in summary.group_waiting().items():
         name = format_key(key)
+        findings += [edits[node_id, name] for node_id in all_entries if (node_id, name) in edits]
+        entries = {node_id: entry for node_id, entry in all_entries.items() if (node_id, name) not in edits}
+        if not entries:
+            continue
         subject = f"the reverted value of {name}" if all(entry.is_removed for entry in entries.values()) else name
         text = f"{format_node_ids(list(entries))}: {subject} is synced but not deployed"
         findings.append(Finding(environment_id, FindingKind.NOT_DEPLOYED, text, key=name, count=len(entries)))
     return findings
+
+
+def index_option_edits(findings: Iterable[Finding]) -> dict[tuple[str, str], Finding]:
+    """Return the findings about edited options, by node ID and key."""
+    return {
+        (finding.node, finding.key): finding
+        for finding in findings
+        if finding.kind is FindingKind.NOT_DEPLOYED and finding.node and finding.key
+    }
 
 
 def collect_outage_findings(environment_id: int, down: Mapping[str, frozenset[str]]) -> list[Finding]:
@@ -144,13 +188,12 @@ def get_findings_exit_code(findings: Iterable[Finding], failure: ConfigDBSyncErr
     return ExitCode.DRIFT if kinds else ExitCode.OK
 
 
-def _find_pending(plan: Plan, key_states: Iterable[KeyState]) -> Iterator[Finding]:
+def _find_pending(plan: Plan, key_states: Iterable[KeyState], edited_keys: KeysByFile) -> Iterator[Finding]:
     """Yield a finding for missing data sources, and for each file that waits for a sync."""
     keys_by_file: dict[tuple[str, str], list[str]] = defaultdict(list)
-    for entry in key_states:
-        if entry.state is State.PENDING:
-            for source in entry.data_sources:
-                keys_by_file[entry.node, source].append(format_key(entry.key))
+    for file, key in _iter_pending_keys(key_states):
+        if key not in edited_keys.get(file, ()):
+            keys_by_file[file].append(format_key(key))
     yield from _find_missing_sources(plan)
     yield from _find_unwritten_overrides(plan, keys_by_file)
     yield from _find_other_differences(plan, reported_files=keys_by_file)
@@ -195,11 +238,15 @@ def _find_other_differences(plan: Plan, reported_files: Collection[tuple[str, st
             yield Finding(plan.environment, FindingKind.PENDING, "differs from ConfigDB", *file, count=0, changes=lines)
 
 
-def _find_drifted(plan: Plan) -> Iterator[Finding]:
+def _find_drifted(plan: Plan, edited_keys: KeysByFile) -> Iterator[Finding]:
     """Yield a finding for each file that was changed on its node."""
     for node, change in plan.iter_changes():
         if leaves := change.node_changes:
-            yield _describe_edits(plan.environment, FindingKind.DRIFT, (node.node, change.data_source), leaves)
+            file = (node.node, change.data_source)
+            finding = _describe_edits(plan.environment, FindingKind.DRIFT, file, leaves)
+            if names := abbreviate_names(map(format_key, edited_keys.get(file, ()))):
+                finding = replace(finding, text=f"{finding.text}; a sync discards the edit of the overridden {names}")
+            yield finding
 
 
 def find_uploaded_edits(environment_id: int, nodes: Iterable[NodeReport]) -> Iterator[Finding]:

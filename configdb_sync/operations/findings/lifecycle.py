@@ -30,6 +30,7 @@ from configdb_sync.operations.findings.detection import (
     find_failed,
     find_undecided,
     find_uploaded_edits,
+    index_option_edits,
     is_unreadable,
 )
 from configdb_sync.operations.findings.model import (
@@ -121,12 +122,10 @@ def record_check(
 
 def record_deployments(store: FindingStore, environment_id: int, summary: DeploymentSummary) -> None:
     """Resolve the findings for the keys that no longer wait for a deployment."""
-    open_keys = {
-        (finding_node, format_key(entry.key))
-        for node_id, entry in summary.iter_keys()
-        if entry.state.is_outstanding
-        for finding_node in (node_id, None)
-    }
+    waiting = {(node_id, format_key(entry.key)) for node_id, entry in summary.iter_keys() if entry.state.is_outstanding}
+    # The finding for the whole environment is only about the nodes that have none of their own.
+    unedited = waiting - index_option_edits(store.list_open(environment_id)).keys()
+    open_keys = {*waiting, *((None, key) for _, key in unedited)}
     store.resolve(
         environment_id,
         lambda finding: finding.kind is FindingKind.NOT_DEPLOYED and (finding.node, finding.key) not in open_keys,

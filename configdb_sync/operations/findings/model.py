@@ -80,9 +80,10 @@ HEADLINES = {
     FindingKind.NOT_WATCHED: "the environment cannot be checked",
 }
 """What each kind means, for a notification."""
+DRIFT_CHOICES = {"sync": "accept the edits", "node restore": "undo the edits"}
+"""What each command does about drift. Only the operator knows which is right, so every advice names all of them."""
 NEXT_COMMANDS = {
     FindingKind.PENDING: "sync",
-    FindingKind.DRIFT: "node restore",
     FindingKind.WITHHELD: "plan",
     FindingKind.UNKNOWN_ORIGIN: "plan",
     FindingKind.OVERRIDE_EXPIRED: "sync",
@@ -139,6 +140,14 @@ class StoredFinding(Finding, frozen=True, kw_only=True):
     first_seen_at: datetime
     last_seen_at: datetime
     resolved_at: datetime | None
+
+
+def describe_drift_choices(environment: object) -> str:
+    """Return the advice for drift as a sentence. ``environment`` is an ID, or the placeholder of an alert rule."""
+    choices = (
+        f"`configdb-sync {command} --env {environment}` to {purpose}" for command, purpose in DRIFT_CHOICES.items()
+    )
+    return f"Run {', or '.join(choices)}."
 
 
 def describe_differing_files(findings: Iterable[Finding], node_ids: Collection[str]) -> str:

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from configdb_sync.basics.common.clock import Clock
 from configdb_sync.configdb.client.model import OverrideSummary
 from configdb_sync.core.overrides.storage import OverrideStorage
-from configdb_sync.core.overrides.tracking.states import KeyState, State
+from configdb_sync.core.overrides.tracking.states import DeploymentState, KeyState, State
 from configdb_sync.errors import ConfigDBSyncError, NotFoundError, UnsupportedError
 from configdb_sync.infrastructure.store.runs import RUNNING
 from configdb_sync.infrastructure.store.sync_states import SyncMatrix, SyncState
@@ -146,6 +146,12 @@ def compute_file_states(
         row.node: tuple(compute_states(row.node, *file) for file in zip(matrix.data_sources, row.states, strict=True))
         for row in matrix.rows
     }
+
+
+def list_deployments(key_states: Iterable[KeyState] | None, node_id: str | None = None) -> tuple[DeploymentState, ...]:
+    """Return the states of deployment that the synced keys have, on all nodes or on one."""
+    found = {key.deployment for key in key_states or () if key.state is State.SYNCED and node_id in {None, key.node}}
+    return tuple(deployment for deployment in DeploymentState if deployment in found)
 
 
 def count_states(items: Iterable[Iterable[State]]) -> dict[str, int]:

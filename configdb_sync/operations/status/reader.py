@@ -23,7 +23,7 @@ from configdb_sync.configdb.client.model import DocumentAddress
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.results import OverrideStatus
 from configdb_sync.core.overrides.storage import OverrideStorage
-from configdb_sync.core.overrides.tracking.states import KeyState, State
+from configdb_sync.core.overrides.tracking.states import DeploymentState, KeyState, State
 from configdb_sync.core.queries.results import SearchResult
 from configdb_sync.core.queries.search import KeyMatch, parse_pattern
 from configdb_sync.core.sync.report.outputs import ReportOutput
@@ -42,6 +42,7 @@ from configdb_sync.operations.status.file_states import (
     ProgressReader,
     compute_file_states,
     count_states,
+    list_deployments,
 )
 from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.operations.status.node_changes import MAX_CHANGES, iter_document_changes, iter_rule_changes
@@ -109,6 +110,14 @@ class MatrixResult:
 
 
 @dataclass(frozen=True)
+class NodeStates:
+    """The number of an environment's nodes in each state, and ``MatrixView.deployments``."""
+
+    counts: dict[str, int]
+    deployments: tuple[DeploymentState, ...]
+
+
+@dataclass(frozen=True)
 class _EnvironmentFiles:
     """The files of an environment's nodes. ``stamp`` changes whenever the other fields may have changed."""
 
@@ -122,6 +131,7 @@ class _EnvironmentFiles:
     state_counts: dict[str, int]
     node_states: dict[str, set[State]]
     node_state_counts: dict[str, int]
+    deployments: tuple[DeploymentState, ...]
     key_states: Sequence[KeyState] | None
     stamp: object
 
@@ -216,6 +226,7 @@ class StatusReader:
             document_counts=files.document_counts,
             state_counts=files.state_counts,
             node_state_counts=files.node_state_counts,
+            deployments=files.deployments,
             edited_nodes=[row.node for row in files.matrix.rows if row.node in edited_ids],
             last_run=self._read_last_runs([environment_id]).get(environment_id),
             data_sources=[
@@ -226,9 +237,10 @@ class StatusReader:
         )
         return MatrixResult(view, is_fresh, (files.stamp, limit, query))
 
-    def count_node_states(self, environment_id: int) -> dict[str, int]:
+    def count_node_states(self, environment_id: int) -> NodeStates:
         """Return the number of an environment's nodes in each state, as the matrix has them."""
-        return self._read_files(environment_id).node_state_counts
+        files = self._read_files(environment_id)
+        return NodeStates(files.node_state_counts, files.deployments)
 
     def get_node(self, environment_id: int, node_id: str) -> NodeView:
         """Return a node with its files, overrides, findings and recent changes."""
@@ -261,6 +273,7 @@ class StatusReader:
             run_started_at=row.run_started_at,
             problems=row.problems,
             files=file_items,
+            deployments=list_deployments(files.key_states, node_id),
             overrides=overrides,
             removed=self._list_removed_overrides(files, node_id),
             findings=findings,
@@ -520,6 +533,7 @@ class StatusReader:
                 count_states(states for files in states_by_node.values() for states in files),
                 node_states,
                 count_states(node_states.values()),
+                list_deployments(progress.key_states),
                 progress.key_states,
                 stamp,
             )

@@ -17,7 +17,7 @@ from configdb_sync.basics.common.masking import Masker
 from configdb_sync.configdb.client.addresses import Addresses
 from configdb_sync.core.overrides.results import OverrideOutput
 from configdb_sync.core.overrides.tracking.progress import KeyProgress
-from configdb_sync.core.overrides.tracking.states import State
+from configdb_sync.core.overrides.tracking.states import DeploymentState, State
 from configdb_sync.core.queries.explanation import Explanation
 from configdb_sync.core.sync.report.outputs import ProblemOutput, ReportOutput, UnsafeChangeOutput
 from configdb_sync.infrastructure.store.runs import DIED, RUNNING, RunNode, StoredRun
@@ -196,13 +196,17 @@ class MatrixRow(Body, kw_only=True):
 
 
 class MatrixView(Body, kw_only=True):
-    """A page of the status of each node and data source. The counts cover the nodes of all pages."""
+    """A page of the status of each node and data source. The counts cover the nodes of all pages.
+
+    So do the deployments, which say what is known about the keys of the synced files.
+    """
 
     environment: Count
     node_count: Count
     document_counts: dict[str, Count]
     state_counts: dict[str, Count]
     node_state_counts: dict[str, Count]
+    deployments: tuple[DeploymentState, ...] = ()
     edited_nodes: list[str]
     last_run: RunItem | None
     data_sources: list[MatrixColumn]
@@ -364,6 +368,7 @@ class NodeView(NodeItem, kw_only=True):
     run_started_at: datetime | None
     problems: list[NodeProblemItem]
     files: list[NodeFileItem]
+    deployments: tuple[DeploymentState, ...] = ()
     overrides: list[OverrideItem]
     removed: list[RemovedOverrideItem]
     findings: list[StoredFinding]

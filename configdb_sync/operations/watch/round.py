@@ -34,6 +34,7 @@ from configdb_sync.operations.findings.detection import (
     collect_missing_node_findings,
     collect_plan_findings,
     collect_run_findings,
+    find_edited_overrides,
     get_findings_exit_code,
     is_unreadable,
 )
@@ -61,22 +62,28 @@ class WatchLimits:
 
 @dataclass(frozen=True)
 class WatchResult:
-    """The stored round of an environment, its open findings, and the exit code for them."""
+    """The stored round of an environment, its open findings, and the exit code for them.
+
+    ``overwritten_ids`` are the nodes on which an override was edited. They wait for a sync, but have no such finding.
+    """
 
     round: WatchRound
     findings: tuple[StoredFinding, ...]
     exit_code: ExitCode
     has_plan: bool = False
+    overwritten_ids: frozenset[str] = frozenset()
 
     @property
     def needs_sync(self) -> bool:
         """Whether something is waiting for a sync."""
-        return self.has_plan and any(finding.kind in FIXED_BY_SYNC_KINDS for finding in self.findings)
+        is_reported = any(finding.kind in FIXED_BY_SYNC_KINDS for finding in self.findings)
+        return self.has_plan and (is_reported or bool(self.overwritten_ids))
 
     @property
     def pending_ids(self) -> set[str]:
         """The IDs of the nodes with files that are waiting for a sync."""
-        return {finding.node for finding in self.findings if finding.kind is FindingKind.PENDING and finding.node}
+        pending = (finding for finding in self.findings if finding.kind is FindingKind.PENDING)
+        return {*self.overwritten_ids, *(finding.node for finding in pending if finding.node)}
 
 
 @dataclass(frozen=True)
@@ -88,6 +95,7 @@ class _PlanFindings:
     failure: ConfigDBSyncError | None = None
     skip_reason: str | None = None
     has_judged_nodes: bool = False
+    overwritten_ids: frozenset[str] = frozenset()
 
 
 @dataclass(frozen=True)
@@ -144,7 +152,10 @@ class Watch:
         run_findings = collect_run_findings(environment_id, last_run, node_sync_times, now, self.limits.max_run_age)
         # A node that has just failed to respond would cost a second timeout.
         self.check_options(environment_id, node_sync_times.keys())
-        deployment_findings = collect_deployment_findings(environment_id, self.refresh_deployments(environment_id))
+        summary = self.refresh_deployments(environment_id)
+        deployment_findings = collect_deployment_findings(
+            environment_id, summary, self._store.list_open(environment_id)
+        )
         findings = [*plan_findings.findings, *run_findings, *deployment_findings]
         if overrides is not None:
             Approvals(self.database, self.clock).record_planned(environment_id, overrides.plan.unsafe_changes)
@@ -155,7 +166,7 @@ class Watch:
         watch_round = WatchRound(environment_id, started_at, now, exit_code.name, failure_text)
         if overrides is not None:
             watch_round = replace(watch_round, last_completed=now, **self._count_nodes_and_overrides(overrides))
-        return self._save_round(watch_round, exit_code)
+        return replace(self._save_round(watch_round, exit_code), overwritten_ids=plan_findings.overwritten_ids)
 
     @property
     def _store(self) -> FindingStore:
@@ -175,7 +186,10 @@ class Watch:
                 findings = [*collect_plan_findings(plan, key_states), *overrides.collect()]
                 if run.roster is None:  # A node that Nailgun no longer lists was removed on purpose.
                     findings += collect_missing_node_findings(plan, can_forget=run.can_forget_nodes)
-                return _PlanFindings(findings, overrides, has_judged_nodes=can_judge_nodes(run))
+                overwritten_ids = frozenset(node_id for node_id, _ in find_edited_overrides(plan, key_states))
+                return _PlanFindings(
+                    findings, overrides, has_judged_nodes=can_judge_nodes(run), overwritten_ids=overwritten_ids
+                )
         except ConfigDBSyncError as error:
             failure = error.detach()
         except Exception as error:

@@ -157,9 +157,9 @@ def list_environments(request: Request[NumberedPageQuery]) -> ApiResponse:
     """Render all environments."""
     reader = open_status_reader(request)
     view = reader.list_environments(request.query)
-    state_counts = {item.environment: reader.count_node_states(item.environment) for item in view.environments}
+    node_states = {item.environment: reader.count_node_states(item.environment) for item in view.environments}
     more_url = _build_next_page_url(request, view.environments_next)
-    return _render_page(request, "environments.html", view, state_counts=state_counts, more_url=more_url)
+    return _render_page(request, "environments.html", view, node_states=node_states, more_url=more_url)
 
 
 def list_tenants(request: Request[TenantListQuery]) -> ApiResponse:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from typing import Any
 
 import pytest
@@ -94,3 +95,18 @@ def test_file_that_changes_while_fuel_deploys_is_no_edit(fuel: FuelCloud) -> Non
     fuel.engine.add_transaction("deployment", "running")
     with fuel.engine.hold():
         assert EDIT not in watch(fuel)
+
+
+def test_edit_is_one_finding_and_another_node_that_waits_has_its_own(fuel: FuelCloud) -> None:
+    def list_findings() -> list[tuple[str, str]]:
+        (environment,) = json.loads(watch(fuel))["environments"]
+        return sorted((finding["node"], finding["text"]) for finding in environment["findings"])
+
+    fuel.get_node(3).write_options({NEW_OPTION: 700})
+    assert [list_findings(), list_findings()] == [[("3", EDIT)]] * 2
+    fuel.env.overrides.set(KEY, 800, node=2)
+    fuel.cloud.sync()
+    (_, waiting_text), edit = list_findings()
+    assert (waiting_text.startswith("node 2: "), edit) == (True, ("3", EDIT))
+    fuel.deploy(node=2)
+    assert list_findings() == [("3", EDIT)]

@@ -85,6 +85,7 @@ class Outputs:
         assert (gauges["keys_pending"], gauges["keys_synced"]) == (counts[State.PENDING], counts[State.SYNCED])
         assert (post.pending, post.synced) == (counts[State.PENDING], counts[State.SYNCED])
         pending, drifted = (count_by_file(findings, kind) for kind in (State.PENDING, State.DRIFTED))
+        pending.update(_count_edited_overrides(findings))
         assert +pending == _count_keys_by_file(states, State.PENDING)
         assert gauges["keys_drifted"] == drifted.total()
         if self.assert_commands_agree(states):
@@ -148,6 +149,16 @@ class Outputs:
 def count_by_file(findings: Sequence[Mapping[str, Any]], kind: str) -> Counter[File]:
     """Return the number of keys that the findings of a kind name in each file. It may be 0."""
     return Counter({(item["node"], item["data_source"]): item["count"] for item in findings if item["kind"] == kind})
+
+
+def _count_edited_overrides(findings: Sequence[Mapping[str, Any]]) -> Counter[File]:
+    """Return the numbers of pending keys that a finding about an edit names, because they have none of their own."""
+    counts: Counter[File] = Counter()
+    for finding in findings:
+        if names := finding["text"].partition("the edit of the overridden ")[2]:
+            listed, _, more = names.removesuffix(" more").partition(" and ")
+            counts[finding["node"], finding["data_source"]] = len(listed.split(", ")) + int(more or 0)
+    return counts
 
 
 def _count_keys_by_file(states: Sequence[KeyState], state: State) -> Counter[File]:

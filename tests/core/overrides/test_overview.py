@@ -13,6 +13,8 @@ import pytest
 
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.stages import Stage
+from configdb_sync.core.overrides.tracking.states import DeploymentState
+from configdb_sync.operations.findings.model import describe_drift_choices
 from tests.support.cloud import Cloud
 from tests.support.overview import assert_overview_is_sum_of_nodes
 
@@ -57,7 +59,7 @@ def test_failure_outlasts_runs_on_other_nodes(cloud: Cloud, tmp_path: Path, find
     assert cloud.cli("status").out.splitlines()[1].split()[:4] == ["5", "ERROR", "3", "1"]
     page = render_page(cloud, tmp_path)
     assert "3 nodes, 1 failed" in page
-    assert "1 not deployed yet" in page
+    assert "1 deployment unknown" in page
     cloud.rewrite(3, source)
     cloud.sync(node=3)
     assert_overview_is_sum_of_nodes(cloud, node_ids=NODE_IDS, failed_ids=[])
@@ -235,3 +237,18 @@ def test_sync_of_other_nodes_than_the_approved_plan_prints_a_digest_that_works(c
     assert "same nodes" in approve_printed_digest(cloud, "plan")
     approve_printed_digest(cloud, "sync", "--node", 1)
     cloud.sync(node=1)
+
+
+def test_status_and_page_name_both_choices_for_drift(cloud: Cloud, tmp_path: Path) -> None:
+    cloud.edit(2, "globals", "false", "true")
+    cloud.cli("watch")
+    assert describe_drift_choices(5) in cloud.cli("status").err
+    text = re.sub("<[^>]+>", "", render_page(cloud, tmp_path))
+    assert "To accept the edits:configdb-sync sync --env 5To undo the edits:configdb-sync node restore --env 5" in text
+
+
+def test_key_file_and_node_have_one_label(cloud: Cloud, tmp_path: Path) -> None:
+    cloud.cli("override", "set", "workers=9", "--node", 2, "--sync")
+    page = render_page(cloud, tmp_path)
+    assert ("1 deployment unknown" in page, "not deployed yet" in page) == (True, False)
+    assert assert_overview_is_sum_of_nodes(cloud)["2"].deployments == (DeploymentState.UNKNOWN,)

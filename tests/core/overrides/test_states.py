@@ -151,3 +151,16 @@ def test_expired_rule_has_no_state_on_a_missing_node(cloud: Cloud) -> None:
     assert [entry.state for entry in Outputs(cloud).list_key_states()] == [State.MISSING]
     cloud.clock.advance(3600)
     assert Outputs(cloud).list_key_states() == []
+
+
+@pytest.mark.parametrize("server", ["sqlite"])
+@pytest.mark.parametrize(("old", "new"), [("workers: 9", "workers: 5"), ("workers: 9", "other: 9")])
+def test_edit_of_an_overridden_key_is_one_finding_that_the_watch_repairs(cloud: Cloud, old: str, new: str) -> None:
+    cloud.env.overrides.set("workers", 9, node=2)
+    cloud.sync()
+    cloud.edit(2, "astute", old, new)
+    _, (finding,) = Outputs(cloud).assert_all_agree()
+    assert finding["kind"] == "drifted"
+    assert finding["text"].endswith("a sync discards the edit of the overridden workers")
+    cloud.cli("watch", "--apply")
+    assert cloud.read(2)["workers"] == 9

@@ -114,7 +114,7 @@ def test_files_of_a_missing_node_are_not_current(cloud: WatchedCloud) -> None:
     shutil.rmtree(cloud.nodes / "node-3")
     cloud.run("sync")
     cloud.run("override", "set", "max_overflow=40", "--role", "compute")
-    assert cloud.reader.count_node_states(1)["pending"] == 1
+    assert cloud.reader.count_node_states(1).counts["pending"] == 1
     assert cloud.list_unfinished_files().get("3/globals") == "unknown"
 
 
@@ -175,7 +175,7 @@ def test_files_are_unknown_until_the_overrides_have_been_read(
         return list_key_states(api, environment_id)
 
     monkeypatch.setattr(ServiceApi, "list_key_states", fail_and_then_block)
-    assert cloud.reader.count_node_states(1)["current"] == 0
+    assert cloud.reader.count_node_states(1).counts["current"] == 0
     monkeypatch.setattr(file_states, "MAX_AWAITED_NODES", 2)
     try:
         assert set(cloud.list_unfinished_files().values()) == {"unknown"}

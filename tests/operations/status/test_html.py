@@ -15,7 +15,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from jinja2 import UndefinedError
 
-from configdb_sync.core.overrides.tracking.states import State
+from configdb_sync.core.overrides.tracking.states import DeploymentState, State
 from configdb_sync.core.sync.report.outputs import ProblemOutput
 from configdb_sync.operations.status.history import StampedCache
 from configdb_sync.operations.status.render import html
@@ -185,3 +185,16 @@ def test_cache_entry_is_reused_until_its_stamp_changes_or_it_is_evicted() -> Non
     for key in ("b", "c"):
         cache.get_or_compute(key, stamp=1, compute=lambda: "other")
     assert cache.get_or_compute("a", stamp=2, compute=lambda: "third") == "third"
+
+
+@pytest.mark.parametrize(
+    ("deployments", "label"),
+    [
+        ([DeploymentState.WAITING], "not deployed yet"),
+        ([DeploymentState.RUNNING], "being deployed"),
+        ([DeploymentState.RUNNING, DeploymentState.WAITING], "not deployed yet"),
+        ([DeploymentState.UNKNOWN, DeploymentState.WAITING], "not deployed yet or deployment unknown"),
+    ],
+)
+def test_label_of_synced_files_is_true_of_all_their_keys(deployments: list[DeploymentState], label: str) -> None:
+    assert [html.format_state(state, deployments) for state in (State.SYNCED, State.PENDING)] == [label, "pending"]

@@ -11,7 +11,7 @@ import pytest
 
 from configdb_sync.api import Workspace
 from configdb_sync.core.queries.search import KeyMatch, parse_pattern
-from configdb_sync.operations.status.render.html import suggest_command
+from configdb_sync.operations.status.render.html import suggest_commands
 from tests.fuel.nailgun.conftest import create_small_nailgun
 from tests.operations.status.conftest import SCRIPT, StatusSite
 from tests.operations.watch.conftest import edit_node_file
@@ -120,7 +120,10 @@ def test_pending_item_has_its_command(site: StatusSite, page: str) -> None:
 
 
 def test_command_is_safe_to_paste_whatever_a_node_calls_itself() -> None:
-    assert suggest_command("drifted", 1, ["2;reboot"]) == "configdb-sync node restore --env 1 --node '2;reboot'"
+    assert list(suggest_commands("drifted", 1, ["2;reboot"])) == [
+        "configdb-sync sync --env 1 --node '2;reboot'",
+        "configdb-sync node restore --env 1 --node '2;reboot'",
+    ]
 
 
 @pytest.mark.slow

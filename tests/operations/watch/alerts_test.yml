@@ -34,7 +34,8 @@ tests:
             exp_annotations:
               summary: 4 keys of environment 1 were changed on the nodes
               description: >-
-                Review them with `configdb-sync plan --env 1`, and apply them with `configdb-sync sync --env 1`.
+                Review them with `configdb-sync plan --env 1`. Run `configdb-sync sync --env 1` to accept the edits, or
+                `configdb-sync node restore --env 1` to undo the edits.
   - name: files that wait for a sync have not drifted
     interval: 5m
     input_series:

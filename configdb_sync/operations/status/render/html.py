@@ -30,7 +30,7 @@ from configdb_sync.basics.hiera.keys import format_printable_key
 from configdb_sync.core.overrides.tracking.states import DeploymentState, State
 from configdb_sync.core.sync.report.outputs import ProblemOutput
 from configdb_sync.errors import identify_cause
-from configdb_sync.operations.findings.model import NEXT_COMMANDS
+from configdb_sync.operations.findings.model import DRIFT_CHOICES, NEXT_COMMANDS
 from configdb_sync.operations.status.render.links import Links, Navigation, format_environment_title, quote_level
 from configdb_sync.operations.status.representations import FileStates, MatrixColumn, MatrixView
 
@@ -46,8 +46,20 @@ FILE_STATE_DESCRIPTIONS = {
     State.UNKNOWN: "The node or its overrides could not be checked yet.",
     State.CURRENT: "Nothing is known to need a sync or a deployment.",
 }
-_COMMANDS = {State.SYNCED.value: "deploy"} | {kind.value: command for kind, command in NEXT_COMMANDS.items()}
-"""The next step, by state or kind of finding. The findings ``pending`` and ``drifted`` are named after their states."""
+_COMMANDS = {
+    State.SYNCED.value: {"deploy": ""},
+    State.DRIFTED.value: DRIFT_CHOICES,
+    **{kind.value: {command: ""} for kind, command in NEXT_COMMANDS.items()},
+}
+"""The next steps, with the purpose of each if there is a choice, by state or kind of finding.
+
+The findings ``pending`` and ``drifted`` are named after their states.
+"""
+_DEPLOYMENT_LABELS = {
+    DeploymentState.WAITING: "not deployed yet",
+    DeploymentState.RUNNING: DeploymentState.RUNNING.value,
+    DeploymentState.UNKNOWN: DeploymentState.UNKNOWN.value,
+}
 _MAX_NODES_IN_COMMAND = 10
 _AT_PUNCTUATION = re.compile(r"(?<=[/.,;=>@])|(?=\\)")
 _LONG_RUN = re.compile(r"(\S{25,})")
@@ -155,19 +167,26 @@ def format_age(time: datetime, now: datetime | None) -> str:
     return f"{format_count(count, unit)} ago"
 
 
-def suggest_command(state: str, environment_id: int, node_ids: Sequence[str] = ()) -> str | None:
-    """Return the command that takes nodes out of a state or resolves a finding, or None. Many nodes count as all."""
-    if state not in _COMMANDS:
-        return None
+def suggest_commands(state: str, environment_id: int, node_ids: Sequence[str] = ()) -> dict[str, str]:
+    """Return the commands that end a state or a finding, each with its purpose or "". Many nodes count as all."""
     selection = f" --node {shlex.quote(','.join(node_ids))}" if 0 < len(node_ids) <= _MAX_NODES_IN_COMMAND else ""
-    return f"configdb-sync {_COMMANDS[state]} --env {environment_id}{selection}"
+    return {
+        f"configdb-sync {command} --env {environment_id}{selection}": purpose
+        for command, purpose in _COMMANDS.get(state, {}).items()
+    }
 
 
-def format_state(state: str, deployment: str | None = None) -> str:
-    """Return the label of a state. The word "synced" alone would look finished."""
-    if deployment and deployment in {DeploymentState.RUNNING, DeploymentState.UNKNOWN}:
-        return deployment
-    return "not deployed yet" if state == State.SYNCED else state
+def format_state(state: str, deployments: Iterable[DeploymentState | None] = ()) -> str:
+    """Return the label of a state. The word "synced" alone would look finished.
+
+    It is replaced by the ``deployments`` of the keys that it stands for, so a file or a node has their label.
+    """
+    if state != State.SYNCED:
+        return state
+    found = set(deployments)
+    if DeploymentState.WAITING in found:
+        found.discard(DeploymentState.RUNNING)  # What is being deployed is not deployed yet either.
+    return " or ".join(label for entry, label in _DEPLOYMENT_LABELS.items() if entry in found) or "not deployed yet"
 
 
 def group_by_cause(problems: Iterable[ProblemOutput]) -> list[list[ProblemOutput]]:
@@ -224,7 +243,7 @@ def get_jinja_environment() -> Environment:
         "script": Markup(_read_asset("script.js")),  # noqa: S704  # shipped with the package
         "version": __version__,
         "environment_title": format_environment_title,
-        "next_command": suggest_command,
+        "next_commands": suggest_commands,
         "file_states": FILE_STATE_DESCRIPTIONS,
     }
     return environment
@@ -264,7 +283,14 @@ class CellRenderer:
     # NUL marks where each link needs the node's level. It is escaped everywhere else, so it cannot occur in the text.
     _LEVEL_PLACEHOLDER = Markup("\0")
 
-    def __init__(self, columns: Sequence[Column], state_rows: Collection[FileStates], level_separator: str) -> None:
+    def __init__(
+        self,
+        columns: Sequence[Column],
+        state_rows: Collection[FileStates],
+        level_separator: str,
+        deployments: Sequence[DeploymentState] = (),
+    ) -> None:
+        self._deployments = deployments
         self._render_cells = _get_macro("cells.html", "cells")
         self._used_indexes = [index for index in range(len(columns)) if any(states[index] for states in state_rows)]
         self._level_separator = level_separator
@@ -278,7 +304,9 @@ class CellRenderer:
         if cache_key not in self._cache:
             cells = [(*column, states[index]) for column, index in zip(self.columns, self._used_indexes, strict=True)]
             placeholder = None if encoded_level is None else self._LEVEL_PLACEHOLDER
-            self._cache[cache_key] = str(self._render_cells(cells, placeholder, self._level_separator))
+            self._cache[cache_key] = str(
+                self._render_cells(cells, placeholder, self._level_separator, self._deployments)
+            )
         return Markup(self._cache[cache_key].replace("\0", encoded_level or ""))  # noqa: S704  # the level is percent-encoded
 
 
@@ -288,7 +316,7 @@ def render_matrix(view: MatrixView, links: Links) -> Markup:
         (source, None if source.tenant is None else links.data_source(view.environment, source.name))
         for source in view.data_sources
     ]
-    renderer = CellRenderer(columns, {row.states for row in view.nodes}, links.level_separator)
+    renderer = CellRenderer(columns, {row.states for row in view.nodes}, links.level_separator, view.deployments)
     rows = [(row, renderer.render(row.states, quote_level(row.level))) for row in view.nodes]
     table: Markup = _get_macro("macros.html", "matrix")(view, renderer, rows, links)
     return table

@@ -11,7 +11,7 @@ from configdb_sync.core.inventory.nodes import UnknownNodeError
 from configdb_sync.errors import ConfigDBSyncError, NotFoundError, UnsupportedError
 from configdb_sync.operations.status.parameters import DocumentQuery, MatrixQuery, OverridesQuery
 from configdb_sync.operations.status.queries import SourceOwner
-from configdb_sync.operations.status.reader import StatusReader
+from configdb_sync.operations.status.reader import NodeStates, StatusReader
 from configdb_sync.operations.status.render import html
 from configdb_sync.operations.status.render.links import Links, Navigation, format_environment_title, format_level
 from configdb_sync.operations.status.representations import (
@@ -93,10 +93,13 @@ def render_single_file(reader: StatusReader, environments: Sequence[EnvironmentS
         format_environment_title(item.environment, item.name): links.environment(item.environment)
         for item in environments
     }
+    matrices = [section.matrix for section in sections]
     variables = html.build_base_context(now) | {
         "policy": html.build_security_policy(is_served_over_http=False),
         "navigation": Navigation(anchors),
-        "state_counts": {section.matrix.environment: section.matrix.node_state_counts for section in sections},
+        "node_states": {
+            matrix.environment: NodeStates(matrix.node_state_counts, matrix.deployments) for matrix in matrices
+        },
     }
     return html.render("file.html", **variables, environments=environments, links=links, sections=sections)
 
