@@ -9,6 +9,7 @@ from datetime import datetime
 from functools import cache, partial
 from typing import TypeVar
 
+from configdb_sync.api.wiring.deleted_environments import check_removed_nodes
 from configdb_sync.api.wiring.readers import load_reader_map
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.tracking import open_tracker, track_changes
@@ -40,11 +41,13 @@ def open_editor(
     """Lock an environment like a sync does, and yield the editor of its overrides.
 
     With ``dry_run``, nothing is locked and the editor cannot write. ``with_readers`` makes changes check and report
-    the tasks that read their keys. Raises ``BusyError`` if the wait for the lock takes too long, and
-    ``UnknownNameError`` if the environment does not exist.
+    the tasks that read their keys, on the nodes that Nailgun has now. Raises ``BusyError`` if the wait for the lock
+    takes too long, and ``UnknownNameError`` if the environment does not exist.
     """
     # A scan takes seconds, so it comes before the lock.
     reader_map = load_reader_map(session, environment_id) if with_readers else None
+    if with_readers:
+        check_removed_nodes(session, environment_id)
     with ExitStack() as stack:
         client = stack.enter_context(session.open_client())
         check_writable = None if dry_run else stack.enter_context(lock_for_writing(session, environment_id))

@@ -45,7 +45,9 @@ def list_node_ids(fuel: FuelCloud) -> list[str]:
     return [node.id for node in fuel.env.nodes.list()]
 
 
-@pytest.mark.parametrize("command", ["sync --stage post", "sync --node 1", "watch", "status"])
+@pytest.mark.parametrize(
+    "command", ["sync --stage post", "sync --node 1", "watch", "status", "override set workers=1 --all --dry-run"]
+)
 def test_whoever_asks_nailgun_first_tells_all_outputs(overridden: FuelCloud, tmp_path: Path, command: str) -> None:
     cloud = overridden.cloud
     cloud.path(3, "globals").write_text("a: [")
@@ -58,6 +60,7 @@ def test_whoever_asks_nailgun_first_tells_all_outputs(overridden: FuelCloud, tmp
     assert (gauges["nodes"], gauges["nodes_failed"], gauges["keys_synced"]) == (2, 0, 1)
     assert_overview_is_sum_of_nodes(cloud, node_ids=[1, 2], failed_ids=[])
     assert "node 3" not in cloud.cli("status").err
+    assert cloud.cli("status", "-f", "json").json["environments"][0]["status"] == "ACTIVE"
     assert list_node_ids(overridden) == ["1", "2"]
     assert [list(status.nodes) for status in cloud.env.overrides.list()] == [["2"], []]
     result = cloud.env.overrides.set("workers", 5, role="compute", dry_run=True)

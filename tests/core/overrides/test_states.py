@@ -100,7 +100,7 @@ def test_removal_that_could_not_be_written_stays_pending(cloud: Cloud, monkeypat
 
 
 @pytest.mark.parametrize("command", [("watch",), ("sync",), ("sync", "--node", 1)])
-def test_node_that_nailgun_no_longer_lists_counts_only_for_its_own_rules(cloud: Cloud, command: tuple[str]) -> None:
+def test_node_that_nailgun_no_longer_lists_counts_for_no_rule(cloud: Cloud, command: tuple[str]) -> None:
     cloud.env.overrides.set("nova.port", 7, node=2)
     cloud.sync()
     cloud.remove_node(2)
@@ -108,7 +108,7 @@ def test_node_that_nailgun_no_longer_lists_counts_only_for_its_own_rules(cloud: 
         cloud.cli(*command, "--nailgun", url)
     (status,) = cloud.env.overrides.set("workers", 9, all_nodes=True).statuses
     assert status.progress == "pending on 1 of 1"
-    assert [status.progress for status in cloud.env.overrides.list()] == ["pending on 1 of 1", "missing on 1 of 1"]
+    assert [status.progress for status in cloud.env.overrides.list()] == ["pending on 1 of 1", "no node"]
     assert list_states(cloud) == ["1 workers pending"]
 
 
