@@ -12,7 +12,7 @@ from functools import partial
 from pathlib import Path
 
 from configdb_sync.api.environment import Environment
-from configdb_sync.api.wiring.deleted_environments import is_deleted_in_fuel
+from configdb_sync.api.wiring.deleted_environments import is_deleted_in_fuel, update_status_after_removals
 from configdb_sync.api.wiring.option_edits import check_option_edits
 from configdb_sync.api.wiring.override_access import open_view
 from configdb_sync.api.wiring.rollout_findings import check_interrupted_batch, check_stages
@@ -130,7 +130,8 @@ class Watcher:
 
     def _check_and_sync_if_needed(self, watch: Watch, environment_id: int) -> EnvironmentCheck:
         """Check an environment. With ``apply``, sync its pending files, and return the result of a second check."""
-        watch_result = watch.check(environment_id)
+        with update_status_after_removals(self.session, watch.database, environment_id):
+            watch_result = watch.check(environment_id)
         if not (self.apply and watch_result.needs_sync):
             return EnvironmentCheck(watch_result)
         try:

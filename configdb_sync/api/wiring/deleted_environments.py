@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
-from contextlib import closing, suppress
+from collections.abc import Iterator
+from contextlib import closing, contextmanager, suppress
 
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.errors import ConfigDBSyncError
+from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
+from configdb_sync.infrastructure.store.runs import RunStore
 from configdb_sync.operations.findings.lifecycle import (
     record_deletion,
     record_existence,
@@ -41,4 +44,22 @@ def check_removed_nodes(session: Session, environment_id: int) -> None:
             with nailgun, closing(session.open_database()) as database:
                 listed_ids = {node.uid for node in nailgun.list_nodes(environment_id)}
                 removed_ids = RemovedNodeStore(database, environment_id).find_unlisted(listed_ids)
-                record_removed_nodes(FindingStore(database, session.clock), environment_id, removed_ids)
+                with update_status_after_removals(session, database, environment_id):
+                    record_removed_nodes(FindingStore(database, session.clock), environment_id, removed_ids)
+
+
+@contextmanager
+def update_status_after_removals(session: Session, database: Database, environment_id: int) -> Iterator[None]:
+    """If the block changes which nodes are removed, store the status of the data sources again.
+
+    The tenant registry would otherwise keep the failure of a removed node until the next sync has ended.
+    """
+    store = RemovedNodeStore(database, environment_id)
+    removed_ids = store.load()
+    yield
+    if store.load() != removed_ids and RunStore(database, session.clock).find_running(environment_id) is None:
+        # Commands that only read should not wait for the code of the tenants.
+        from configdb_sync.tenants.task import TaskOwners
+
+        with closing(session.open_registry()) as registry:
+            TaskOwners(registry, session.clock, session.author).mark_run_finished(environment_id)

@@ -6,6 +6,7 @@ import logging
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import closing, contextmanager
 
+from configdb_sync.api.wiring.deleted_environments import update_status_after_removals
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.overrides.editor import WriteAccess
@@ -100,5 +101,5 @@ def _refresh(session: Session, tracker: DeploymentTracker) -> None:
     nailgun = session.connect_nailgun(fail_fast=True)
     if nailgun is None:
         raise build_no_nailgun_error(session.settings)
-    with nailgun:
+    with nailgun, update_status_after_removals(session, tracker.database, tracker.environment_id):
         tracker.refresh(nailgun, RolloutJournal(tracker.database, tracker.environment_id).find_own_transaction)
