@@ -65,7 +65,7 @@ class InventoryNodeRow(msgspec.Struct):
     name: str | None
     roles: tuple[str, ...]
     level: str
-    status: Literal["missing"] | None
+    status: Literal["missing", "removed"] | None
 
 
 class NodeList(msgspec.Struct):
@@ -266,7 +266,9 @@ def forget_nodes(
 
 def _build_node_row(node: KnownNode) -> InventoryNodeRow:
     level = format_level_path(node.levels)
-    status = "removed" if node.is_removed else "missing" if node.is_missing else None
+    status: Literal["missing", "removed"] | None = "missing" if node.is_missing else None
+    if node.is_removed:
+        status = "removed"
     return InventoryNodeRow(node.id, node.fqdn, node.name, node.roles, level, status)
 
 

@@ -64,7 +64,7 @@ def test_whoever_asks_nailgun_first_tells_all_outputs(overridden: FuelCloud, tmp
     assert list_node_ids(overridden) == ["1", "2"]
     assert [list(status.nodes) for status in cloud.env.overrides.list()] == [["2"], []]
     result = cloud.env.overrides.set("workers", 5, role="compute", dry_run=True)
-    assert ([change.node_ids for change in result.value_changes], result.node_ids) == ([["2"]], {"2"})
+    assert ([change.node_ids for change in result.value_changes], list(result.node_ids)) == ([["2"]], ["2"])
     assert (cloud.env.plan().missing_ids, cloud.sync(stage=Stage.MAIN).missing_ids) == ((), ())
     for query in ("find fqdn", "diff --key fqdn"):
         output = cloud.cli(*query.split())
