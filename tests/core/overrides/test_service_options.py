@@ -149,7 +149,7 @@ def test_every_command_takes_and_prints_the_short_form(cloud: Cloud, tmp_path: P
         text = cloud.cli(*command.split()).out
         assert (OPTION in text, "nova_config" in text) == (True, False), command
         assert OPTION in cloud.cli(*command.split(), "--format", "json").out, command
-    for pattern in ("cpu_allocation_ratio", "*ratio", "DEFAULT/cpu*", "nova.conf:*", OPTION):
+    for pattern in ("cpu_allocation_ratio", "*_ratio", "DEFAULT/cpu*", "nova.conf:*", OPTION):
         assert [match.value for match in cloud.env.find(pattern).matches] == [4], pattern
     cloud.sync()
     options = cloud.read(2, "override/node")["configuration"]
