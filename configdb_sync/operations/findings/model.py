@@ -144,9 +144,8 @@ class StoredFinding(Finding, frozen=True, kw_only=True):
 
 def describe_drift_choices(environment: object) -> str:
     """Return the advice for drift as a sentence. ``environment`` is an ID, or the placeholder of an alert rule."""
-    choices = (
-        f"`configdb-sync {command} --env {environment}` to {purpose}" for command, purpose in DRIFT_CHOICES.items()
-    )
+    purposes = {f"configdb-sync {command} --env {environment}": purpose for command, purpose in DRIFT_CHOICES.items()}
+    choices = (f"`{command}` to {purpose}" for command, purpose in purposes.items())
     return f"Run {', or '.join(choices)}."
 
 
