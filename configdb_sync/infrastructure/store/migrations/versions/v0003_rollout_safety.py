@@ -1,4 +1,4 @@
-"""Add the deployment of a stage's run and the removed nodes, and mark the changes in JSON columns since 0.1.1.
+"""Add the deployment of a stage's run, and mark the changes in the JSON of rollouts and tracked keys since 0.1.1.
 
 The old rows still load, so none changes. The revision keeps that release away from what it would drop or cannot read.
 """
@@ -15,10 +15,5 @@ depends_on = None
 
 
 def upgrade() -> None:
-    """Add the column, which is unknown for the existing runs, and the table, which Nailgun's next list fills."""
-    op.create_table(
-        "removed_nodes",
-        sa.Column("environment", sa.Integer, primary_key=True),
-        sa.Column("node", sa.Text, primary_key=True),
-    )
+    """Add the column. It is unknown for the existing runs."""
     op.add_column("runs", sa.Column("deployment", sa.BigInteger))
