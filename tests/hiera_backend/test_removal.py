@@ -153,7 +153,7 @@ def test_setting_help_and_docs_mention_the_remove_command(cli: CommandLine) -> N
     """A disabled plugin runs no tasks, so users must learn to remove the backend first."""
     attributes = yaml.safe_load((ROOT / "environment_config.yaml").read_text())["attributes"]
     help_text = attributes["hiera_backend"]["description"]
-    removal_section = (ROOT / "docs/how-to/install.md").read_text().split("## Remove it")[1]
+    removal_section = (ROOT / "docs/how-to/install.md").read_text().split("## Uninstall")[1]
     for text in (help_text, removal_section, (ROOT / "docs/how-to/hiera-backend.md").read_text()):
         assert "configdb-sync admin hiera-backend remove" in text
     assert removal_section.index("hiera-backend remove --env 5") < removal_section.index("fuel plugins --remove")
