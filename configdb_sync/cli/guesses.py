@@ -149,8 +149,8 @@ def _describe_command(command: click.Command) -> list[str]:
         return [f"The commands are: {', '.join(command.list_commands(click.Context(command)))}."]
     options = dict.fromkeys(_get_options(command).values())
     own_flags = [option.opts[0] for option in options if not is_shared_option(option)]
-    examples = command.example.splitlines() if isinstance(command, DocumentedCommand) else []
-    lines = [f"For example: `{example}`." for example in examples[:1]]
+    example = command.example.partition("\n")[0] if isinstance(command, DocumentedCommand) else ""
+    lines = [f"For example: `{example}`."] if example else []
     return [*lines, f"Its options are: {', '.join(own_flags)}."] if own_flags else lines
 
 
