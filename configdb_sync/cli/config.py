@@ -28,7 +28,7 @@ from configdb_sync.cli.options import (
     with_environment,
 )
 from configdb_sync.cli.output import output_option, show_data, show_masking_note
-from configdb_sync.cli.override_options import RULE_SETTINGS, dry_run_option, with_sync
+from configdb_sync.cli.override_options import dry_run_option, with_sync
 from configdb_sync.cli.override_output import show_change_and_sync, show_raw_change
 from configdb_sync.configdb.client import typed
 from configdb_sync.core.inventory.keys import parse_key
@@ -154,7 +154,7 @@ def delete_value(env: Environment, **options: Any) -> ExitCode:
 
 
 @config.command("override", example="configdb-sync config override --env 1 --node 3,node-4 --set debug=true --dry-run")
-@with_sync(*RULE_SETTINGS, min_id=0)
+@with_sync(*CONNECTION_SETTINGS, "tenant", "wait", min_id=0)
 @data_source_option("The data source.  [default: the one that Puppet reads the key from]")
 @level_option
 @selection_options
@@ -190,7 +190,7 @@ def override(
 
 
 @config.command("rm-override", example="configdb-sync config rm-override --env 1 --node 3 --key debug")
-@with_sync(*RULE_SETTINGS, min_id=0)
+@with_sync(*CONNECTION_SETTINGS, "tenant", "wait", min_id=0)
 @data_source_option("The data source.  [default: the one in which the key is overridden]")
 @level_option
 @selection_options
