@@ -292,9 +292,16 @@ def _format_readers(rules: Iterable[Rule], result: ChangeResult) -> Iterator[Not
 
 def _format_value_changes(changes: Sequence[ValueChange]) -> Iterator[str]:
     """Yield each change once, under its nodes. The user chose a key, and not the data sources that have it."""
+    replacements = [change for change in changes if change.before is not ABSENT and change.after is not ABSENT]
+    replaced = {(change.key, node_id) for change in replacements for node_id in change.node_ids}
     node_ids_by_line: dict[str, set[str]] = defaultdict(set)
     for change in changes:
-        node_ids_by_line[_format_value_change(change)].update(change.node_ids)
+        node_ids = set(change.node_ids)
+        if change.before is ABSENT or change.after is ABSENT:
+            # A key that only one of a node's files lacks is not absent from that node.
+            node_ids = {node_id for node_id in node_ids if (change.key, node_id) not in replaced}
+        if node_ids:
+            node_ids_by_line[_format_value_change(change)].update(node_ids)
     lines_by_node_ids = defaultdict(list)
     for line, node_ids in islice(node_ids_by_line.items(), _MAX_VALUE_CHANGES):
         lines_by_node_ids[frozenset(node_ids)].append(line)

@@ -200,6 +200,16 @@ def test_list_without_brackets_gets_the_assignment_that_works(example: CommandLi
 
 
 @pytest.mark.slow
+def test_key_that_only_one_file_lacks_is_not_shown_as_absent(example: CommandLine) -> None:
+    for arguments, expected_line in (
+        (("set", "rabbit.user=ops"), '~ rabbit.user: "nova" -> "ops"'),
+        (("unset", "rabbit.user"), '~ rabbit.user: "ops" -> "nova"'),
+    ):
+        output = example("override", *arguments, "--role", "compute").out
+        assert [line.strip() for line in output.splitlines() if " -> " in line] == [expected_line]
+
+
+@pytest.mark.slow
 def test_messages_name_only_what_the_user_chose(example: CommandLine) -> None:
     assert "no node has the key degub" in example("override", "set", "degub=true", "--all").err
     assert "no node with role compute has" in example("override", "set", "degub=true", "--role", "compute").err
