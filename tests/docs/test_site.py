@@ -7,14 +7,12 @@ import re
 import shutil
 import subprocess
 import sys
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 from selenium.webdriver import Chrome
 
 from configdb_sync.api import public
-from tests.peers import browser
 from tests.support.documents import parse_commands
 from tests.support.fixtures import ROOT
 
@@ -52,25 +50,16 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return directory
 
 
-@pytest.fixture(scope="module")
-def driver(needs_browser: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Chrome]:
-    reason = browser.get_skip_reason()
-    if reason:
-        pytest.skip(reason)
-    with browser.run_browser(tmp_path_factory.mktemp("profile")) as chrome:
-        chrome.set_window_size(1280, 800)
-        yield chrome
-
-
-def test_every_command_fits_a_laptops_screen_and_is_copied_without_prompt_or_output(site: Path, driver: Chrome) -> None:
+def test_every_command_fits_a_laptops_screen_and_is_copied_without_prompt_or_output(site: Path, chrome: Chrome) -> None:
+    chrome.set_window_size(1280, 800)
     for page in PAGES:
         commands = parse_commands(page.read_text(encoding="utf-8"), include_skipped=True)
         if not commands:
             continue
         html_name = "index.html" if page.name == "README.md" else f"{page.stem}.html"
-        driver.get((site / page.relative_to(ROOT).with_name(html_name)).as_uri())
-        assert driver.execute_script(FIND_CUT_OFF_COMMANDS) == [], page
-        copied_text = "\n".join(driver.execute_script(PRESS_COPY_BUTTONS))
+        chrome.get((site / page.relative_to(ROOT).with_name(html_name)).as_uri())
+        assert chrome.execute_script(FIND_CUT_OFF_COMMANDS) == [], page
+        copied_text = "\n".join(chrome.execute_script(PRESS_COPY_BUTTONS))
         copied_commands = re.sub(r" *\\\n *", " ", copied_text).splitlines()
         assert copied_commands == [command.text for command in commands], page
 

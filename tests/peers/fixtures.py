@@ -1,13 +1,17 @@
-"""Peers that are started on first use and shared by all tests of a worker."""
+"""Peers that are started on first use and shared by many tests."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
+from typing import TYPE_CHECKING
 
 import pytest
 
 from tests.peers import postgresql
 from tests.peers.keystone import Keystone, run_server
+
+if TYPE_CHECKING:
+    from selenium.webdriver import Chrome
 
 
 @pytest.fixture(scope="session")
@@ -24,3 +28,14 @@ def cluster(needs_postgresql: None) -> Iterator[postgresql.Cluster]:
         pytest.skip(reason)
     with postgresql.run_cluster() as server:
         yield server
+
+
+@pytest.fixture(scope="module")
+def chrome(needs_browser: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Chrome]:
+    """A browser. Each module gets a new one, so that it may change the browser's settings."""
+    from tests.peers import browser  # Most runs do not need Selenium, which is slow to import.
+
+    if reason := browser.get_skip_reason():
+        pytest.skip(reason)
+    with browser.run_browser(tmp_path_factory.mktemp("profile")) as driver:
+        yield driver

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
 from typing import Any
 
 import pytest
@@ -11,7 +10,6 @@ import yaml
 
 from configdb_sync.basics.settings.loader import Settings, read_settings
 from configdb_sync.fuel.plugin.fuel_settings import PluginSection, build_layer, select_attributes
-from tests.peers import browser
 from tests.support.deployment_data import serialize_plugin
 from tests.support.fixtures import ROOT
 
@@ -120,16 +118,7 @@ def test_hidden_ca_bundle_is_not_used() -> None:
     assert (settings.configdb_ca, settings.validate_login()["OS_INSECURE"]) == (None, "true")
 
 
-@pytest.fixture(scope="module")
-def driver(needs_browser: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Any]:
-    reason = browser.get_skip_reason()
-    if reason:
-        pytest.skip(reason)
-    with browser.run_browser(tmp_path_factory.mktemp("profile")) as web_driver:
-        yield web_driver
-
-
-def test_patterns_accept_only_valid_values_in_a_browser(driver: Any) -> None:
+def test_patterns_accept_only_valid_values_in_a_browser(chrome: Any) -> None:
     for name, pattern in PATTERNS.items():
         script = "return arguments[1].filter(text => new RegExp(arguments[0]).test(text))"
-        assert driver.execute_script(script, pattern, SAMPLES[name]) == VALID_VALUES[name], name
+        assert chrome.execute_script(script, pattern, SAMPLES[name]) == VALID_VALUES[name], name

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -50,13 +49,9 @@ window.setTimeout = (callback, ...rest) =>
 
 
 @pytest.fixture(scope="module")
-def driver(needs_browser: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Chrome]:
-    reason = browser.get_skip_reason()
-    if reason:
-        pytest.skip(reason)
-    with browser.run_browser(tmp_path_factory.mktemp("profile")) as chrome:
-        chrome.execute_cdp_cmd("Page.addScriptToEvaluateOnNewDocument", {"source": HOLD_REFRESH})
-        yield chrome
+def driver(chrome: Chrome) -> Chrome:
+    chrome.execute_cdp_cmd("Page.addScriptToEvaluateOnNewDocument", {"source": HOLD_REFRESH})
+    return chrome
 
 
 @pytest.fixture(scope="module")
