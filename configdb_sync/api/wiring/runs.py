@@ -8,14 +8,13 @@ import socket
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import closing, contextmanager, suppress
 from dataclasses import replace
-from functools import partial
 from pathlib import Path
 from typing import Any
 
 from configdb_sync.api.wiring.node_selection import select_node_ids
 from configdb_sync.api.wiring.rollout_findings import check_stages, notify_fuel
 from configdb_sync.api.wiring.session import Session
-from configdb_sync.api.wiring.sources import can_forget_nodes, get_provider, open_source
+from configdb_sync.api.wiring.sources import NodeSource, can_forget_nodes, get_provider, open_source
 from configdb_sync.api.wiring.tracking import find_running_deployment, open_tracker, refresh_deployments
 from configdb_sync.basics.common.masking import is_secret_path
 from configdb_sync.basics.common.stages import Stage
@@ -33,7 +32,6 @@ from configdb_sync.core.sync.report.progress import NullListener, ProgressListen
 from configdb_sync.core.sync.run import Run
 from configdb_sync.core.sync.stages import FailureKind
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
-from configdb_sync.fuel.nailgun.roster import Roster
 from configdb_sync.fuel.plugin.dashboard_link import get_page_url, update_link
 from configdb_sync.infrastructure.store.runs import RunInfo
 from configdb_sync.operations.findings.lifecycle import record_sync
@@ -125,7 +123,7 @@ def open_run(
             client=client,
             nodes=node_source.nodes,
             database=database,
-            masker=session.masker.with_secrets(fields=_fetch_secret_fields(session, node_source.roster)),
+            masker=session.masker.with_secrets(fields=_fetch_secret_fields(node_source)),
             options=options,
             listener=NullListener() if listener is None else listener,
             clock=session.clock,
@@ -139,24 +137,22 @@ def open_run(
                 client,
                 session.run_id,
                 options.stage,
-                partial(session.connect_nailgun, fail_fast=True),
+                node_source.nailgun,
             ),
         )
 
 
-def _fetch_secret_fields(session: Session, roster: Roster | None) -> set[KeyPath]:
+def _fetch_secret_fields(node_source: NodeSource) -> set[KeyPath]:
     """Return the fields that Fuel declares as secret and whose names do not show it. Failures are only logged."""
-    if roster is None:
+    client, roster = node_source.nailgun, node_source.roster
+    if client is None or roster is None:
         return set()
     fields: set[KeyPath] = set()
     try:
-        # A Nailgun that hangs must not use up the run's time.
-        if (client := session.connect_nailgun(fail_fast=True)) is not None:
-            with client:
-                fields |= client.get_secret_fields(roster.environment)
-                if roster.nodes:  # All nodes of an environment have the same fields.
-                    fields |= client.get_node_secret_fields(roster.nodes[0].uid)
-                    fields |= client.get_interface_secret_fields(roster.nodes[0].uid)
+        fields |= client.get_secret_fields(roster.environment)
+        if roster.nodes:  # All nodes of an environment have the same fields.
+            fields |= client.get_node_secret_fields(roster.nodes[0].uid)
+            fields |= client.get_interface_secret_fields(roster.nodes[0].uid)
     except ConfigDBSyncError as error:
         _LOG.warning("cannot read the types of Fuel's settings, so new password fields may not be masked: %s", error)
     return {path for path in fields if not is_secret_path(path)}

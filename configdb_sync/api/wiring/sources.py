@@ -56,12 +56,16 @@ NoteHandler = Callable[[str], None]
 
 @dataclass(frozen=True)
 class NodeSource:
-    """The nodes, what Nailgun knows about them, and the source of their documents."""
+    """The nodes, what Nailgun knows about them, and the source of their documents.
+
+    ``nailgun`` is the client that has fetched ``roster``. It is logged in, and stays open as long as the source.
+    """
 
     nodes: Nodes
     roster: Roster | None = None
     source: DocumentSource = field(default_factory=FileSource)
     load_nailgun_data: Callable[[str], Sequence[Document] | None] = lambda _: ()
+    nailgun: NailgunClient | None = None
 
 
 class Provider(ABC):
@@ -250,7 +254,7 @@ def open_source(
             has_nailgun_failed = True
         node_source = connections.enter_context(provider.open(session, options, nailgun, on_note))
         if nailgun is not None:
-            node_source = replace(node_source, load_nailgun_data=nailgun.find_data)
+            node_source = replace(node_source, load_nailgun_data=nailgun.find_data, nailgun=client)
         elif has_nailgun_failed:
             # This differs from having no Nailgun: it may know that a password below an override is retired.
             node_source = replace(node_source, load_nailgun_data=lambda _: None)

@@ -75,7 +75,7 @@ def test_first_stage_excuses_only_the_rewrite_of_its_own_deployment(
     restored = KeyObservation(entry.key, entry.digest, changed_sources=frozenset({"astute"}))
     cloud.engine.hold_at = "globals"
     cloud.engine.deploy_changes()
-    stage = SyncTracker(cloud.tracker, mock.Mock(), "run", Stage.PRE, lambda: cloud.client if has_nailgun else None)
+    stage = SyncTracker(cloud.tracker, mock.Mock(), "run", Stage.PRE, cloud.client if has_nailgun else None)
     stage.record([NodeObservation("1", (restored,))], {"1": KeyCheck()}, is_complete=False)
     assert cloud.tracker.list_keys()["1"][0].state.is_outstanding is state.is_outstanding
 

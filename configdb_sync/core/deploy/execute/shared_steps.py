@@ -218,9 +218,10 @@ def report_outcome(
     rollout.add_errors(
         *(
             RolloutFailedError(
-                f"the files did not have this override throughout the tasks: {line}",
-                hint="a stage has failed, or a task has rewritten a file; see `configdb-sync history list`. An"
-                " override with the data source override/node is safe from a plugin's task",
+                f"the files may not have had this override throughout the tasks: {line}",
+                hint="a stage has failed or could not ask Nailgun, or a task has rewritten a file; see"
+                " `configdb-sync history list`, and deploy again. An override with the data source override/node is"
+                " safe from a plugin's task",
             )
             for line in group_by_line(missed_keys)
         )

@@ -6,7 +6,7 @@ Neither fails because tracking does. The stamp then stays behind, so that reader
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, NamedTuple
@@ -94,13 +94,16 @@ class ChangeTracker:
 
 @dataclass
 class SyncTracker:
-    """The ``KeyTracker`` of one sync. Its failures are only logged: the next sync finds the same differences again."""
+    """The ``KeyTracker`` of one sync. Its failures are only logged: the next sync finds the same differences again.
+
+    ``nailgun`` should retry and be logged in already. Without its answer, the running deployment deploys no key.
+    """
 
     tracker: DeploymentTracker
     client: ConfigDBClient
     run_id: str
     stage: Stage | None
-    connect_nailgun: Callable[[], NailgunClient | None]
+    nailgun: NailgunClient | None
 
     def load_digests(self) -> Mapping[str, Mapping[KeyPath, str]]:
         """Return the digest that each tracked key should have, by node ID. A sync begins with this."""
@@ -143,11 +146,10 @@ class SyncTracker:
     def _ask_nailgun(self, nodes: Mapping[str, TrackedNode]) -> tuple[int | None, Collection[str]]:
         """Return the first transaction that can deploy what the sync wrote, and which of ``nodes`` may be wiped."""
         try:
-            if nailgun := self.connect_nailgun():
-                with nailgun:
-                    transactions = nailgun.list_transactions(self.tracker.environment_id)
-                    wiped_ids = find_wiped_nodes(nailgun, transactions, nodes)
+            if self.nailgun is not None:
+                transactions = self.nailgun.list_transactions(self.tracker.environment_id)
+                wiped_ids = find_wiped_nodes(self.nailgun, transactions, nodes)
                 return find_first_usable_id(transactions, self.stage), wiped_ids
         except ConfigDBSyncError as error:
-            _LOG.info("cannot list Nailgun's transactions: %s", error)
+            _LOG.warning("cannot read Nailgun's history, so only a later deployment can count for the keys: %s", error)
         return None, nodes
