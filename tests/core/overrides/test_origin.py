@@ -497,6 +497,22 @@ def test_restore_does_not_deploy_what_was_uploaded_from_nailgun(cloud: Cloud, na
     assert "its changes cannot be undone" in str(cloud.sync())
 
 
+def test_first_sync_of_the_files_after_an_upload_from_nailgun_finds_no_edit(empty_cloud: Cloud) -> None:
+    cloud = empty_cloud
+    cloud.add_node(2, "compute")
+    server = create_nailgun("9.0.1", cloud.environment_id, {2: ["compute"]})
+    server.deployment = [{**cloud.read(2), "workers": 77}]
+    with serve_with_login(server) as url:
+        assert cloud.cli("sync", "--from", "nailgun", "--nailgun", url).code == ExitCode.OK
+    assert "changed on the node" not in cloud.cli("watch").out
+    for node_changes in ("undo", "keep", "undo"):
+        assert cloud.env.sync(node_changes=node_changes).exit_code == ExitCode.PARTIAL
+    assert cloud.sync().exit_code == ExitCode.OK
+    assert "uploaded edits" not in cloud.cli("status").out
+    assert cloud.sync(node_changes="undo").writes == 0
+    assert cloud.path(2, "astute").read_bytes() == cloud.read_original(2)
+
+
 def run_stages(cloud: Cloud, *stages: Stage) -> str:
     """Run the stages, and return their log."""
     reports = [cloud.sync(stage=stage) for stage in stages]

@@ -67,6 +67,8 @@ def handle_node_changes(
         return _accept_deployed_file(source, node_values), ()
 
     is_changed = _is_changed_on_node(source, node_values, stored_digest)
+    if is_changed and not source.uploaded_digest and stored_digest != EMPTY_DIGEST:
+        return _handle_unrecorded_values(source, node_values, options)
     if is_changed and record is not None and is_changed_externally(stored_digest, node_values.digest, record):
         return _handle_change_on_both_sides(source, node_values, options)
 
@@ -130,6 +132,22 @@ def _accept_deployed_file(source: SourceDocument, node_values: NodeValues) -> No
     # The deployment may have skipped the task that writes the file. Then Fuel still has what an edit replaced.
     edits = {path: value for path, value in source.values_before_edits.items() if evidence.is_fuel_value(path, value)}
     return replace(node_values, values_before_edits=_omit_fuel_values(edits, node_values.values, evidence))
+
+
+def _handle_unrecorded_values(
+    source: SourceDocument, node_values: NodeValues, options: RunOptions
+) -> tuple[NodeValues, tuple[str, ...]]:
+    """Replace stored values that the file is not known to have had. The differences are no edits, so none is undone.
+
+    Raises ``AmbiguousError`` if the run may not upload.
+    """
+    cause = "its values in ConfigDB are from Nailgun, or from a sync whose record is lost"
+    if options.node_changes is not ChangeHandling.UPLOAD:
+        raise AmbiguousError(
+            f"cannot tell whether the file was edited, because {cause}; it was left alone",
+            hint=f"deploy the node in Fuel, or accept the file with `configdb-sync sync --env {options.environment}`",
+        )
+    return node_values, (f"{source.path}: {cause}; the node's values replace them",)
 
 
 def _handle_change_on_both_sides(
