@@ -195,6 +195,12 @@ def build_plan(*batches: tuple[str, bool], **fields: Any) -> RolloutPlan:
     return replace(plan, values=dict.fromkeys(plan.keys, (value,)), **fields)
 
 
+def test_long_value_is_shown_with_all_of_its_differences(computes: MemoryCloud) -> None:
+    filters = ",".join(f"Filter{number}" for number in range(30))
+    computes.override("workers", filters, "1")
+    assert filters in read_section(computes.plan()).replace(" ", "")
+
+
 def test_values_come_first_and_interruptions_stand_apart_from_the_notes() -> None:
     plan = build_plan(
         ("1", False),

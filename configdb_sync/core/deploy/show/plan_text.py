@@ -18,7 +18,9 @@ from configdb_sync.core.overrides.rules import Failure
 from configdb_sync.core.overrides.warnings import describe_failure
 
 _WIDTH = 80
-_MAX_VALUE_LENGTH = 60
+_MIN_VALUE_LENGTH = 60
+_SHARED_VALUE_LENGTH = 2000
+"""The characters that a plan's changes share. A few are shown whole, such as a list of filters with two changes."""
 _MAX_LISTED_BATCHES = 8
 _MAX_LISTED_KEYS = 50
 _MAX_LISTED_LEAVES = 10
@@ -77,8 +79,10 @@ def _render_section(heading: str, lines: Iterable[str]) -> list[str]:
 
 def _describe_changes(plan: RolloutPlan) -> Iterator[str]:
     leaves: dict[KeyPath, dict[KeyPath, _Variants]] = defaultdict(lambda: defaultdict(list))
-    for leaf, node_ids in group_values(plan):
+    changes = list(group_values(plan))
+    for leaf, node_ids in changes:
         leaves[leaf.cause][leaf.key].append((leaf, node_ids))
+    max_length = max(_MIN_VALUE_LENGTH, _SHARED_VALUE_LENGTH // max(len(changes), 1))
     keys: dict[KeyPath, dict[str, ChangedKey]] = defaultdict(dict)
     for node_id, node_keys in plan.keys.items():
         for key in node_keys:
@@ -87,7 +91,7 @@ def _describe_changes(plan: RolloutPlan) -> Iterator[str]:
     node_count = len(plan.keys)
     for cause, variants_by_leaf in islice(leaves.items(), _MAX_LISTED_KEYS):
         for variants in islice(variants_by_leaf.values(), _MAX_LISTED_LEAVES):
-            yield from _describe_leaf(variants, node_count)
+            yield from _describe_leaf(variants, node_count, max_length)
         if (count := len(variants_by_leaf) - _MAX_LISTED_LEAVES) > 0:
             yield f"... and {count} more in {format_key(cause)}; --format json lists all"
         yield from (f"    {line}" for line in _explain_key(keys[cause], task_ids, plan.failures))
@@ -97,7 +101,7 @@ def _describe_changes(plan: RolloutPlan) -> Iterator[str]:
         yield f"none on {format_node_ids(idle_ids)}; Fuel's tasks run there to start the services that are down"
 
 
-def _describe_leaf(variants: _Variants, node_count: int) -> Iterator[str]:
+def _describe_leaf(variants: _Variants, node_count: int, max_length: int) -> Iterator[str]:
     """Yield a line such as ``~ debug: false -> true (node 2)``, or one for each variant below the key."""
     signs = {_get_sign(leaf) for leaf, _ in variants}
     label = f"{signs.pop() if len(signs) == 1 else '~'} {format_key(variants[0][0].key)}:"
@@ -107,7 +111,7 @@ def _describe_leaf(variants: _Variants, node_count: int) -> Iterator[str]:
     for leaf, node_ids in variants[:_MAX_LISTED_VARIANTS]:
         is_everywhere = len(node_ids) == node_count > _MAX_LISTED_NODES
         nodes = f"all {node_count} planned nodes" if is_everywhere else format_node_ids(node_ids)
-        lines.append(f"{_format_change(leaf)} ({nodes})")
+        lines.append(f"{_format_change(leaf, max_length)} ({nodes})")
     if count := sum(len(node_ids) for _, node_ids in variants[_MAX_LISTED_VARIANTS:]):
         lines.append(f"... and other values on {format_count(count, 'node')}; --format json lists all")
     if len(lines) == 1 and len(f"  {label} {lines[0]}") <= _WIDTH:
@@ -124,8 +128,8 @@ def _get_sign(leaf: PlannedValue) -> str:
     return "+" if leaf.before.kind == "absent" else "~"
 
 
-def _format_change(leaf: PlannedValue) -> str:
-    before_text, after_text = format_distinct_values([leaf.before.value, leaf.after.value], _MAX_VALUE_LENGTH)
+def _format_change(leaf: PlannedValue, max_length: int) -> str:
+    before_text, after_text = format_distinct_values([leaf.before.value, leaf.after.value], max_length)
     before, after = _format_side(leaf, leaf.before, before_text), _format_side(leaf, leaf.after, after_text)
     return f"stays {after}" if leaf.is_unchanged else f"{before} -> {after}"
 
