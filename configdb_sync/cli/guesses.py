@@ -106,6 +106,7 @@ _SPECIAL_CASES = {
     ("lookup", "--all"): "diff",
 }
 """The command that does what another was expected to do with an option."""
+_EXTRA_ARGUMENTS = re.compile(r"^(Got unexpected extra arguments?) \(.*\)$", re.DOTALL)
 _MAX_GUESSES = 3
 _MIN_FLAG_SIMILARITY = 0.8
 
@@ -142,6 +143,12 @@ def format_advice(root: click.Group, arguments: Sequence[str], error: click.Usag
     if len(commands) == 1:
         return _describe_command(_get_command(root, commands[0][0]))
     return [] if error.ctx is None else _describe_command(error.ctx.command)
+
+
+def hide_extra_arguments(message: str, arguments: Sequence[str]) -> str:
+    """Return the parser's message without the arguments that it repeats, if one of them may be a secret."""
+    has_secret = any(map(is_secret_name, arguments)) or _hide_secrets(arguments) != list(arguments)
+    return _EXTRA_ARGUMENTS.sub(r"\1.", message) if has_secret else message
 
 
 def _describe_command(command: click.Command) -> list[str]:
@@ -292,7 +299,8 @@ def _repair_operands(command: click.Command, line: _Line) -> _Line | None:
         operands, extra_operands = operands[: len(arguments)], operands[len(arguments) :]
         if extra_operands:
             flag = _guess_flag_of_operand(line.path, extra_operands[0], options)
-            if flag is None or extra_operands[1:]:
+            may_be_value = flag == "--role" and any(map(is_secret_name, operands))
+            if flag is None or extra_operands[1:] or may_be_value:
                 return None
             new_options.insert(0, (flag, extra_operands[0]))
     for argument in arguments[len(operands) :]:
@@ -313,6 +321,8 @@ def _guess_flag_of_operand(path: tuple[str, ...], operand: str, options: dict[st
     if path[0] == "config" and (operand in {"globals", "astute", "cluster", "node"} or operand.startswith("override/")):
         return "--data-source"
     flag = _FLAGS_BY_COMMAND.get(" ".join(path))
+    if flag == "--set" and "=" not in operand:
+        return "--value"
     if flag in {"--env", "--limit"} and not operand.isdecimal():
         return "--since" if "--since" in options and operand[:1].isdecimal() else None
     if (

@@ -103,11 +103,14 @@ def main(arguments: list[str] | None = None) -> None:
 
 def _show_usage_error(error: click.ClickException, arguments: list[str]) -> None:
     """Print an error of the parser, followed by the command that was probably meant."""
-    from configdb_sync.cli.guesses import format_advice  # Deferred: a valid command line does not need it.
+    # Deferred: a valid command line does not need it.
+    from configdb_sync.cli.guesses import format_advice, hide_extra_arguments
 
     if isinstance(error, click.NoSuchOption):
         # This drops click's own suggestions. It compares the dashes too, and so offers --debug for --node.
         error = click.NoSuchOption(error.option_name, ctx=error.ctx)
+    elif (message := hide_extra_arguments(error.message, arguments)) != error.message:
+        error = click.UsageError(message, getattr(error, "ctx", None))
     usage = io.StringIO()
     error.show(usage)
     sentences = [usage.getvalue().rstrip()]

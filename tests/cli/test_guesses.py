@@ -128,6 +128,21 @@ def test_suggestion_repeats_no_secret(line: str, capsys: pytest.CaptureFixture[s
     assert "CANARY" not in error
 
 
+@pytest.mark.parametrize(
+    "line",
+    [
+        "lookup rabbit.password CANARY --node 1",
+        "lookup rabbit.password --node 1 CANARY",
+        "config override --key rabbit.password CANARY",
+        "sync rabbit.password=CANARY more",
+    ],
+)
+def test_parser_repeats_no_secret(line: str, capsys: pytest.CaptureFixture[str]) -> None:
+    error = get_usage_error(line, capsys)
+    assert "extra argument" in error
+    assert "CANARY" not in error
+
+
 def test_every_option_for_a_length_of_time_takes_a_duration() -> None:
     for command in LEAF_COMMANDS.values():
         for option in command.params:
