@@ -313,6 +313,8 @@ def _format_value_changes(changes: Sequence[ValueChange]) -> Iterator[str]:
 
 
 def _format_value_change(change: ValueChange) -> str:
+    if change.hidden_by:
+        return f"= {format_key(change.key)}: stays as it is in {change.hidden_by}, which has priority"
     was_absent, is_absent = (value == "absent" for value in (change.before, change.after))
     if line := describe_ensure_change(change.key, was_absent=was_absent, is_absent=is_absent):
         return line

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from datetime import datetime
 
-from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent
+from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent, is_json_equal
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.keys import get_value
@@ -42,7 +42,7 @@ class ValueChanges:
 
     def __init__(self, masker: Masker) -> None:
         self.masker = masker
-        self._changes: dict[tuple[str, KeyPath, str, str], ValueChange] = {}
+        self._changes: dict[tuple[str, KeyPath, str, str, str | None], ValueChange] = {}
 
     def __iter__(self) -> Iterator[ValueChange]:
         return iter(self._changes.values())
@@ -57,21 +57,33 @@ class ValueChanges:
                 new_value = get_value(after, (source, *key))
                 if old_value is ABSENT and (source, key) in rendering.implied:
                     continue  # Version 0.1.0 rendered the same rule without `ensure: present`.
-                change = self._get_or_create(source, key, old_value, new_value)
+                hidden_by = _find_unchanged_winner(key, source, before, rendering)
+                change = self._get_or_create(source, key, old_value, new_value, hidden_by)
                 change.node_ids.append(rendering.data.node.id)
 
     def _get_or_create(
-        self, source: str, key: KeyPath, old_value: JsonOrAbsent, new_value: JsonOrAbsent
+        self, source: str, key: KeyPath, old_value: JsonOrAbsent, new_value: JsonOrAbsent, hidden_by: str | None
     ) -> ValueChange:
         # A key that held a copy of a secret is likely to get another secret, which the masker does not know yet.
         self.masker = self.masker.with_keys_of_copies(old_value, key)
         masked_old = self.masker.mask(key, old_value)
         masked_new = self.masker.mask(key, new_value)
         # Digests stand for the values, because lists and mappings are not hashable, and Python takes 1 for true.
-        identity = (source, key, compute_digest(masked_old), compute_digest(masked_new))
+        identity = (source, key, compute_digest(masked_old), compute_digest(masked_new), hidden_by)
         if identity not in self._changes:
-            self._changes[identity] = ValueChange(source, self.masker.mask_path(key), masked_old, masked_new, [])
+            masked_key = self.masker.mask_path(key)
+            self._changes[identity] = ValueChange(source, masked_key, masked_old, masked_new, [], hidden_by=hidden_by)
         return self._changes[identity]
+
+
+def _find_unchanged_winner(key: KeyPath, source: str, before: Documents, rendering: Rendering) -> str | None:
+    """Return the data source above ``source`` that decides a key, if it keeps its value. Mappings may be merged."""
+    hierarchy = rendering.data.hierarchy
+    for name in hierarchy[: hierarchy.index(source)] if source in hierarchy else ():
+        old_value, new_value = get_value(before, (name, *key)), get_value(rendering.effective, (name, *key))
+        if old_value is not ABSENT or new_value is not ABSENT:
+            return name if is_json_equal(old_value, new_value) and not isinstance(new_value, Mapping) else None
+    return None
 
 
 def iter_node_warnings(

@@ -163,6 +163,7 @@ class ValueChange:
     """A change of effective data that is the same on several nodes. Values are masked, and ``ABSENT`` if missing.
 
     For a service option that was not overridden, ``before`` is what the nodes have, and ``before_origin`` is set (U38).
+    ``hidden_by`` is a data source of higher priority that has the key and keeps its value, so that a lookup does too.
     """
 
     data_source: str
@@ -171,6 +172,7 @@ class ValueChange:
     after: JsonOrAbsent
     node_ids: list[str]
     before_origin: OptionOrigin | None = None
+    hidden_by: str | None = None
 
 
 @dataclass(frozen=True)
