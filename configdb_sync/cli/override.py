@@ -223,6 +223,7 @@ def clear_overrides(env: Environment, *, reason: str | None, dry_run: bool, sync
     if preview.change is None:
         show_message(f"Environment {env.id} has no overrides.")
         return ExitCode.OK
+    show_message(f"Plan for environment {env.id}; nothing has been removed yet:")
     show_raw_documents(preview, "removed", dry_run=True)
     show_escaped_lines([*format_rule_change(preview), *preview.notes])
     if dry_run:

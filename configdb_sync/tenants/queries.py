@@ -238,7 +238,8 @@ def locate(connection: Connection, path: ResourcePath) -> ResourceLocation:
     if location is None:
         raise ResourceNotFoundError(
             f"tenant {tenant.id!r} does not own {path.describe()}",
-            hint=f"run `configdb-sync tenant show {shlex.quote(tenant.id)}` to see the tenant's environments",
+            hint=f"`configdb-sync tenant show {shlex.quote(tenant.id)}` lists what it owns, and"
+            " `configdb-sync tenant list` the other tenants; a move names the present owner first",
         )
     if location.holding.tenant != tenant.number:
         select_owner = sa.select(TENANTS.c.id).where(TENANTS.c.number == location.holding.tenant)

@@ -58,7 +58,10 @@ class StoredNodes:
             else:
                 is_empty = False
                 yield settings
-        self.notes += [f"node {format_names(ids)} is skipped: {text}" for text, ids in skipped_ids_by_reason.items()]
+        self.notes += [
+            f"node {format_names(ids)} is skipped, because ConfigDB's copy of its files is incomplete: {text}"
+            for text, ids in skipped_ids_by_reason.items()
+        ]
         if is_empty:
             raise UnknownNameError(
                 f"ConfigDB has no node settings for environment {self.environment.id}",

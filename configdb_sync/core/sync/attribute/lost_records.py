@@ -269,8 +269,8 @@ def remove_unrecorded_overrides(source: SourceDocument, options: RunOptions, mas
     remedy = (
         f"Fuel's values of these keys are unknown, so restore a backup, or run {command} and then deploy in Fuel"
         if is_restore
-        else f"restore a backup, get Fuel's values back with `configdb-sync node restore --env {options.environment}`,"
-        f" or make the overrides permanent with {command}"
+        else f"restore a backup, make the overrides permanent with {command} or, if Nailgun is configured, get Fuel's"
+        f" values back with `configdb-sync node restore --env {options.environment}`"
     )
     raise AmbiguousError(
         f"the file has overrides of {keys}, but their records and the node's own values are lost; it was not synced",
