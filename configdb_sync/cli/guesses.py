@@ -5,6 +5,7 @@ A guess is only printed, never run. The tables hold what cannot be derived from 
 
 from __future__ import annotations
 
+import itertools
 import re
 import shlex
 from collections.abc import Iterator, Sequence
@@ -30,7 +31,7 @@ _SYNONYMS = {
         "override unset": "rm remove delete",
         "override list": "rules overrides",
         "override apply": "import apply",
-        "override clear": "uninstall reset",
+        "override clear": "reset",
         "node list": "nodes roles",
         "history list": "log logs audit runs changes",
         "history undo": "rollback revert",
@@ -106,6 +107,29 @@ _SPECIAL_CASES = {
     ("lookup", "--all"): "diff",
 }
 """The command that does what another was expected to do with an option."""
+_EXPLANATIONS = {
+    "uninstall": (
+        "Begin with `configdb-sync override clear` and `configdb-sync deploy`. The other steps, among them deleting the"
+        ' state with its passwords, are under "Uninstall" in the installation guide.'
+    ),
+    "status .*--(nodes|all|verbose|details)": (
+        "`configdb-sync watch` checks each node, `configdb-sync node list` lists them, and"
+        " `configdb-sync node show NODE` shows one."
+    ),
+    "override (extend|renew|prolong)": (
+        "Setting a rule again replaces its expiry: `configdb-sync override set KEY=VALUE --role ROLE --for 1d`."
+    ),
+    "history .*--(key|author|user|role|node)": (
+        "There is no such filter, so search the output of `configdb-sync history list` with grep."
+        " `configdb-sync override list --details` shows who set each present override."
+    ),
+    "tenant (assign|transfer|give|mv|move [^ ]+( --env [^ ]+)?$|move --env [^ ]+ [^ ]+$)": (
+        "Name the present owner first, which is admin unless you chose another:"
+        " `configdb-sync tenant move admin DESTINATION --env 1`."
+    ),
+}
+"""What to say if no single command does what was meant, by a regular expression for the start of the line."""
+_FILE_NAME = re.compile(r"[./]|^-$")
 _EXTRA_ARGUMENTS = re.compile(r"^(Got unexpected extra arguments?) \(.*\)$", re.DOTALL)
 _MAX_GUESSES = 3
 _MIN_FLAG_SIMILARITY = 0.8
@@ -130,10 +154,12 @@ def format_advice(root: click.Group, arguments: Sequence[str], error: click.Usag
 
     Values that may be secret are replaced with VALUE.
     """
-    if isinstance(error, click.BadParameter) and not isinstance(error, click.MissingParameter):
-        is_environment = error.param is not None and "--env" in error.param.opts
-        return ["`configdb-sync status` lists the environments with their IDs."] if is_environment else []
     words = list(arguments)
+    if isinstance(error, click.BadParameter) and not isinstance(error, click.MissingParameter):
+        return _advise_on_value(root, words, [] if error.param is None else error.param.opts)
+    for pattern, explanation in _EXPLANATIONS.items():
+        if re.match(pattern, " ".join(words)):
+            return [explanation]
     if words[:1] in (["help"], ["version"]):
         return [f"Did you mean `{_join([*words[1:], f'--{words[0]}'])}`?"]
     commands = list(_guess_commands(root, (), words))
@@ -143,6 +169,19 @@ def format_advice(root: click.Group, arguments: Sequence[str], error: click.Usag
     if len(commands) == 1:
         return _describe_command(_get_command(root, commands[0][0]))
     return [] if error.ctx is None else _describe_command(error.ctx.command)
+
+
+def _advise_on_value(root: click.Group, words: list[str], flags: Sequence[str]) -> list[str]:
+    """Return the advice for an invalid value of the option with these ``flags``."""
+    if "--env" in flags:
+        return ["`configdb-sync status` lists the environments with their IDs."]
+    for position, (word, value) in enumerate(itertools.pairwise(words)):
+        # Other tools use -f and -o for files.
+        if word in flags and "--format" in flags and _FILE_NAME.search(value):
+            commands = _guess_commands(root, (), [*words[:position], *words[position + 1 :]])
+            lines = (_repair(root, path, rest) for path, rest in commands)
+            return [f"Did you mean `{_format_line(line)}`?" for line in lines if line is not None]
+    return []
 
 
 def hide_extra_arguments(message: str, arguments: Sequence[str]) -> str:
@@ -227,7 +266,9 @@ def _guess_subcommands(
         return [(("override", "set"), words)]
     if similar_name := next(iter(find_similar_names(name, names, 0.7)), None):
         return [((*path, similar_name), rest)]
-    return [((*path, "show"), words)] if "show" in names else []
+    # Before another operand, the word is a verb that we do not know, and not something to show.
+    is_alone = not rest or rest[0].startswith("-")
+    return [((*path, "show"), words)] if "show" in names and is_alone else []
 
 
 def _get_options(command: click.Command) -> dict[str, click.Option]:

@@ -56,6 +56,9 @@ GUESSES = {
     "override rm debug --all": "override unset debug --all",
     "override unset --all": "override clear",
     "override import cloud.yaml": "override apply cloud.yaml",
+    "override apply -f cloud.yaml": "override apply cloud.yaml",
+    "override apply -f - --prune": "override apply - --prune",
+    "config override --key debug true": "config override --value VALUE --key debug",
     "override diff cloud.yaml": "override apply cloud.yaml --dry-run",
     "override export cloud.yaml": "override export --output cloud.yaml",
     "node delete 3 --yes": "node forget 3 --delete",
@@ -102,7 +105,16 @@ def test_tables_match_the_commands() -> None:
     [
         ("override set debug=true --all --deploy --env 1", "--all --env 1 && configdb-sync deploy --env 1`"),
         ("override show debug", "For example: `configdb-sync override list"),
-        ("history list --node 2", "Its options are: --env"),
+        ("history list --xyzzy", "Its options are: --env"),
+        ("history list --key debug", "with grep"),
+        ("uninstall", 'under "Uninstall"'),
+        ("status --nodes", "`configdb-sync watch` checks each node"),
+        ("override extend debug --for 1d", "replaces its expiry"),
+        ("tenant assign acme --env 7", "tenant move admin DESTINATION"),
+        ("tenant move --env 7 acme", "tenant move admin DESTINATION"),
+        ("tenant move acme", "tenant move admin DESTINATION"),
+        ("tenant frobnicate acme", "The commands are: "),
+        ("node drain 3", "The commands are: "),
         ("status --env production", "`configdb-sync status` lists the environments"),
         ("xyzzy", "The commands are: plan, sync"),
     ],
@@ -222,6 +234,17 @@ def test_key_that_only_one_file_lacks_is_not_shown_as_absent(example: CommandLin
     ):
         output = example("override", *arguments, "--role", "compute").out
         assert [line.strip() for line in output.splitlines() if " -> " in line] == [expected_line]
+
+
+def test_change_below_a_file_that_keeps_the_key_is_not_shown_as_one(example: CommandLine, tmp_path: Path) -> None:
+    (path,) = tmp_path.glob("*/node-2/etc/hiera")
+    (path / "override").mkdir(exist_ok=True)
+    (path / "override/common.yaml").write_text("debug: true\n")
+    example("sync")
+    for arguments in (("set", "debug=true"), ("unset", "debug")):
+        output = " ".join(example("override", *arguments, "--role", "compute").out.split())
+        assert "Changes on node 2: = debug: stays as it is in override/common" in output
+        assert "Changes on node 3: ~ debug: " in output
 
 
 @pytest.mark.slow
