@@ -5,6 +5,6 @@ They live here because the top-level package exports the API, so importing it fr
 
 from pathlib import Path
 
-__version__ = "0.1.1"
+__version__ = "0.1.2"
 
 PACKAGE_DIRECTORY = Path(__file__).parents[2]
