@@ -109,8 +109,8 @@ _SPECIAL_CASES = {
 """The command that does what another was expected to do with an option."""
 _EXPLANATIONS = {
     "uninstall": (
-        "Begin with `configdb-sync override clear` and `configdb-sync deploy`. The other steps, among them deleting the"
-        ' state with its passwords, are under "Uninstall" in the installation guide.'
+        "Begin by removing the overrides; `configdb-sync override clear --dry-run` shows them. The other steps, among"
+        ' them deleting the state with its passwords, are under "Uninstall" in the installation guide.'
     ),
     "status .*--(nodes|all|verbose|details)": (
         "`configdb-sync watch` checks each node, `configdb-sync node list` lists them, and"
