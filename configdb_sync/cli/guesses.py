@@ -5,7 +5,6 @@ A guess is only printed, never run. The tables hold what cannot be derived from 
 
 from __future__ import annotations
 
-import itertools
 import re
 import shlex
 from collections.abc import Iterator, Sequence
@@ -156,7 +155,9 @@ def format_advice(root: click.Group, arguments: Sequence[str], error: click.Usag
     """
     words = list(arguments)
     if isinstance(error, click.BadParameter) and not isinstance(error, click.MissingParameter):
-        return _advise_on_value(root, words, [] if error.param is None else error.param.opts)
+        flags = [] if error.param is None else error.param.opts
+        if "--format" not in flags or not any(map(_is_file_option, words, words[1:])):
+            return ["`configdb-sync status` lists the environments with their IDs."] if "--env" in flags else []
     for pattern, explanation in _EXPLANATIONS.items():
         if re.match(pattern, " ".join(words)):
             return [explanation]
@@ -169,19 +170,6 @@ def format_advice(root: click.Group, arguments: Sequence[str], error: click.Usag
     if len(commands) == 1:
         return _describe_command(_get_command(root, commands[0][0]))
     return [] if error.ctx is None else _describe_command(error.ctx.command)
-
-
-def _advise_on_value(root: click.Group, words: list[str], flags: Sequence[str]) -> list[str]:
-    """Return the advice for an invalid value of the option with these ``flags``."""
-    if "--env" in flags:
-        return ["`configdb-sync status` lists the environments with their IDs."]
-    for position, (word, value) in enumerate(itertools.pairwise(words)):
-        # Other tools use -f and -o for files.
-        if word in flags and "--format" in flags and _FILE_NAME.search(value):
-            commands = _guess_commands(root, (), [*words[:position], *words[position + 1 :]])
-            lines = (_repair(root, path, rest) for path, rest in commands)
-            return [f"Did you mean `{_format_line(line)}`?" for line in lines if line is not None]
-    return []
 
 
 def hide_extra_arguments(message: str, arguments: Sequence[str]) -> str:
@@ -302,6 +290,8 @@ def _repair_options(command: click.Command, path: tuple[str, ...], words: Sequen
             line.operands.append(word)
         elif word in options and options[word].is_flag:
             line.options.append((word,))
+        elif word in options and "--format" in options[word].opts and remaining and _is_file_option(word, remaining[0]):
+            continue
         elif word in options:
             line.options.append((word, remaining.pop(0) if remaining else options[word].metavar or "VALUE"))
         elif replacement := _guess_flag(word, options):
@@ -311,6 +301,11 @@ def _repair_options(command: click.Command, path: tuple[str, ...], words: Sequen
         elif not (word in _NEEDLESS_FLAGS or (word in _FLAGS_FOR_OPERANDS and has_arguments)):
             return None
     return line
+
+
+def _is_file_option(flag: str, value: str) -> bool:
+    """Return whether -f or -o is used for a file, as in other tools, and not for a format."""
+    return flag in {"-f", "-o"} and bool(_FILE_NAME.search(value))
 
 
 def _guess_flag(flag: str, options: dict[str, click.Option]) -> list[str]:

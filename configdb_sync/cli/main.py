@@ -115,7 +115,7 @@ def _show_usage_error(error: click.ClickException, arguments: list[str]) -> None
     error.show(usage)
     sentences = [usage.getvalue().rstrip()]
     # A group without arguments shows its help instead of an error.
-    if isinstance(error, click.UsageError) and "\nError: " in sentences[0]:
+    if isinstance(error, click.UsageError) and "\nError: " in f"\n{sentences[0]}":
         if sentences[0].endswith(")"):
             sentences[0] += "."
         sentences += format_advice(cli, arguments, error)
