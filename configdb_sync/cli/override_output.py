@@ -137,10 +137,12 @@ def _format_changed_rules(result: ChangeResult, *, syncing: bool = False) -> Ite
     new_rules = [rule for rule in statuses if rule in added_rules]
     existing_rules = [rule for rule in statuses if rule not in added_rules]
     successors = _find_successors(result.removed_rules, new_rules)
-    # A raw change lists an existing rule only if that rule is blocked.
-    existing_label = "Blocked rule:" if isinstance(result, RawResult) else "Unchanged:"
+    # A raw change or an undo lists an existing rule only if that rule is blocked or taken over.
+    taken_over_rules = set(result.takeovers.values())
+    blocked_rules = [rule for rule in existing_rules if isinstance(result, RawResult) and rule not in taken_over_rules]
+    unchanged_rules = [rule for rule in existing_rules if rule not in blocked_rules]
 
-    for label, section in (("Set", new_rules), (existing_label, existing_rules)):
+    for label, section in (("Set", new_rules), ("Unchanged:", unchanged_rules), ("Blocked rule:", blocked_rules)):
         for rules in _group_rules(section):
             yield f"{label} {_format_rules(rules, result.masker)}"
             yield from _format_predecessors(rules, successors, result)
@@ -314,7 +316,7 @@ def _format_value_changes(changes: Sequence[ValueChange]) -> Iterator[str]:
 
 def _format_value_change(change: ValueChange) -> str:
     if change.hidden_by:
-        return f"= {format_key(change.key)}: stays as it is in {change.hidden_by}, which has priority"
+        return f"= {format_key(change.key)}: stays as it is in {change.hidden_by}, where Hiera finds it first"
     was_absent, is_absent = (value == "absent" for value in (change.before, change.after))
     if line := describe_ensure_change(change.key, was_absent=was_absent, is_absent=is_absent):
         return line

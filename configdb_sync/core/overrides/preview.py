@@ -9,6 +9,7 @@ from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent, is_json
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.keys import get_value
+from configdb_sync.core.overrides.derived_values import GLOBALS
 from configdb_sync.core.overrides.ledger import Ledger, compute_digest
 from configdb_sync.core.overrides.node_data import Documents
 from configdb_sync.core.overrides.rendering import Rendering
@@ -77,12 +78,16 @@ class ValueChanges:
 
 
 def _find_unchanged_winner(key: KeyPath, source: str, before: Documents, rendering: Rendering) -> str | None:
-    """Return the data source above ``source`` that decides a key, if it keeps its value. Mappings may be merged."""
+    """Return the data source above ``source`` that decides a key, if it keeps its value.
+
+    Lists and mappings may be merged with those below, and Fuel's task computes ``globals`` again from the files below.
+    """
     hierarchy = rendering.data.hierarchy
     for name in hierarchy[: hierarchy.index(source)] if source in hierarchy else ():
         old_value, new_value = get_value(before, (name, *key)), get_value(rendering.effective, (name, *key))
         if old_value is not ABSENT or new_value is not ABSENT:
-            return name if is_json_equal(old_value, new_value) and not isinstance(new_value, Mapping) else None
+            is_final = name != GLOBALS and not isinstance(new_value, Mapping | list)
+            return name if is_final and is_json_equal(old_value, new_value) else None
     return None
 
 

@@ -133,6 +133,11 @@ def test_undo_of_a_takeover_hands_back_the_rules_that_have_not_changed_since(clo
         cloud.env.history.undo(3)
 
 
+def test_undo_of_a_takeover_calls_no_rule_blocked(cloud: Cloud, exported: Path) -> None:
+    cloud.env.overrides.apply(exported)
+    assert "Unchanged: workers" in cloud.cli("history", "undo", "last").out
+
+
 def test_way_back_names_the_change_that_has_set_the_value(cloud: Cloud, exported: Path) -> None:
     cloud.env.overrides.apply(exported)
     keys = [(cloud.env.nodes.list()[0], ("workers",))]
