@@ -50,7 +50,13 @@ def restore(session: Session, *, file: Path, replace: bool) -> None:
             f"The files of the unusable database were kept in {result.kept_directory}. They may contain passwords in"
             " clear text, so delete them when you no longer need them."
         )
-    show_message("To make running services use the restored tokens, run `configdb-sync admin services apply`.")
+    show_message(
+        "Overrides that were changed since then, such as a password, go back with the next sync or deployment;"
+        " `configdb-sync plan` shows them. Tokens that were replaced since then are valid again."
+    )
+    show_message(
+        "If you use the services, run `configdb-sync admin services apply` so that they use the restored state."
+    )
     _show_external_database_hints(manifest, "restored", "pg_restore -d NAME FILE")
 
 
