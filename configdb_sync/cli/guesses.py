@@ -111,6 +111,8 @@ _EXPLANATIONS = {
         "Begin by removing the overrides; `configdb-sync override clear --dry-run` shows them. The other steps, among"
         ' them deleting the state with its passwords, are under "Uninstall" in the installation guide.'
     ),
+    "(get|list|show) nodes?$": "`configdb-sync node list` lists the nodes.",
+    "override set .*-f ": "To set the overrides in a file, run `configdb-sync override apply FILE`.",
     "status .*--(nodes|all|verbose|details)": (
         "`configdb-sync watch` checks each node, `configdb-sync node list` lists them, and"
         " `configdb-sync node show NODE` shows one."
@@ -124,7 +126,7 @@ _EXPLANATIONS = {
     ),
     "tenant (assign|transfer|give|mv|move [^ ]+( --env [^ ]+)?$|move --env [^ ]+ [^ ]+$)": (
         "Name the present owner first, which is admin unless you chose another:"
-        " `configdb-sync tenant move admin DESTINATION --env 1`."
+        " `configdb-sync tenant move admin DESTINATION --env N`."
     ),
 }
 """What to say if no single command does what was meant, by a regular expression for the start of the line."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import os
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
@@ -174,8 +175,10 @@ def set_overrides(
     Give one of --node, --role and --all. A key is a.b.c, or FILE:SECTION/OPTION for an option of a service. A value
     takes the type of the one it replaces. Write lists in YAML, such as [a, b], but for an option as a,b.
     """
+    # The files come first, so that `KEY --from-file FILE` is answered with the form of that option.
+    secrets = _read_secrets(files)
     arguments = [parse_non_secret_assignment(text, _USE_FILE_HINT) for text in assignments]
-    values = [*arguments, *_read_secrets(files), *((key, ABSENT) for key in removals)]
+    values = [*arguments, *secrets, *((key, ABSENT) for key in removals)]
     return env.overrides.set_many(values, **options)
 
 
@@ -186,6 +189,10 @@ def _read_secrets(assignments: Sequence[str]) -> list[tuple[KeyPath, Secret]]:
     files = [(key, Path(name)) for key, name in map(parse_assignment, assignments)]
     if sum(str(path) == "-" for _, path in files) > 1:
         raise SettingsError("standard input can be read for only one key", hint="put the other values in files")
+    for key, path in files:
+        if str(path) != "-" and not os.path.lexists(path):
+            # The name is not repeated, because it may be the secret itself.
+            raise SettingsError(f"the file for {format_key(key)} was not found", hint=_USE_FILE_HINT)
     return [
         (key, Secret(read_text(path, "the file", "check --from-file").removesuffix("\n").removesuffix("\r")))
         for key, path in files

@@ -113,7 +113,9 @@ def test_tables_match_the_commands() -> None:
         ("status --nodes", "`configdb-sync watch` checks each node"),
         ("override extend debug --for 1d", "replaces its expiry"),
         ("tenant assign acme --env 7", "tenant move admin DESTINATION"),
-        ("tenant move --env 7 acme", "tenant move admin DESTINATION"),
+        ("tenant move --env 7 acme", "tenant move admin DESTINATION --env N`"),
+        ("get nodes", "node list"),
+        ("override set -f cloud.yaml", "override apply FILE"),
         ("tenant move acme", "tenant move admin DESTINATION"),
         ("tenant frobnicate acme", "The commands are: "),
         ("node drain 3", "The commands are: "),
@@ -247,6 +249,25 @@ def test_change_below_a_file_that_keeps_the_key_is_not_shown_as_one(example: Com
         output = " ".join(example("override", *arguments, "--role", "compute").out.split())
         assert "Changes on node 2: = debug: stays as it is in override/common" in output
         assert "Changes on node 3: ~ debug: " in output
+
+
+@pytest.mark.slow
+def test_change_that_a_merge_or_the_globals_task_passes_on_is_shown(example: CommandLine, tmp_path: Path) -> None:
+    (path,) = tmp_path.glob("*/node-3/etc/hiera/override/node/*.yaml")
+    path.write_text(f"{path.read_text()}external_ntp: {{ntp_list: [x]}}\n")
+    example("sync")
+    for assignment in ("external_ntp.ntp_list=[a]", "rabbit.user=ops"):
+        output = example("override", "set", assignment, "--node", 3, "--data-source", "astute", "--dry-run").out
+        assert " -> " in output
+        assert "stays" not in output
+
+
+@pytest.mark.slow
+def test_misused_from_file_is_explained_without_its_value(example: CommandLine) -> None:
+    assert "KEY=FILE" in example("override", "set", "rabbit.password", "--from-file", "file", "--all").err
+    error = example("override", "set", "--from-file", "rabbit.password=CANARY", "--all").err
+    assert "was not found" in error
+    assert "CANARY" not in error
 
 
 @pytest.mark.slow
