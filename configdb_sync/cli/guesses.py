@@ -68,6 +68,7 @@ _FLAG_SYNONYMS = {
     "--for": "--expires --expire --expiry --ttl --duration",
     "--limit": "-n --last --count",
     "--node": "-n --host --hostname --node-id",
+    "--admin": "--listen",
     "--env": "-e --environment --cluster --env-id",
     "--reason": "-m --message --comment",
     "--details": "-v --verbose",

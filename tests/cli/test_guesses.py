@@ -34,6 +34,7 @@ GUESSES = {
     "backup /var/backups/state.tgz": "admin backup /var/backups/state.tgz",
     "backup --help": "admin backup --help",
     "admin backup --output state.tgz": "admin backup state.tgz",
+    "serve tenants --listen 127.0.0.1:8083": "serve tenants --admin 127.0.0.1:8083",
     "snyc": "sync",
     "config rm_override -k debug": "config rm-override -k debug",
     "tenant creat acme": "tenant create acme",
