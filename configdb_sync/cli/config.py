@@ -18,10 +18,11 @@ from configdb_sync.cli.help import EditGroup
 from configdb_sync.cli.options import (
     CONNECTION_SETTINGS,
     F,
+    check_bare_key,
     data_source_option,
     file_option,
     level_option,
-    read_text,
+    read_value_file,
     reason_option,
     selection_options,
     show_secrets_option,
@@ -38,7 +39,7 @@ _USE_FILE_HINT = "give the secret with --value-file FILE, or --value-file - for 
 _MAX_VALUE_LENGTH = 60
 _KEY_HELP = 'A key: a.b, or a."b.c" if a segment contains a dot.'
 
-_key_option = click.option("--key", "-k", metavar="KEY", help=_KEY_HELP)
+_key_option = click.option("--key", "-k", type=check_bare_key, metavar="KEY", help=_KEY_HELP)
 _all_keys_option = click.option("--all-keys", "--yes", is_flag=True, help="All keys of the data source at this level.")
 
 
@@ -198,6 +199,7 @@ def override(
     "--key",
     "-k",
     "keys",
+    type=check_bare_key,
     multiple=True,
     metavar="KEY",
     help=f"{_KEY_HELP} May be repeated.",
@@ -222,7 +224,7 @@ def _read_value(key: str | None, text: str | None, file: Path | None, type_name:
     if type_name is None:
         raise SettingsError("the type of the value is missing", hint=f"give --type {'|'.join(typed.TYPES)}")
     if file is not None:
-        text = read_text(file, "the value file", "check --value-file")
+        text = read_value_file(file)
         text = text.removesuffix("\n").removesuffix("\r") if type_name == "str" else text
         return typed.parse_value(text, type_name, f"the value file {file}")
     if text is None:

@@ -18,6 +18,7 @@ from configdb_sync.basics.hiera.keys import KeyedOutput, KeyPath, format_key
 from configdb_sync.cli.help import command, is_quiet, set_hint_environment
 from configdb_sync.cli.history_output import VERSION_DIFF_TABLE, VersionDiffOutput, show_version_diff
 from configdb_sync.cli.options import (
+    check_bare_key,
     data_source_option,
     level_option,
     selection_options,
@@ -102,7 +103,7 @@ def _parse_environment_ids(
     help="The environment, or two to compare.  [default: the setting env, else the only environment]",
 )
 @selection_options
-@click.option("--key", "-k", metavar="KEY", help="Compare only this key.")
+@click.option("--key", "-k", type=check_bare_key, metavar="KEY", help="Compare only this key.")
 @click.option("--details", is_flag=True, help="Show every difference, even if there are many.")
 @data_source_option("Compare two versions of this data source.")
 @level_option

@@ -9,6 +9,7 @@ import re
 import shlex
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
+from itertools import pairwise
 from pathlib import Path
 
 import click
@@ -82,6 +83,8 @@ _FLAG_SYNONYMS = {
 
 _NEEDLESS_FLAGS = ("--all", "--yes", "-y", "--once")
 """A command that lacks one of these does what it asks for anyway."""
+_HARMLESS_FLAGS = "--env --node --role --level --key -k --data-source -r --type -t --format -f --for --until --reason"
+"""The options whose values may be repeated after a secret key."""
 _FOLLOW_UPS = {"--sync": "sync", "--deploy": "deploy"}
 _DEFAULT_OPERANDS = {"ID": "last", "PATTERN": "*"}
 _FLAGS_FOR_OPERANDS = ("--key", "-k", "--node", "--file", "-f", "--output", "-o", "--name", "--id", "--tenant")
@@ -165,9 +168,13 @@ def format_advice(root: click.Group, arguments: Sequence[str], error: click.Usag
         if re.match(pattern, " ".join(words)):
             return [explanation]
     if words[:1] in (["help"], ["version"]):
-        return [f"Did you mean `{_join([*words[1:], f'--{words[0]}'])}`?"]
+        path, _ = next(_guess_commands(root, (), words[1:]), (tuple(words[1:2]), []))
+        return [f"Did you mean `{_join([*path[: len(words) - 1], f'--{words[0]}'])}`?"]
     commands = list(_guess_commands(root, (), words))
-    lines = (_repair(root, path, rest) for path, rest in commands)
+    # A repair reorders the words, after which a secret no longer follows its key.
+    placeholders = {word: "VALUE" for _, rest in commands for word in _find_values_of_secret_keys(rest)}
+    words = [placeholders.get(word, word) for word in words]
+    lines = (_repair(root, path, [placeholders.get(word, word) for word in rest]) for path, rest in commands)
     if guesses := [f"`{_format_line(line)}`" for line in lines if line is not None and _differs(line, words)]:
         return [f"Did you mean {' or '.join(guesses[:_MAX_GUESSES])}?"]
     if len(commands) == 1:
@@ -389,17 +396,25 @@ def _join(words: Sequence[str]) -> str:
     return shlex.join(["configdb-sync", *_hide_secrets(words)])
 
 
+def _find_values_of_secret_keys(words: Sequence[str]) -> Iterator[str]:
+    """Yield each word after a secret key that is neither a flag nor the value of a harmless option."""
+    has_secret_key = False
+    for previous, word in pairwise(["", *words]):
+        if has_secret_key and not word.startswith("-") and previous not in _HARMLESS_FLAGS.split():
+            yield word
+        key = word.removeprefix("--key=").removeprefix("--set=").partition("=")[0]
+        has_secret_key |= not key.startswith("-") and is_secret_name(key)
+
+
 def _hide_secrets(words: Sequence[str]) -> list[str]:
     """Return printable words, with VALUE for each that may be a secret. The error may end up in a log."""
     shown_words = []
     for previous, word in zip(["", *words], words, strict=False):
         name, separator, value = word.partition("=")
-        follows_secret_key = is_secret_name(previous) and not previous.startswith("-") and "=" not in previous
         looks_secret = may_be_secret(word) and not word.startswith("req-") and previous not in {"--digest", "approve"}
-        is_operand = not word.startswith("-")
         if separator and not may_be_secret(name) and (is_secret_name(name) or may_be_secret(value) or "{" in value):
             shown_words.append(f"{sanitize_line(name)}=VALUE")
-        elif looks_secret or previous in {"--value", "-v"} or (follows_secret_key and is_operand):
+        elif looks_secret or previous in {"--value", "-v"}:
             shown_words.append("VALUE")
         else:
             shown_words.append(sanitize_line(word))

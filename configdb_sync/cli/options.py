@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import functools
 import math
+import os
 import sys
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
@@ -290,6 +291,27 @@ def read_text(path: Path, description: str, hint: str, *, private: bool = False)
     return read_text_file(
         path, description, hint, private=private, stream=sys.stdin.buffer if str(path) == "-" else None
     )
+
+
+def read_secret(path: Path, description: str, hint: str, *, private: bool = False) -> str:
+    """Read a file like ``read_text``, but do not repeat a name that does not exist: it may be the secret itself."""
+    if str(path) != "-" and not os.path.lexists(path):
+        raise SettingsError(f"{description} was not found", hint=hint)
+    return read_text(path, description, hint, private=private)
+
+
+def read_value_file(path: Path) -> str:
+    """Return the text that --value-file names. Raises ``SettingsError``."""
+    return read_secret(path, "the value file", "give --value-file the path of a file, or - for standard input")
+
+
+def check_bare_key(text: str) -> str:
+    """Return an argument that is a key. Raises ``SettingsError`` for ``KEY=VALUE``, whose value may be a secret."""
+    key, separator, _ = text.partition("=")
+    if separator and key.count('"') % 2 == key.count("'") % 2 == 0:
+        hint = """give only the key, without = and what follows it; a name that contains = needs quotes: '"a=b"'"""
+        raise SettingsError("a key is given with a value", hint=hint)
+    return text
 
 
 _source_option = target_option(

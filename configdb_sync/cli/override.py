@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import functools
-import os
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
@@ -23,7 +22,8 @@ from configdb_sync.cli.assignments import parse_non_secret_assignment
 from configdb_sync.cli.help import EditGroup
 from configdb_sync.cli.options import (
     READER_SETTINGS,
-    read_text,
+    check_bare_key,
+    read_secret,
     reason_option,
     selection_options,
     show_secrets_option,
@@ -160,7 +160,14 @@ def _with_change_options(change_rules: Callable[..., ChangeResult]) -> Callable[
     metavar="KEY=FILE",
     help="Read a secret from FILE; - is standard input.",
 )
-@click.option("--remove", "removals", multiple=True, metavar="KEY", help="Remove this nested key from the nodes.")
+@click.option(
+    "--remove",
+    "removals",
+    type=check_bare_key,
+    multiple=True,
+    metavar="KEY",
+    help="Remove this nested key from the nodes.",
+)
 @click.option("--for", "duration", metavar="DURATION", help="Expire after this time, such as 30m, 8h, 7d or 2w.")
 @click.option("--until", metavar="TIME", help="Expire at this time, or at the end of this date. UTC by default.")
 @target_option("--data-source", "-r", metavar="NAME", help="Change only this data source.  [default: all with the key]")
@@ -189,19 +196,13 @@ def _read_secrets(assignments: Sequence[str]) -> list[tuple[KeyPath, Secret]]:
     files = [(key, Path(name)) for key, name in map(parse_assignment, assignments)]
     if sum(str(path) == "-" for _, path in files) > 1:
         raise SettingsError("standard input can be read for only one key", hint="put the other values in files")
-    for key, path in files:
-        if str(path) != "-" and not os.path.lexists(path):
-            # The name is not repeated, because it may be the secret itself.
-            raise SettingsError(f"the file for {format_key(key)} was not found", hint=_USE_FILE_HINT)
-    return [
-        (key, Secret(read_text(path, "the file", "check --from-file").removesuffix("\n").removesuffix("\r")))
-        for key, path in files
-    ]
+    texts = [(key, read_secret(path, f"the {format_key(key)} file", _USE_FILE_HINT)) for key, path in files]
+    return [(key, Secret(text.removesuffix("\n").removesuffix("\r"))) for key, text in texts]
 
 
 @override.command("unset", example="configdb-sync override unset debug --role compute")
 @_with_change_options
-@click.argument("keys", nargs=-1, required=True, metavar="KEY...")
+@click.argument("keys", type=check_bare_key, nargs=-1, required=True, metavar="KEY...")
 def unset_overrides(env: Environment, *, keys: Sequence[str], **options: Any) -> ChangeResult:
     """Remove override rules.
 
@@ -209,8 +210,6 @@ def unset_overrides(env: Environment, *, keys: Sequence[str], **options: Any) ->
     key are removed. Raw overrides are removed with `configdb-sync config rm-override`, and all overrides at once
     with `configdb-sync override clear`.
     """
-    if any("=" in key and not {"'", '"'} & set(key) for key in keys):
-        raise SettingsError("a key is given with a value", hint="give only the key, without = and what follows it")
     return env.overrides.unset(*keys, **options)
 
 

@@ -20,8 +20,9 @@ from configdb_sync.cli.help import command
 from configdb_sync.cli.options import (
     CONNECTION_SETTINGS,
     READER_SETTINGS,
+    check_bare_key,
     file_option,
-    read_text,
+    read_value_file,
     selection_options,
     show_secrets_option,
     target_option,
@@ -111,7 +112,7 @@ _STORED_KEYS = Table(
 @command("lookup", example="configdb-sync lookup debug --env 1 --node 3 --explain")
 @with_environment(*QUERY_SETTINGS, *READER_SETTINGS)
 @selection_options
-@click.argument("key")
+@click.argument("key", type=check_bare_key)
 @click.option(
     "--merge",
     type=click.Choice([strategy.value for strategy in MergeStrategy]),
@@ -157,7 +158,7 @@ def lookup_key(env: Environment, *, key: str, output_format: str, **options: Any
 @command("find", example="configdb-sync find '*_password' --env 1")
 @with_environment(*QUERY_SETTINGS, min_id=0)
 @selection_options
-@click.argument("pattern")
+@click.argument("pattern", type=check_bare_key)
 @click.option("--value", metavar="TEXT", help="Only keys with this value, in which * and ? are wildcards.")
 @file_option(
     "--value-file", text="Read an exact value, such as a secret, from FILE; - is standard input.", allow_dash=True
@@ -189,7 +190,7 @@ def find_keys(
     if value_file is not None:
         if value is not None:
             raise SettingsError("--value cannot be combined with --value-file", hint="give only one of them")
-        value = read_text(value_file, "the value file", "check --value-file").removesuffix("\n").removesuffix("\r")
+        value = read_value_file(value_file).removesuffix("\n").removesuffix("\r")
     search = env.find_stored if stored else env.find
     search_result = search(pattern, value=value, exact=value_file is not None, **options)
     rows: list[Any] = [_build_row(match) for match in search_result.matches]

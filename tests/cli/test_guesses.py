@@ -35,6 +35,9 @@ GUESSES = {
     "backup --help": "admin backup --help",
     "admin backup --output state.tgz": "admin backup state.tgz",
     "serve tenants --listen 127.0.0.1:8083": "serve tenants --admin 127.0.0.1:8083",
+    "tenant token blue --replce": "tenant token blue --replace",
+    "help admin": "admin --help",
+    "help override": "override --help",
     "snyc": "sync",
     "config rm_override -k debug": "config rm-override -k debug",
     "tenant creat acme": "tenant create acme",
@@ -160,6 +163,25 @@ def test_parser_repeats_no_secret(line: str, capsys: pytest.CaptureFixture[str])
     assert "CANARY" not in error
 
 
+@pytest.mark.parametrize("command", ["set", "help override set", "override set --yes", "config override --key", "get"])
+@pytest.mark.parametrize("separator", [" ", " = ", "= ", " --all ", " --env 1 "])
+@pytest.mark.parametrize("secret", ["48151623", "hunter2=x"])
+def test_secret_is_hidden_wherever_it_follows_its_key(
+    command: str, separator: str, secret: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    assert secret[:7] not in get_usage_error(f"{command} rabbit.password{separator}{secret}", capsys)
+
+
+@pytest.mark.parametrize(
+    "command",
+    ["lookup", "find", "diff -k", "config get -k", "config rm-override -k", "override unset", "override set --remove"],
+)
+def test_key_with_a_value_is_refused_without_repeating_it(command: str, capsys: pytest.CaptureFixture[str]) -> None:
+    error = get_usage_error(f"{command} rabbit.password=CANARY", capsys)
+    assert "give only the key" in error
+    assert "CANARY" not in error
+
+
 def test_every_option_for_a_length_of_time_takes_a_duration() -> None:
     for command in LEAF_COMMANDS.values():
         for option in command.params:
@@ -266,9 +288,14 @@ def test_change_that_a_merge_or_the_globals_task_passes_on_is_shown(example: Com
 @pytest.mark.slow
 def test_misused_from_file_is_explained_without_its_value(example: CommandLine) -> None:
     assert "KEY=FILE" in example("override", "set", "rabbit.password", "--from-file", "file", "--all").err
-    error = example("override", "set", "--from-file", "rabbit.password=CANARY", "--all").err
-    assert "was not found" in error
-    assert "CANARY" not in error
+    for line in (
+        "override set --from-file rabbit.password=CANARY --all",
+        "config override --key rabbit.password --type str --value-file CANARY",
+        "find * --value-file CANARY",
+    ):
+        error = example(*line.split()).err
+        assert "was not found" in error
+        assert "CANARY" not in error
 
 
 @pytest.mark.slow

@@ -10,7 +10,7 @@ import click
 from configdb_sync.api.admin.keystone import INTERFACES, Registration, register_configdb
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.cli.help import CommandGroup
-from configdb_sync.cli.options import file_option, read_text, with_session
+from configdb_sync.cli.options import file_option, read_secret, with_session
 from configdb_sync.cli.output import show_message
 from configdb_sync.errors import SettingsError
 
@@ -68,7 +68,7 @@ def register(session: Session, *, interfaces: tuple[str, ...], password_file: Pa
 
 def _read_password(path: Path) -> str:
     """Return the password in a private file or on standard input, without its line ending."""
-    text = read_text(path, "the password file", _PASSWORD_FILE_HINT, private=True)
+    text = read_secret(path, "the password file", _PASSWORD_FILE_HINT, private=True)
     password = text.removesuffix("\n").removesuffix("\r")
     if not password or "\n" in password or len(password) > _MAX_PASSWORD_LENGTH:
         raise SettingsError(
