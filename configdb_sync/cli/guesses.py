@@ -69,7 +69,6 @@ _FLAG_SYNONYMS = {
     "--for": "--expires --expire --expiry --ttl --duration",
     "--limit": "-n --last --count",
     "--node": "-n --host --hostname --node-id",
-    "--admin": "--listen",
     "--env": "-e --environment --cluster --env-id",
     "--reason": "-m --message --comment",
     "--details": "-v --verbose",
@@ -116,7 +115,15 @@ _EXPLANATIONS = {
         ' them deleting the state with its passwords, are under "Uninstall" in the installation guide.'
     ),
     "(get|list|show) nodes?$": "`configdb-sync node list` lists the nodes.",
-    "override set .*-f ": "To set the overrides in a file, run `configdb-sync override apply FILE`.",
+    "override set .*-f [^ ]*[./]": "To set the overrides in a file, run `configdb-sync override apply FILE`.",
+    "override (unset|rm|remove|delete) .*-f [^ ]*[./]": (
+        "Take the entries out of the file, and run `configdb-sync override apply FILE --prune`."
+    ),
+    "serve tenants .*--listen": "Give --public HOST:PORT for the tenants, or --admin HOST:PORT for administrators.",
+    "(diff|find|lookup|plan|status|watch|override list|node show) .*--since": (
+        "`configdb-sync history list --since 1d` lists the recent changes and syncs, and"
+        " `configdb-sync history show ID` shows what one of them has changed."
+    ),
     "status .*--(nodes|all|verbose|details)": (
         "`configdb-sync watch` checks each node, `configdb-sync node list` lists them, and"
         " `configdb-sync node show NODE` shows one."
@@ -124,7 +131,7 @@ _EXPLANATIONS = {
     "override (extend|renew|prolong)": (
         "Setting a rule again replaces its expiry: `configdb-sync override set KEY=VALUE --role ROLE --for 1d`."
     ),
-    "history .*--(key|author|user|role|node)": (
+    "history (?!undo).*--(key|author|user|role|node)": (
         "There is no such filter, so search the output of `configdb-sync history list` with grep."
         " `configdb-sync override list --details` shows who set each present override."
     ),
@@ -338,7 +345,10 @@ def _repair_operands(command: click.Command, line: _Line) -> _Line | None:
     arguments = [parameter for parameter in command.params if isinstance(parameter, click.Argument)]
     operands, new_options = list(line.operands), list(line.options)
     if all(argument.nargs == 1 for argument in arguments) and len(operands) > len(arguments):
-        nodes = [operand for operand in operands if _NODE_NAMES.fullmatch(operand)] if "--node" in options else []
+        # In `config override --key workers 3`, the number is the value.
+        flags = {options[flag].opts[0] for flag, *_ in line.options}
+        lacks_value = "--value" in options and "--key" in flags and "--value" not in flags
+        nodes = list(filter(_NODE_NAMES.fullmatch, operands)) if "--node" in options and not lacks_value else []
         if nodes:
             new_options.insert(0, ("--node", ",".join(nodes)))
         operands = [operand for operand in operands if operand not in nodes]
