@@ -210,11 +210,10 @@ def find_keys(
 
 def _explain_missing_option(pattern: str) -> str:
     key = parse_key(pattern)
-    example = f"nova.conf:DEFAULT/{pattern if pattern.isidentifier() else 'debug'}"
-    option_key = format_option_key(key) or guess_option_key(key) or example
+    option_key = format_option_key(key) or guess_option_key(key) or "nova.conf:DEFAULT/debug"
     return (
         "A service option is found only while it is overridden. Read or set it as FILE:SECTION/OPTION, such as"
-        f" {option_key}."
+        f" {option_key}. That works for the files of OpenStack's services, but not for those of MySQL or RabbitMQ."
     )
 
 

@@ -339,6 +339,10 @@ def test_mistaken_scope_or_value_gets_the_right_spelling(example: CommandLine, t
         "override unset * --all": "`configdb-sync override clear",
         "override set external_ntp.ntp_list=[a, b] --all": "KEY='[a, b]'",
         "override set rabbit.user=[a,b] --all": "rabbit.user=a,b",
+        "override set my.cnf:mysqld/max_connections=9 --all": "options can be set in ceilometer.conf, ",
+        "override set /etc/haproxy/haproxy.cfg:global/maxconn=9 --all": "options can be set in ",
+        "override set rabbitmq.config:heartbeat=9 --all": "options can be set in ",
+        "override set cinder.conf:debug=true --all": "with its section",
         "lookup rabbit.* --node 2": "`configdb-sync find 'rabbit.*'",
         f"override apply {tmp_path}/plain.yaml": "`configdb-sync override export",
     }.items():

@@ -25,6 +25,11 @@ _OPTION_KEY = re.compile(
 )
 _OPTION_TITLE = re.compile(r"""[^\s'"=]+""")
 
+KNOWN_FILES_HINT = (
+    f"options can be set in {', '.join(sorted(FILE_NAMES.values()))}; programs such as MySQL, RabbitMQ and HAProxy"
+    " follow only Fuel's settings, such as those that `configdb-sync find mysql` lists"
+)
+
 
 class KeyedOutput(msgspec.Struct, frozen=True, kw_only=True):
     """A JSON object with the segments of a ``key``. For a service option, ``option`` is that key as users write it."""
@@ -49,10 +54,10 @@ def parse_option_key(text: str) -> KeyPath | None:
     for resource_type, name in FILE_NAMES.items():
         if match["file"] in {name, OPTION_FILES[resource_type].path}:
             return CONFIGURATION_KEY, resource_type, match["title"], match["parameter"] or "value"
+    advice = suggest_names(match["file"], FILE_NAMES.values()) or f"{KNOWN_FILES_HINT}; "
     raise SettingsError(
         f"{match['file']} is not a known configuration file",
-        hint=f"{suggest_names(match['file'], FILE_NAMES.values())}for another file, name its Puppet resource type:"
-        " configuration.TYPE.SECTION/OPTION.value",
+        hint=f"{advice}for another file, name its Puppet resource type: configuration.TYPE.SECTION/OPTION.value",
     )
 
 

@@ -20,7 +20,7 @@ from configdb_sync.core.inventory.keys import get_value, iter_leaves, replace_va
 from configdb_sync.core.overrides.node_data import Documents
 
 SYNTAX_HINT = (
-    "write an option like nova.conf:DEFAULT/debug, or as configuration.TYPE.TITLE.value,"
+    "write an option with its section, like nova.conf:DEFAULT/debug, or as configuration.TYPE.TITLE.value,"
     ' and there quote a title that contains a dot ("SECTION/a.b")'
 )
 

@@ -17,7 +17,7 @@ from configdb_sync.basics.common.wording import format_node_ids
 from configdb_sync.basics.common.yaml_input import load_yaml, load_yaml_as_strings
 from configdb_sync.basics.hiera import path_template
 from configdb_sync.basics.hiera.data_source_config import PLUGIN_ENTRIES_KEY
-from configdb_sync.basics.hiera.keys import KeyPath, format_key, get_option_title
+from configdb_sync.basics.hiera.keys import KNOWN_FILES_HINT, KeyPath, format_key, get_option_title
 from configdb_sync.configdb.client import typed
 from configdb_sync.core.inventory.keys import get_value, guess_option_key, is_overlapping, is_prefix, suggest_keys
 from configdb_sync.core.inventory.nodes import Inventory, Node, UnknownNodeError
@@ -32,6 +32,7 @@ from configdb_sync.errors import SettingsError
 _IDENTITY_FACTS = ("uid", "deployment_id", "fqdn", "hostname")
 _NUMBER = re.compile(r"-?(?:0|[1-9][0-9]{0,99})(?P<fraction>\.[0-9]+)?")
 _PLAIN_ITEMS = re.compile(r"[\w./][\w.:/-]*(, *[\w./][\w.:/-]*)*")
+_OPTION_OF_OTHER_FILE = re.compile(r"(?P<file>[\w/-]+\.(cnf|cfg|config|json|py)):")
 _BOOLEANS = {"true": True, "false": False}
 _YAML_STARTS = ("[", "{", '"', "'")
 _TYPE_NAMES = {bool: "boolean", int: "number", float: "number", str: "string", list: "list", dict: "mapping"}
@@ -369,6 +370,8 @@ def _check_new_key(
     if (option := guess_option_key(rule.key)) in suggestions:
         # With `new_key`, the rule would be stored and deployed, but no service would get the option.
         raise UnknownKeyError(f"{format_key(rule.key)} looks like a service option", hint=f"did you mean {option}?")
+    if match := _OPTION_OF_OTHER_FILE.match(".".join(rule.key)):
+        raise UnknownKeyError(f"{match['file']} is not a known configuration file", hint=KNOWN_FILES_HINT)
     advice = f"did you mean {' or '.join(suggestions)}?" if suggestions else _OPTION_ADVICE
     raise UnknownKeyError(message, hint=f"{advice} {hint}")
 
