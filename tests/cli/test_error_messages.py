@@ -238,6 +238,7 @@ ERROR_CASES: list[tuple[str, ExitCode, str, str, str]] = [
     ("override apply TMP/key-twice.yaml", USAGE, "TMP/key-twice.yaml", "line 3, column", "remove one"),
     ("override apply TMP/loop.yaml", USAGE, "TMP/loop.yaml", "aliases", "use fewer"),
     ("override apply TMP/field.yaml", USAGE, "overrides[0]", "untill", "docs/reference/overrides.md"),
+    ("override apply TMP/field.yaml --dry-run", USAGE, "entry 1", "untill", "role, node, until"),
     ("override apply TMP/data-source.yaml", USAGE, "data source", "global", "did you mean globals?"),
     ("override apply TMP/key.yaml", USAGE, "key", "debgu", "did you mean debug?"),
     ("override apply TMP/node.yaml", USAGE, "node", "'22'", "did you mean 2?"),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field, fields, replace
@@ -151,10 +152,20 @@ def parse_file(text: str, path: Path | None = None) -> OverridesFile:
         except InvalidYamlError as error:
             raise InvalidFileError(f"the overrides file has invalid YAML at {error}", hint=error.hint) from None
         except (ValueError, msgspec.ValidationError) as error:
-            reason = describe_validation_error(error, (*Entry.__struct_fields__, *FileContent.__struct_fields__))
-            raise InvalidFileError(f"the overrides file is invalid: {reason}") from None
+            raise _build_structure_error(error) from None
         check_name(content.name)
     return OverridesFile(content, path, dict(_iter_values_as_written(text)))
+
+
+def _build_structure_error(error: Exception) -> InvalidFileError:
+    """Return the error for a file with a wrong field. It numbers the entries from 1, as all other errors do."""
+    reason = describe_validation_error(error, (*Entry.__struct_fields__, *FileContent.__struct_fields__))
+    if match := re.search(r"\$\.overrides\[([0-9]+)\]", reason):
+        reason = f"entry {int(match[1]) + 1}: {reason}"
+        advice = f"an entry is for one role, one node or all, and may have {', '.join(Entry.__struct_fields__)}"
+    else:
+        advice = f"the top level may have {', '.join(FileContent.__struct_fields__)}"
+    return InvalidFileError(f"the overrides file is invalid: {reason}", hint=f"{advice}; {InvalidFileError.hint}")
 
 
 def _convert_openstack_config(config: OpenStackConfig, path: Path | None) -> OverridesFile:
