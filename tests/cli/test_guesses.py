@@ -21,6 +21,7 @@ from configdb_sync.errors import SettingsError
 from tests.cli.support import ALL_COMMANDS, LEAF_COMMANDS
 from tests.support.command_line import CommandLine
 from tests.support.fixtures import ROOT
+from tests.support.trees import create_node_trees
 
 NOW = datetime(2027, 3, 10, 12, tzinfo=UTC)
 GUESSES = {
@@ -348,3 +349,15 @@ def test_mistaken_scope_or_value_gets_the_right_spelling(example: CommandLine, t
     }.items():
         result = example(*line.split())
         assert (result.code, fix in result.err) == (ExitCode.USAGE, True), result.err
+
+
+@pytest.mark.slow
+def test_second_cloud_with_the_same_environment_id_gets_a_warning(cli: CommandLine, tmp_path: Path) -> None:
+    for node_ids, is_warned in (("12", False), ("23", False), ("45", True)):
+        result = cli("sync", "--from", create_node_trees(tmp_path / node_ids, *node_ids))
+        assert ("its own --state" in result.out + result.err) == is_warned
+
+
+def test_new_key_file_comes_with_the_line_that_uses_it(cli: CommandLine, tmp_path: Path) -> None:
+    output = cli("admin", "encryption", "create-key", tmp_path / "keys", with_state=False).out
+    assert f"key_file: {tmp_path}/keys" in output

@@ -9,6 +9,7 @@ import click
 from configdb_sync.api.admin.state import locate_encryptable_state
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.wording import format_count
+from configdb_sync.basics.settings.loader import DEFAULT_FILE
 from configdb_sync.cli.help import CommandGroup
 from configdb_sync.cli.options import STATE_SETTINGS, NamedPath, with_session
 from configdb_sync.cli.output import show_message
@@ -34,8 +35,9 @@ def create_key(file: Path) -> None:
     show_message(f"Created {file.absolute()} with key {key_id}.")
     show_message("Keep a copy in a safe place: backups do not include the key, and a lost key cannot be recovered.")
     show_message(
-        "Next, set key_file in the settings file, then run `configdb-sync admin services apply` and"
-        " `configdb-sync admin encryption convert`."
+        f'Next, add the line "key_file: {file.absolute()}" to the settings file, by default {DEFAULT_FILE}, or set'
+        " CONFIGDB_SYNC_KEY_FILE. If you use the services, they need the line, and"
+        " `configdb-sync admin services apply`. Then run `configdb-sync admin encryption convert`."
     )
 
 

@@ -8,6 +8,7 @@ from dataclasses import replace
 from configdb_sync.basics.common.names import Note, format_names, sanitize_line
 from configdb_sync.basics.common.wording import append_node_ids, format_count, format_node_ids, format_problems
 from configdb_sync.basics.hiera.keys import format_key
+from configdb_sync.basics.hiera.layers import BASE_SOURCES
 from configdb_sync.core.sync.diff import LeafChange
 from configdb_sync.core.sync.plan import DocumentChange, EnvironmentChange, FileAction, NodePlan, Plan
 from configdb_sync.core.sync.report.outcome import Report
@@ -55,7 +56,17 @@ def render_report_text(report: Report, *, brief: bool = False) -> Iterator[str]:
     )
     yield from _render_idle_summary(report) if brief and report.is_idle else _render_report_details(report, brief=brief)
     yield from _render_undeployed_keys(report)
+    if report.missing_ids and report.nodes and all(_is_first_sync(node.plan) for node in report.nodes):
+        yield Note(
+            "Warning: none of the nodes that were synced before was found, and all of these are new. Two clouds with"
+            " the same environment ID share their overrides, so give each its own --state. To drop the earlier nodes"
+            f" instead, see `configdb-sync node forget --env {report.environment}`."
+        )
     yield f"Run {report.run_id}: {summarize_outcome(report)}"
+
+
+def _is_first_sync(plan: NodePlan) -> bool:
+    return any(change.is_first_upload and change.data_source in BASE_SOURCES for change in plan.changes)
 
 
 def _render_undeployed_keys(report: Report) -> Iterator[str]:
