@@ -128,6 +128,7 @@ class OverrideView:
         node_states: dict[Rule | RawAddress, dict[str, NodeState]] = defaultdict(dict)
         raw_overrides: dict[RawAddress, RawOverride] = {}
         removed_states: dict[KeyPath, dict[str, NodeState]] = defaultdict(dict)
+        left_out_rules: set[Rule] = set()
 
         # States are computed node by node, to save memory, but are listed override by override.
         stand_ins = self.choose_stand_ins(self.inventory.nodes if nodes is None else nodes, rule_set)
@@ -137,6 +138,7 @@ class OverrideView:
             if rule_set.rules or data.raw:
                 # An override with a harmless name may repeat one of the node's passwords.
                 masker = masker.with_secrets_in([*data.values.values(), *rendering.effective.values()])
+            left_out_rules.update(rule for rule in rule_set.rules if is_left_out(data, rule))
             for rule in rendering.rules:
                 node_states[rule] |= self._compute_node_state(rendering, rule)
             for override in data.raw:
@@ -151,7 +153,11 @@ class OverrideView:
             # A raw override that reaches no node was not seen above, but the operator must be able to find it.
             for levels in ((), *self.inventory.vacant_levels):
                 raw_overrides |= {override.address: override for override in self.storage.read_raw_overrides(levels)}
-        rules = [rule for rule in rule_set.rules if nodes is None or any(map(rule.scope.matches, nodes))]
+            rules = list(rule_set.rules)
+        else:
+            # An option of a service that only other nodes have would look like a rule that reaches no node at all.
+            unrelated = {rule for rule in left_out_rules if not node_states[rule] and rule.scope.kind != "node"}
+            rules = [rule for rule in rule_set.rules if rule not in unrelated and any(map(rule.scope.matches, nodes))]
 
         share = partial(_share_states, stand_ins)
         statuses = [self._build_status(rule, share(node_states[rule]), masker) for rule in rules]

@@ -41,6 +41,15 @@ def test_option_for_all_nodes_survives_deploy_changes_and_a_scale_out(fuel: Fuel
     assert fuel.get_node(5).options[NEW_OPTION] == 4
 
 
+def test_node_without_the_service_does_not_list_the_rule_as_one_that_reaches_no_node(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set(KEY, 4, all_nodes=True)
+    for command in ("node show 3", "override list --node 3 --details", "override list --role mongo"):
+        assert NEW_OPTION not in fuel.cloud.cli(*command.split()).out
+    assert [list(status.nodes) for status in fuel.env.overrides.list(node=[2, 3])] == [["2"]]
+    fuel.env.overrides.set(KEY, 5, node=3, new_node=True)
+    assert [status.value for status in fuel.env.overrides.list(node=3)] == [5]
+
+
 def test_option_that_would_reach_no_node_is_refused(fuel: FuelCloud) -> None:
     with pytest.raises(SettingsError, match="has not been seen on nodes 3, 4"):
         fuel.env.overrides.set(KEY, 4, node=[3, 4])
