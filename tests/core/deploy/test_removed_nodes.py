@@ -72,6 +72,13 @@ def test_whoever_asks_nailgun_first_tells_all_outputs(overridden: FuelCloud, tmp
     assert "node-failed" not in cloud.cli("watch").out
 
 
+def test_exported_page_has_no_document_of_a_removed_node(overridden: FuelCloud, tmp_path: Path) -> None:
+    remove_node(overridden, tmp_path)
+    overridden.cloud.cli("status", "--html", tmp_path / "page.html")
+    page = (tmp_path / "page.html").read_text()
+    assert ("nodes=2" in page, "nodes=3" in page) == (True, False)
+
+
 def test_plan_omits_a_removed_node_at_once(overridden: FuelCloud, tmp_path: Path) -> None:
     remove_node(overridden, tmp_path)
     assert "Not found" not in overridden.cloud.cli("plan").out

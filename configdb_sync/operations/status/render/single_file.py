@@ -156,12 +156,16 @@ def _select_documents(reader: StatusReader, matrix: MatrixView) -> Iterator[tupl
     owners = {
         name: owner for name, owner in reader.read_owners(matrix.environment).items() if owner.resource.definition
     }
+    documents = reader.require_document_reader()
     try:
-        overrides = reader.require_document_reader().get_client().list_overrides(matrix.environment)
+        overrides = documents.get_client().list_overrides(matrix.environment)
     except UnsupportedError:
         overrides = []  # This server cannot list overrides, but the nodes' documents still show them.
+    removed_levels = {node.levels for node in documents.load_inventory(matrix.environment).removed_nodes}
     sources_and_levels = [
-        (override.data_source, format_level(dict(parse_level_path(override.level_path)))) for override in overrides
+        (override.data_source, format_level(dict(levels)))
+        for override in overrides
+        if (levels := parse_level_path(override.level_path)) not in removed_levels
     ]
     sources_and_levels += [
         (column.name, format_level(row.level))
