@@ -513,6 +513,23 @@ def test_first_sync_of_the_files_after_an_upload_from_nailgun_finds_no_edit(empt
     assert cloud.path(2, "astute").read_bytes() == cloud.read_original(2)
 
 
+def test_files_that_nailgun_does_not_have_are_no_edits_at_first_sight(empty_cloud: Cloud) -> None:
+    cloud = empty_cloud
+    cloud.add_node(2, "compute")
+    for source in ("globals", "override/node"):
+        cloud.write(2, source, {"debug": False})
+    server = create_nailgun("9.0.1", cloud.environment_id, {2: ["compute"]})
+    server.deployment = [cloud.read(2)]
+    with serve_with_login(server) as url:
+        assert cloud.cli("sync", "--from", "nailgun", "--nailgun", url).code == ExitCode.OK
+    assert "changed on the node" not in cloud.cli("watch").out
+    assert cloud.sync().uploads == 2
+    status = cloud.cli("status")
+    assert "uploaded edits" not in status.out + status.err
+    cloud.write(2, "plugins/later", {"debug": True})
+    assert "changed on the node" in cloud.cli("watch").out
+
+
 def run_stages(cloud: Cloud, *stages: Stage) -> str:
     """Run the stages, and return their log."""
     reports = [cloud.sync(stage=stage) for stage in stages]

@@ -114,6 +114,7 @@ def _read_source(node: OpenNode, evidence: Evidence, data_source: str, path: str
         node.snapshot.files.get(path),
         node.parse_file(path),
         is_new_node=node.is_new,
+        has_node_records=bool(node.records.local),
         is_deploying=roster is None or roster.is_deploying(node.id),
         evidence=replace(evidence, is_globals=data_source == GLOBALS),
     )

@@ -69,6 +69,8 @@ def handle_node_changes(
     is_changed = _is_changed_on_node(source, node_values, stored_digest)
     if is_changed and not source.uploaded_digest and stored_digest != EMPTY_DIGEST:
         return _handle_unrecorded_values(source, node_values, options)
+    if record is None and not source.has_node_records and options.node_changes is ChangeHandling.UPLOAD:
+        return node_values, ()  # Nailgun has only the base files, so the others may always have been there.
     if is_changed and record is not None and is_changed_externally(stored_digest, node_values.digest, record):
         return _handle_change_on_both_sides(source, node_values, options)
 

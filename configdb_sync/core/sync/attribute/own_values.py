@@ -23,6 +23,7 @@ class SourceDocument:
 
     Attributes:
         is_new_node: Nothing of the node has been uploaded yet.
+        has_node_records: A run is known to have seen the node's files. An upload from Nailgun leaves no records.
         is_deploying: Nailgun is deploying the node, or is not configured.
         unrecorded_keys: The keys that the marker names, and that no stored record has.
         ambiguous_leaves: The marked leaves that neither a reliable record nor an override explains.
@@ -34,6 +35,7 @@ class SourceDocument:
     document: HieraDocument | None = field(repr=False)
     record: Record | None = field(default=None, repr=False)
     is_new_node: bool = False
+    has_node_records: bool = True
     is_deploying: bool = True
     evidence: Evidence = field(default_factory=Evidence, repr=False)
     unrecorded_keys: tuple[KeyPath, ...] = field(default=(), repr=False)
