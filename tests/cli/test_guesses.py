@@ -361,3 +361,15 @@ def test_second_cloud_with_the_same_environment_id_gets_a_warning(cli: CommandLi
 def test_new_key_file_comes_with_the_line_that_uses_it(cli: CommandLine, tmp_path: Path) -> None:
     output = cli("admin", "encryption", "create-key", tmp_path / "keys", with_state=False).out
     assert f"key_file: {tmp_path}/keys" in output
+
+
+@pytest.mark.slow
+def test_restore_says_which_later_overrides_go_back(example: CommandLine, tmp_path: Path) -> None:
+    example("override", "set", "rabbit.user=first", "--all", "--sync")
+    example("admin", "backup", tmp_path / "backup.tgz")
+    example("override", "set", "rabbit.user=second", "debug=true", "--all", "--sync")
+    output = example("admin", "restore", tmp_path / "backup.tgz", "--replace").out
+    assert ("gets the backup's value" in output, "keeps its value until you decide" in output) == (True, True)
+    assert example("sync").code == ExitCode.PARTIAL
+    for key, value in (("rabbit.user", "first"), ("debug", True)):
+        assert example("lookup", key, "--node", 2, "--from", tmp_path / "cloud", "-f", "json").json == value

@@ -51,8 +51,9 @@ def restore(session: Session, *, file: Path, replace: bool) -> None:
             " clear text, so delete them when you no longer need them."
         )
     show_message(
-        "Overrides that were changed since then, such as a password, go back with the next sync or deployment;"
-        " `configdb-sync plan` shows them. Tokens that were replaced since then are valid again."
+        "A key that the backup overrides, such as a password, gets the backup's value with the next sync or deployment."
+        " One that was first overridden later keeps its value until you decide."
+        " `configdb-sync plan` shows both. Tokens that were replaced since then are valid again."
     )
     show_message(
         "If you use the services, run `configdb-sync admin services apply` so that they use the restored state."
