@@ -169,7 +169,7 @@ def test_invalid_value_options_are_rejected(run_command: ConfigDBCommands, tmp_p
         run_command("config set", "--key", "a", "--type", "int")
     with pytest.raises(SettingsError, match="cannot be combined"):
         run_command("config set", "--key", "a", "--type", "int", "--value", "1", "--value-file", "-")
-    with pytest.raises(SettingsError, match=r"cannot read the value file .*No such file.*--value-file"):
+    with pytest.raises(SettingsError, match=r"the value file was not found.*--value-file"):
         run_command("config set", "--key", "a", "--type", "int", "--value-file", str(tmp_path / "none"))
     (tmp_path / "latin").write_bytes(b"\xe9")
     with pytest.raises(SettingsError, match="is not UTF-8"):

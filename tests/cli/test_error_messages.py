@@ -220,7 +220,7 @@ ERROR_CASES: list[tuple[str, ExitCode, str, str, str]] = [
     (f"{RAW_OVERRIDE} -k debug --type json -v '{{a'", USAGE, "json", "'{a'", "quotes around strings"),
     (f"{RAW_OVERRIDE} -k debug -v true", USAGE, "type of the value", "missing", "--type null|int"),
     (f"{RAW_OVERRIDE} -k debug --type bool", USAGE, "value", "missing", "--value-file"),
-    (f"{RAW_OVERRIDE} -k debug --type bool --value-file TMP/none", USAGE, "value file", "TMP/none", "--value-file"),
+    (f"{RAW_OVERRIDE} -k debug --type bool --value-file TMP/none", USAGE, "value file", "not found", "--value-file"),
     (f"{RAW_OVERRIDE} -k db_password --type str -v {CANARY}", USAGE, "secret", "db_password", "--value-file"),
     (f"{RAW_OVERRIDE} -k db_password --type int -v {CANARY}", USAGE, "int", "--value", "such as 5"),
     (f"{SET_RULE} --for '8 months'", USAGE, "time span", "'8 months'", "8h"),
