@@ -69,6 +69,7 @@ _FLAG_SYNONYMS = {
     "--for": "--expires --expire --expiry --ttl --duration",
     "--limit": "-n --last --count",
     "--node": "-n --host --hostname --node-id",
+    "--text-file": "--prometheus --metrics",
     "--env": "-e --environment --cluster --env-id",
     "--reason": "-m --message --comment",
     "--details": "-v --verbose",
@@ -113,6 +114,9 @@ _EXPLANATIONS = {
     "uninstall": (
         "Begin by removing the overrides; `configdb-sync override clear --dry-run` shows them. The other steps, among"
         ' them deleting the state with its passwords, are under "Uninstall" in the installation guide.'
+    ),
+    "(admin )?encrypt(ion (enable|on|init|setup))?( --.*)?$": (
+        "Begin with `configdb-sync admin encryption create-key FILE`, which prints the next steps."
     ),
     "(get|list|show) nodes?$": "`configdb-sync node list` lists the nodes.",
     "override set .*-f [^ ]*[./]": "To set the overrides in a file, run `configdb-sync override apply FILE`.",

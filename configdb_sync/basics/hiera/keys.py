@@ -8,7 +8,7 @@ from typing import TypeAlias
 
 import msgspec
 
-from configdb_sync.basics.common.names import CONFIGURATION_KEY, sanitize_line, suggest_names
+from configdb_sync.basics.common.names import CONFIGURATION_KEY, find_similar_names, sanitize_line, suggest_names
 from configdb_sync.basics.hiera.option_files import FILE_NAMES, OPTION_FILES
 from configdb_sync.errors import SettingsError
 
@@ -54,10 +54,13 @@ def parse_option_key(text: str) -> KeyPath | None:
     for resource_type, name in FILE_NAMES.items():
         if match["file"] in {name, OPTION_FILES[resource_type].path}:
             return CONFIGURATION_KEY, resource_type, match["title"], match["parameter"] or "value"
-    advice = suggest_names(match["file"], FILE_NAMES.values()) or f"{KNOWN_FILES_HINT}; "
+    # The shared suffix alone makes any two short names look alike.
+    similar_names = find_similar_names(match["file"], FILE_NAMES.values(), min_similarity=0.75)
+    advice = suggest_names(match["file"], similar_names) or f"{KNOWN_FILES_HINT}; "
     raise SettingsError(
         f"{match['file']} is not a known configuration file",
-        hint=f"{advice}for another file, name its Puppet resource type: configuration.TYPE.SECTION/OPTION.value",
+        hint=f"{advice}for another file, name its Puppet resource type, which is usually SERVICE_config:"
+        " configuration.TYPE.SECTION/OPTION.value. That is not checked, so select only nodes that have the file",
     )
 
 
