@@ -179,6 +179,8 @@ def _format_predecessors(rules: Sequence[Rule], successors: Mapping[Rule, Rule],
     replaced_rules = [old for old, new in successors.items() if new in rules]
     for group in _group_rules(replaced_rules):
         yield f"  replaces {_format_rules(group, result.masker)}"
+    if not rules[0].reason and not rules[0].manager and any(old.reason for old in replaced_rules):
+        yield "  drops the earlier reason; to keep one, repeat the command with --reason"
     old_rules = [*replaced_rules, *(old for old, new in result.takeovers.items() if new in rules)]
     for origin in dict.fromkeys(describe_origin(old) for old in old_rules if old.manager != rules[0].manager):
         yield f"  taken over from {origin}"
@@ -333,6 +335,8 @@ def _format_value_change(change: ValueChange) -> str:
         before += " (default)"
     elif change.before_origin == "unknown":
         before = "(unknown)"
+    elif change.before is ABSENT and change.before_origin is None and get_option_title(change.key):
+        before = "(not overridden)"  # This command has not asked for the service's file.
     if change.after is ABSENT and get_option_title(change.key):
         after = "(not overridden)"  # Only `deploy` finds out which line comes back.
     return f"{sign} {format_key(change.key)}: {before} -> {after}"

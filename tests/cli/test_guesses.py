@@ -377,3 +377,18 @@ def test_restore_says_which_later_overrides_go_back(example: CommandLine, tmp_pa
     assert example("sync").code == ExitCode.PARTIAL
     for key, value in (("rabbit.user", "first"), ("debug", True)):
         assert example("lookup", key, "--node", 2, "--from", tmp_path / "cloud", "-f", "json").json == value
+
+
+@pytest.mark.slow
+def test_rule_that_is_set_again_without_its_reason_says_so(example: CommandLine) -> None:
+    command = ("override", "set", "debug=true", "--all", "--for")
+    example(*command, "1h", "--reason", "ticket 7")
+    assert "drops" not in example(*command, "2h", "--reason", "ticket 7").out
+    assert "drops the earlier reason" in example(*command, "3h").out
+
+
+@pytest.mark.slow
+def test_option_is_not_called_absent_from_a_file_that_was_not_read(example: CommandLine) -> None:
+    example("override", "set", "nova.conf:DEFAULT/reserved_host_disk_mb=4096", "--node", 2)
+    assert "(not overridden) -> 4096" in example("node", "replace", 2, 3).out
+    assert "(not overridden) -> 4096" in example("history", "undo", "last").out

@@ -62,7 +62,9 @@ class TestOldValue:
         computes.override("workers", 4, "1")
         computes.deploy()
         computes.override("workers", None, "1")
-        assert read_section(computes.plan()) == "~ workers: 4 -> 2 (node 1) its override was removed or has expired"
+        assert (
+            read_section(computes.plan()) == "~ workers: 4 -> 2 (node 1) its override has ended, or an edit was undone"
+        )
 
     def test_is_unknown_once_the_history_has_lost_its_rule(self, computes: MemoryCloud) -> None:
         computes.override("workers", 4, "1")

@@ -153,7 +153,7 @@ def _explain_key(
         if key.is_removed and any(failure.key == key.path for failure in failures):
             node_ids_by_line["its override is blocked"].append(node_id)
         elif key.is_removed:
-            node_ids_by_line["its override was removed or has expired"].append(node_id)
+            node_ids_by_line["its override has ended, or an edit was undone"].append(node_id)
         # All options have the same readers, which are those of `configuration`.
         if key.readers is not None and node_id in task_ids and not format_option_key(key.key):
             line = f"may be read by {format_names(key.readers)}" if key.readers else "no task seems to read it"
