@@ -27,7 +27,7 @@ _OPTION_TITLE = re.compile(r"""[^\s'"=]+""")
 
 KNOWN_FILES_HINT = (
     f"options can be set in {', '.join(sorted(FILE_NAMES.values()))}; programs such as MySQL, RabbitMQ and HAProxy"
-    " follow only Fuel's settings, such as those that `configdb-sync find mysql` lists"
+    " follow only Fuel's settings, which the command find searches by name"
 )
 
 
