@@ -136,9 +136,15 @@ def _find_unrecorded_keys(source: SourceDocument, record: Record, *, may_be_copy
     recorded_paths = [path for path, _ in iter_written_changes(record.overridden)]
     recorded_paths += [(key,) for key in record.ambiguous_keys if key in record.overridden]
     if may_be_copy and may_have_copies(source.data_source):
-        # Whoever copies the text of a base file copies its marker too.
+        # Whoever copies the text of a base file copies its marker too. But that marker would not say that we added
+        # a key which the base file has of its own, as the marker of a file that we created does.
         for overridden in source.evidence.base_overrides:
-            recorded_paths += [path for path, _ in iter_written_changes(overridden)]
+            copied = {
+                key: state
+                for key, state in overridden.items()
+                if state.node_value is ABSENT or (key,) not in source.marker.added
+            }
+            recorded_paths += [path for path, _ in iter_written_changes(copied)]
     return tuple(path for path in source.marker.keys if not _overlaps_any(path, recorded_paths))
 
 
