@@ -155,7 +155,7 @@ def test_invalid_request_changes_nothing(cli: CommandLine, keystone: peer.Keysto
         (*USER, "--domain", "none"): (ExitCode.USAGE, "no domain 'none'"),
         ("--password-file", "-"): (ExitCode.USAGE, "--user"),
         ("--user", "configdb", "--password-file", world_readable_file): (ExitCode.USAGE, "chmod 0600"),
-        ("--user", "configdb", "--password-file", tmp_path / "none"): (ExitCode.USAGE, "No such file"),
+        ("--user", "configdb", "--password-file", tmp_path / "none"): (ExitCode.USAGE, "was not found"),
         ("--url", "https://u:CANARY@h"): (ExitCode.USAGE, "credentials"),
     }
     for arguments, (code, expected) in cases.items():

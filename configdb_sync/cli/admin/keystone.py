@@ -15,7 +15,7 @@ from configdb_sync.cli.output import show_message
 from configdb_sync.errors import SettingsError
 
 _MAX_PASSWORD_LENGTH = 4096
-_PASSWORD_FILE_HINT = "the file must contain only the password, on one line"  # noqa: S105
+_PASSWORD_FILE_HINT = "give the path of a file, which must contain only the password, on one line"  # noqa: S105
 
 
 @click.group(cls=CommandGroup)
