@@ -210,7 +210,8 @@ def find_keys(
 
 def _explain_missing_option(pattern: str) -> str:
     key = parse_key(pattern)
-    option_key = format_option_key(key) or guess_option_key(key) or "nova.conf:DEFAULT/debug"
+    example = f"nova.conf:DEFAULT/{pattern if pattern.isidentifier() else 'debug'}, if Nova has that option"
+    option_key = format_option_key(key) or guess_option_key(key) or example
     return (
         "A service option is found only while it is overridden. Read or set it as FILE:SECTION/OPTION, such as"
         f" {option_key}. That works for the files of OpenStack's services, but not for those of MySQL or RabbitMQ."
