@@ -691,25 +691,34 @@ def test_old_copy_of_a_file_does_not_bring_its_override_back(cloud: Cloud) -> No
     assert read_password(cloud) == "old"
 
 
+@pytest.mark.parametrize("next_value", [6, 7], ids=["same rule", "changed rule"])
 @pytest.mark.parametrize("is_edited", [False, True], ids=["as created", "edited"])
 @pytest.mark.parametrize(
-    ("pinned_key", "other_key"), [("workers", "workers"), ("nova.port", "nova.port"), ("nova.port", "nova.new")]
+    ("pinned_key", "other_key"),
+    [
+        ("workers", "workers"),
+        ("nova.port", "nova.port"),
+        ("nova.port", "nova.new"),
+        ("added", "added"),
+        ("added.port", "added.port"),
+        ("added.port", "added.new"),
+    ],
 )
 def test_file_that_we_created_is_no_copy_of_a_base_file_after_a_lost_state(
-    empty_cloud: Cloud, pinned_key: str, other_key: str, *, is_edited: bool
+    empty_cloud: Cloud, pinned_key: str, other_key: str, next_value: int, *, is_edited: bool
 ) -> None:
     cloud = empty_cloud
     cloud.add_node(2, "compute")
     cloud.sync()
-    cloud.env.overrides.set(other_key, 5, all_nodes=True, new_key=True)
-    cloud.env.overrides.set(pinned_key, 6, node=2, data_source="override/node")
+    cloud.env.overrides.set(other_key, 5, all_nodes=True, data_source="astute", new_key=True)
+    cloud.env.overrides.set(pinned_key, 6, node=2, data_source="override/node", new_key=True)
     cloud.sync()
     cloud.close()
     shutil.rmtree(cloud.command_line.state)
     if is_edited:
         path = cloud.path(2, "override/node")
         path.write_text(f"{path.read_text()}mine: 1\n")
-    cloud.env.overrides.set(pinned_key, 7, node=2, data_source="override/node")
+    cloud.env.overrides.set(pinned_key, next_value, node=2, data_source="override/node", new_key=True)
     cloud.sync()
     cloud.env.overrides.clear()
     cloud.sync()

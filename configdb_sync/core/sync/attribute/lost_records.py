@@ -105,7 +105,9 @@ def _replace_record(
         remote.get_values_digest(data_source) != EMPTY_DIGEST
         or (document is not None and remote.get_effective_digest(data_source) == document.digest)
     )
-    unrecorded_keys = _find_unrecorded_keys(source, outdated, may_be_copy=not (was_synced or outdated.restored))
+    # Once its override has changed, only the ledger still knows that such a file is ours.
+    has_own_marker = was_synced or outdated.restored or bool(_list_unchanged_since_sync(source, remote))
+    unrecorded_keys = _find_unrecorded_keys(source, outdated, may_be_copy=not has_own_marker)
     paths = source.marker.keys or _find_values_of_overrides(source, outdated, remote, was_synced=was_synced)
     keys = {*outdated.overridden, *(path[0] for path in (unrecorded_keys if source.marker.keys else paths))}
     if local is None and not keys:
