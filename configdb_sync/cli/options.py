@@ -296,7 +296,7 @@ def read_text(path: Path, description: str, hint: str, *, private: bool = False)
 def read_secret(path: Path, description: str, hint: str, *, private: bool = False) -> str:
     """Read a file like ``read_text``, but do not repeat a name that does not exist: it may be the secret itself."""
     if str(path) != "-" and not os.path.lexists(path):
-        raise SettingsError(f"{description} was not found", hint=hint)
+        raise SettingsError(f"{description} was not found, or is in a directory that you may not enter", hint=hint)
     return read_text(path, description, hint, private=private)
 
 
