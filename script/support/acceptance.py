@@ -48,9 +48,12 @@ SHARED_DATA_SOURCES = re.compile(
 )
 """The default data sources that have the same path on every node. Asking ConfigDB would hide a missing upload."""
 
-# Runs on Ruby 1.9 and later. ConfigDB stores a Symbol as text with a leading colon.
+# Runs on Ruby 1.9 and later. ConfigDB stores a Symbol as text with a leading colon. It also keeps a MAC address
+# of digits as text (Y01), which an old Ruby would read as a number in base 60.
 _DUMP_FILES = """
 class Symbol; def to_json(*); inspect.to_json; end; end
+class Psych::ScalarScanner; alias_method :convert, :tokenize
+def tokenize(text); text =~ /^[0-9]+(:[0-9]+){3,}$/ ? text : convert(text); end; end
 loader = YAML.respond_to?(:unsafe_load_file) ? :unsafe_load_file : :load_file
 Dir.chdir("/etc/hiera")
 paths = Dir["**/*.yaml"].select { |path| File.file?(path) }

@@ -29,6 +29,7 @@ from werkzeug.wrappers import Request, Response
 from configdb_sync.basics.hiera.data_source_config import DEFAULT_DATA_SOURCES
 from tests.fuel.nailgun.conftest import create_small_nailgun
 from tests.fuel.nodes.shell import PATH, run_command
+from tests.hiera_backend.node_ruby import build_node_environ
 from tests.lab import nodes as lab_nodes
 from tests.lab.certificates import create_master_certificate
 from tests.lab.laboratory import Laboratory
@@ -422,3 +423,18 @@ def test_failed_command_shows_the_problems_of_its_report_but_no_data() -> None:
     report = json.dumps({"problems": [{"message": "nova-compute is down"}], "value": PASSWORD})
     with pytest.raises(acceptance.CheckError, match=r"exited with 3 on the master: nova-compute is down$"):
         acceptance.Master(["sh", "-c"]).run("sh", "-c", 'echo "$1"; exit 3', "sh", report)
+
+
+@pytest.mark.needs("node-ruby")
+def test_address_of_digits_stays_text_on_an_old_ruby(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Y01: Nailgun does not quote such an address if it begins with a zero, as those of VirtualBox do."""
+
+    def run_on_node(_master: object, _node: object, *arguments: str) -> str:
+        command = [argument.replace("/etc/hiera", str(tmp_path)) for argument in arguments]
+        return subprocess.check_output(command, env=build_node_environ(), text=True)
+
+    monkeypatch.setattr(acceptance.Master, "run_on_node", run_on_node)
+    addresses = {"mac": "08:00:27:12:34:56", "ipv6": "0:0:0:0:0:0:0:1", "wwn": "01:00:00:24:10:35:12:01"}
+    lines = [f"{name}: {address}" for name, address in addresses.items()]
+    write_files(tmp_path, {"node.yaml": "\n".join([*lines, "time: 1:30:00"])})
+    assert acceptance.Master([]).read_files({"id": 1}) == {"node.yaml": {**addresses, "time": 5400}}
