@@ -243,6 +243,7 @@ def test_cached_data_is_used_during_a_keystone_outage(node: LookupNode, keystone
 @pytest.mark.long
 def test_lookup_works_with_a_real_keystone(ruby: Driver, real_keystone: peer.Keystone, tmp_path: Path) -> None:
     """A user who is confined to one environment (T16) finds ConfigDB in the catalog, and renews its tokens."""
+    token_seconds = 20  # A token must outlast the request that it was fetched for, also on a busy machine.
     # Keystone is shared with the run on the other Ruby, so the user and the region need names of their own.
     username, region = f"hiera-reader-{uuid.uuid4().hex}", f"hiera-{uuid.uuid4().hex}"
     arguments = ["--auth", "keystone", "--state", str(tmp_path / "state")]
@@ -250,7 +251,7 @@ def test_lookup_works_with_a_real_keystone(ruby: Driver, real_keystone: peer.Key
     environ = {name: value for name, value in os.environ.items() if not name.startswith("OS_")}
     with (
         run_configdb_server(*arguments, *settings_options, environ=environ) as (url, _),
-        real_keystone.serve_with_expiration(2) as short_lived_keystone,
+        real_keystone.serve_with_expiration(token_seconds) as short_lived_keystone,
     ):
         headers = {"X-Auth-Token": real_keystone.issue_token()}
         create_sample_environment(url, headers)
@@ -279,6 +280,6 @@ def test_lookup_works_with_a_real_keystone(ruby: Driver, real_keystone: peer.Key
         file = write_settings(tmp_path / "n", auth="keystone", login=login_values, levels="cluster=a,nodes=1")
         request = {"settings": str(file), "session": "real", "levels": ["globals"]}
         assert ruby.ok("data", **request) == [encode_ruby_value({"debug": True})]
-        time.sleep(3)
+        time.sleep(token_seconds + 1)
         response = ruby("data", elapsed=400, **request)
         assert (response["ok"], response["warnings"]) == ([encode_ruby_value({"debug": True})], [])
