@@ -84,16 +84,17 @@ class Outputs:
         post = refresh_deployments(self.cloud.env.session, self.cloud.environment_id).progress
         assert (gauges["keys_pending"], gauges["keys_synced"]) == (counts[State.PENDING], counts[State.SYNCED])
         assert (post.pending, post.synced) == (counts[State.PENDING], counts[State.SYNCED])
-        pending, drifted = (count_by_file(findings, kind) for kind in (State.PENDING, State.DRIFTED))
+        pending, drifted = _count_pending_keys(findings, states), count_by_file(findings, State.DRIFTED)
         # The finding about an edit stays while its file cannot be read, so it may name keys that it no longer covers.
         pending.update(_count_edited_overrides(findings) & (_count_keys_by_file(states, State.PENDING) - pending))
         assert +pending == _count_keys_by_file(states, State.PENDING)
         assert gauges["keys_drifted"] == drifted.total()
         if self.assert_commands_agree(states):
             page = self.read_page()
+            undecided = count_by_file(findings, "withheld") + count_by_file(findings, "unknown-origin")
             for state, files in (
                 (State.PENDING, pending),
-                (State.DRIFTED, drifted + count_by_file(findings, "withheld")),
+                (State.DRIFTED, drifted + undecided),
                 (State.SYNCED, _count_keys_by_file(states, State.SYNCED)),
             ):
                 assert {file for file in page if state in page[file]} == files.keys() & page.keys(), state
@@ -107,7 +108,7 @@ class Outputs:
         if self.cloud.command_line.state.exists():
             self.assert_commands_agree(self.list_key_states())  # They must not need the watch for that.
         states, findings = self.assert_all_agree()
-        pending, drifted = (count_by_file(findings, kind) for kind in (State.PENDING, State.DRIFTED))
+        pending, drifted = _count_pending_keys(findings, states), count_by_file(findings, State.DRIFTED)
         failed_ids = {finding["node"] for finding in findings if finding["kind"] in {"node-failed", "withheld"}}
         for node_id, wanted in expected.items():
             node = str(node_id)
@@ -150,6 +151,19 @@ class Outputs:
 def count_by_file(findings: Sequence[Mapping[str, Any]], kind: str) -> Counter[File]:
     """Return the number of keys that the findings of a kind name in each file. It may be 0."""
     return Counter({(item["node"], item["data_source"]): item["count"] for item in findings if item["kind"] == kind})
+
+
+def _count_pending_keys(findings: Sequence[Mapping[str, Any]], states: Sequence[KeyState]) -> Counter[File]:
+    """Return the numbers of pending keys that the findings report.
+
+    A file that waits only for the operator's decision has no finding of the kind ``pending``: a sync would not help.
+    """
+    counts = count_by_file(findings, State.PENDING)
+    undecided_files = count_by_file(findings, "unknown-origin").keys() - counts.keys()
+    for file, key_count in _count_keys_by_file(states, State.PENDING).items():
+        if file in undecided_files:
+            counts[file] = key_count
+    return counts
 
 
 def _count_edited_overrides(findings: Sequence[Mapping[str, Any]]) -> Counter[File]:

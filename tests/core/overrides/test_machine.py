@@ -608,3 +608,19 @@ def test_change_after_a_watch_leaves_other_keys_synced(tmp_path: Path, request: 
     machine.assert_outputs_agree()
     machine.unset_rule(index=1, kill_after=None, sync=False)
     machine.assert_outputs_agree()
+
+
+@pytest.mark.parametrize("source", ["astute", "override/node"])
+def test_outputs_agree_on_an_override_that_ended_before_the_state_was_lost(
+    tmp_path: Path, source: str, request: pytest.FixtureRequest
+) -> None:
+    machine = OverridesMachine(tmp_path)
+    request.addfinalizer(machine.teardown)
+    machine.deploy([Rule(0, "workers", -1, source)], inherited_key=None)
+    machine.unset_rule(index=0, kill_after=None, sync=False)
+    machine.delete_state_directory(sync=False)
+    assert {finding["kind"] for finding in Outputs(machine.cloud).watch() if finding["node"]} == {"unknown-origin"}
+    machine.assert_outputs_agree()
+    assert machine.cloud.env.sync().exit_code == ExitCode.PARTIAL
+    machine.assert_outputs_agree()
+    machine.optionally_sync_and_check(sync=True)
