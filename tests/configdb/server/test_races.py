@@ -99,13 +99,16 @@ class ComponentsRemoved(StructuralChange):
 
 
 class DefinitionsMoved(StructuralChange):
+    def __init__(self, api: Api) -> None:
+        super().__init__(api)
+        # A writer keeps adding definitions, so listing them in each cycle would make every cycle slower than the last.
+        self.definition_ids = [self.get_definition_id(definition["name"]) for definition in DEFINITIONS]
+        self.component_ids = [self.get_component_id(name) for name in ("other", "fuel")]
+
     def run_cycle(self) -> None:
-        definition_ids = [self.get_definition_id(definition["name"]) for definition in DEFINITIONS]
-        for name in ("other", "fuel"):
-            for definition_id in definition_ids:
-                self.api.request_ok(
-                    "PATCH", f"/resource_definitions/{definition_id}", {"component_id": self.get_component_id(name)}
-                )
+        for component_id in self.component_ids:
+            for definition_id in self.definition_ids:
+                self.api.request_ok("PATCH", f"/resource_definitions/{definition_id}", {"component_id": component_id})
 
 
 class DefinitionsRenamed(StructuralChange):
