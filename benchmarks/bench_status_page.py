@@ -42,7 +42,7 @@ def measure(full: bool) -> Iterator[Measurement]:
                 return time_call(partial(server.request, "GET", path))
 
             yield _compare_page_sizes("response time", time_response, rounds=60 if full else 15, maximum=10)
-            yield from _measure_overridden_environment(server, synced_count)
+            yield from _measure_overridden_environment(server, state, synced_count)
 
             with browser.run_browser(Path(directory, "profile")) as driver:
                 driver.get(f"{server.url}/status")
@@ -64,19 +64,25 @@ def _sync_and_override(directory: Path, environment_id: int, node_count: int) ->
         measure_command(*CLI, *arguments, "--env", str(environment_id), "--state", directory / "state")
 
 
-def _measure_overridden_environment(server: Server, node_count: int) -> Iterator[Measurement]:
-    """Yield the response times once the overrides have been read, relative to the page that reads them each time."""
+def _measure_overridden_environment(server: Server, state: Path, node_count: int) -> Iterator[Measurement]:
+    """Yield the response times once the overrides have been read, relative to a command that reads each node."""
 
     def time_page(path: str) -> float:
         return time_call(partial(server.request, "GET", f"/status/environments/{SYNCED_ENVIRONMENT_ID}{path}"))
 
     time_page("/overrides")
-    baseline_seconds = time_page("/overrides")
-    # With 100 nodes, the ratios were 0.04, 0.43 and 1.65. Only the search grows with the nodes as the baseline does.
-    for name, path, maximum in (("matrix", "", 0.25), ("node", "/nodes/2", 0.75), ("search", "/search?text=debug", 3)):
+    find_command = (*CLI, "find", "debug", "--env", str(SYNCED_ENVIRONMENT_ID), "--state", state)
+    baseline_seconds = measure_command(*find_command).seconds
+    # Only the search has to read each node, as the baseline does.
+    for name, path, maximum in (
+        ("matrix", "", 0.25),
+        ("node", "/nodes/2", 0.25),
+        ("overrides", "/overrides", 0.25),
+        ("search", "/search?text=debug", 2),
+    ):
         seconds = statistics.median(time_page(path) for _ in range(3))
         yield Measurement(
-            f"{name} / overrides page, {node_count} overridden nodes",
+            f"{name} / find, {node_count} overridden nodes",
             seconds / baseline_seconds,
             maximum=maximum,
             detail=f"{seconds * 1000:.0f} ms and {baseline_seconds * 1000:.0f} ms",
