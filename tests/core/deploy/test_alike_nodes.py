@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from contextlib import closing
 from dataclasses import replace
 from datetime import UTC, datetime
@@ -23,6 +23,8 @@ from configdb_sync.core.overrides.tracking.alike_nodes import digest_inputs
 from configdb_sync.core.overrides.tracking.count_stamp import CountStamp
 from configdb_sync.core.overrides.tracking.recorders import SyncTracker
 from configdb_sync.core.overrides.tracking.rows import decode_nodes, encode_node
+from configdb_sync.core.overrides.tracking.states import InputDigest
+from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.infrastructure.store.tracked_nodes import TrackedNodeStore
 from tests.core.deploy.conftest import NEW_OPTION, FuelCloud, format_option_key
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
@@ -34,7 +36,7 @@ ASTUTE: dict[str, Any] = {"nova": {"port": 1, "host": "a"}, "uid": "1"}
 NODE = NodeData(Node("1"), ("globals", "astute"), {"globals": {}, "astute": ASTUTE})
 
 
-def digest(data: NodeData) -> object:
+def digest(data: NodeData) -> frozenset[InputDigest]:
     rule = Rule(scope=Scope("node", "1"), key=PORT, value=7, author="alice", created_at=NOW)
     return digest_inputs(render(data, replace(NO_RULES, rules=(rule,)), NOW), [("removed",), ("configuration", "x")])
 
@@ -122,6 +124,26 @@ def test_node_whose_digests_do_not_cover_its_rules_is_read(cloud: Cloud) -> None
         )
     cloud.env.overrides.set("nova.port", 7, all_nodes=True)
     assert assert_same_as_reading_all(cloud) == {"1", "2"}
+
+
+def assert_equal_entries_are_shared(first: Collection[object], second: Collection[object]) -> None:
+    assert first != second
+    equal_entries = set(first) & set(second)
+    assert len(set(map(id, first)) & set(map(id, second))) == len(equal_entries) > 0
+
+
+def test_nodes_that_differ_in_one_key_share_the_memory_of_the_others(cloud: Cloud) -> None:
+    """A run holds these entries for all nodes at once."""
+    assert_equal_entries_are_shared(digest(NODE), digest(replace(NODE, **DIFFERENCES["value"])))
+
+    cloud.env.overrides.set("nova.port", 7, node="2")
+    cloud.sync()
+    with closing(cloud.env.session.open_database()) as database:
+        tracker = DeploymentTracker(database, cloud.environment_id)
+        first, second = tracker.load().values()
+        assert_equal_entries_are_shared(first.inputs, second.inputs)
+        assert_equal_entries_are_shared(first.keys, second.keys)
+        assert_equal_entries_are_shared(*tracker.list_keys().values())
 
 
 def sync_without_tracking(fuel: FuelCloud) -> None:

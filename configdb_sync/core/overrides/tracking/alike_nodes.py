@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
 
+from configdb_sync.basics.common.interning import intern_value
 from configdb_sync.basics.common.jsonvalues import Json, is_json_equal
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import KeyPath
@@ -31,7 +32,7 @@ def digest_inputs(rendering: Rendering, tracked_keys: Iterable[KeyPath]) -> froz
     entries = (*rendering.rules, *data.raw, *ledger.synced, *ledger.copied)
     keys = _widen([*tracked_keys, *(entry.key for entry in entries), *(copy.input_key for copy in ledger.copied)])
     digests = [_digest_key(rendering, key) for key in keys if data.keys is None or key[0] in data.keys]
-    return frozenset([_digest_node(data), *digests])
+    return frozenset(map(intern_value, [_digest_node(data), *digests]))
 
 
 def is_described(node: TrackedNode, rule_keys: Iterable[KeyPath]) -> bool:

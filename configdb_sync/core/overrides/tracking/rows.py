@@ -10,7 +10,7 @@ import msgspec
 from msgspec.structs import replace
 
 from configdb_sync.basics.common.interning import intern_value
-from configdb_sync.core.overrides.tracking.states import DeploymentState, KeyCheck, TrackedNode
+from configdb_sync.core.overrides.tracking.states import Deployments, DeploymentState, KeyCheck, TrackedNode
 from configdb_sync.infrastructure.store.tracked_nodes import DeploymentCounts, TrackedRow
 
 _LOG = logging.getLogger(__name__)
@@ -36,14 +36,29 @@ def encode_node(node: TrackedNode) -> TrackedRow | None:
     )
 
 
+def decode_node(bodies: Mapping[str, bytes], node_id: str) -> TrackedNode | None:
+    """Return one node, or None if its row is missing or damaged. To hold many at once, use ``decode_nodes``."""
+    if node_id not in bodies:
+        return None
+    try:
+        return msgspec.json.decode(bodies[node_id], type=TrackedNode)
+    except (msgspec.DecodeError, UnicodeDecodeError):
+        _LOG.info("the tracked keys of node %s are damaged", node_id)
+        return None
+
+
 def decode_nodes(bodies: Mapping[str, bytes]) -> dict[str, TrackedNode]:
-    """Return the nodes by ID, without those whose rows are damaged."""
+    """Return the nodes by ID, without those whose rows are damaged. Equal entries share their memory."""
     nodes = {}
-    for node_id, body in bodies.items():
-        try:
-            node = msgspec.json.decode(body, type=TrackedNode)
-            keys = tuple(map(intern_value, node.keys))
-            nodes[node_id] = replace(node, keys=keys, check=intern_value(node.check), inputs=intern_value(node.inputs))
-        except (msgspec.DecodeError, UnicodeDecodeError):
-            _LOG.info("the tracked keys of node %s are damaged", node_id)
+    for node_id in bodies:
+        if node := decode_node(bodies, node_id):
+            # Entries are shared one by one, because a single key with a value per node makes all the sets differ.
+            keys, inputs = tuple(map(intern_value, node.keys)), frozenset(map(intern_value, node.inputs))
+            nodes[node_id] = replace(node, keys=keys, check=intern_value(node.check), inputs=inputs)
     return nodes
+
+
+def decode_keys(bodies: Mapping[str, bytes]) -> Deployments:
+    """Like ``decode_nodes``, but return only the keys of the nodes that have any, which is faster."""
+    nodes = ((node_id, decode_node(bodies, node_id)) for node_id in bodies)
+    return {node_id: tuple(map(intern_value, node.keys)) for node_id, node in nodes if node and node.keys}

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from datetime import datetime
 from typing import TYPE_CHECKING, TypeAlias
@@ -20,7 +20,7 @@ from configdb_sync.core.overrides.tracking.count_stamp import CountStamp
 from configdb_sync.core.overrides.tracking.fuel_history import FindOwnTransaction, FuelHistory
 from configdb_sync.core.overrides.tracking.observations import NodeObservation, observe_keys
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary, KeyProgress
-from configdb_sync.core.overrides.tracking.rows import decode_nodes, encode_node
+from configdb_sync.core.overrides.tracking.rows import decode_keys, decode_node, decode_nodes, encode_node
 from configdb_sync.core.overrides.tracking.states import (
     Deployments,
     DeploymentState,
@@ -67,7 +67,7 @@ class DeploymentTracker:
 
     def list_keys(self) -> Deployments:
         """Return all tracked keys as of the last refresh."""
-        return {node_id: node.keys for node_id, node in self.load().items() if node.keys}
+        return decode_keys(self.store.load())
 
     def is_current(self, client: ConfigDBClient, now: datetime) -> bool:
         """Return whether what is stored still describes ConfigDB. See ``count_stamp``. Raises ``ConfigDBError``."""
@@ -248,8 +248,8 @@ class DeploymentTracker:
 
     def _update_if_changed(self, node_ids: Collection[str], update: Callable[[str, TrackedNode], TrackedNode]) -> None:
         # Most calls change nothing, and need not wait for the database's other writers.
-        nodes = defaultdict(TrackedNode, self.load() if node_ids else {})
-        changed_ids = [node_id for node_id in node_ids if update(node_id, nodes[node_id]) != nodes[node_id]]
+        nodes = _iter_nodes(self.store.load() if node_ids else {}, node_ids)
+        changed_ids = [node_id for node_id, node in nodes if update(node_id, node) != node]
         self._update_nodes(changed_ids, update)
 
     def _update(self, node_ids: Collection[str], update: Callable[[str, NodeKeys], NodeKeys]) -> None:
@@ -257,8 +257,7 @@ class DeploymentTracker:
 
     def _update_nodes(self, node_ids: Collection[str], update: Callable[[str, TrackedNode], TrackedNode]) -> None:
         def update_rows(bodies: Mapping[str, bytes]) -> dict[str, TrackedRow | None]:
-            stored = decode_nodes({node_id: bodies[node_id] for node_id in node_ids if node_id in bodies})
-            return {node_id: encode_node(update(node_id, stored.get(node_id, TrackedNode()))) for node_id in node_ids}
+            return {node_id: encode_node(update(node_id, node)) for node_id, node in _iter_nodes(bodies, node_ids)}
 
         if node_ids:
             self.store.update(update_rows)
@@ -269,6 +268,12 @@ def predict_sync(keys: NodeKeys, rendering: Rendering, list_edited_keys: Callabl
     paths, effective = {entry.key for entry in keys}, rendering.effective
     observed = observe_keys(rendering, effective, effective, paths, list_edited_keys=list_edited_keys)
     return transitions.add_sync(keys, NodeObservation(rendering.data.node.id, observed), stage=None, since=None)
+
+
+def _iter_nodes(bodies: Mapping[str, bytes], node_ids: Iterable[str]) -> Iterator[tuple[str, TrackedNode]]:
+    """Decode one node at a time, so that no others are in memory. A node without a usable row is empty."""
+    for node_id in node_ids:
+        yield node_id, decode_node(bodies, node_id) or TrackedNode()
 
 
 def _mark_restored(_node_id: str, node: TrackedNode) -> TrackedNode:
