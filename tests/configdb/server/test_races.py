@@ -99,16 +99,13 @@ class ComponentsRemoved(StructuralChange):
 
 
 class DefinitionsMoved(StructuralChange):
-    def __init__(self, api: Api) -> None:
-        super().__init__(api)
-        # A writer keeps adding definitions, so listing them in each cycle would make every cycle slower than the last.
-        self.definition_ids = [self.get_definition_id(definition["name"]) for definition in DEFINITIONS]
-        self.component_ids = [self.get_component_id(name) for name in ("other", "fuel")]
-
     def run_cycle(self) -> None:
-        for component_id in self.component_ids:
-            for definition_id in self.definition_ids:
-                self.api.request_ok("PATCH", f"/resource_definitions/{definition_id}", {"component_id": component_id})
+        definition_ids = [self.get_definition_id(definition["name"]) for definition in DEFINITIONS]
+        for name in ("other", "fuel"):
+            for definition_id in definition_ids:
+                self.api.request_ok(
+                    "PATCH", f"/resource_definitions/{definition_id}", {"component_id": self.get_component_id(name)}
+                )
 
 
 class DefinitionsRenamed(StructuralChange):
@@ -280,11 +277,21 @@ class KeyWriter(DocumentWriter):
                 self.last_write = self.last_write._replace(data=document)
 
 
-class DefinitionWriter(Writer):
-    """Creates definitions, writes to them, and deletes every second one."""
+class ObjectWriter(Writer):
+    """Keeps only its newest object. If they piled up, every cycle of the change would be slower than the last."""
+
+    def replace_last_object(self, path: str) -> None:
+        """Check and delete the previous object, and remember the one at ``path``."""
+        if self.last_write is not None:
+            self.assert_last_write_survived()
+            self.is_success_or_record_error(self.api.delete(self.last_write.data))
+        self.last_write = AcknowledgedWrite(self.change.deletion_count, path)
+
+
+class DefinitionWriter(ObjectWriter):
+    """Creates definitions, and writes to them."""
 
     def write_once(self, iteration: int) -> None:
-        deletion_count = self.change.deletion_count
         components = self.api.request_ok("GET", "/components")
         component_id = next((component["id"] for component in components if component["name"] == "other"), None)
         name = f"made-{self.number}-{iteration}"
@@ -295,32 +302,24 @@ class DefinitionWriter(Writer):
         self.is_success_or_record_error(
             self.api.put(f"/environments/5/resources/{definition_id}/values", {"turn": iteration})
         )
-        if iteration % 2:
-            self.is_success_or_record_error(self.api.delete(f"/resource_definitions/{definition_id}"))
-        else:
-            self.last_write = AcknowledgedWrite(deletion_count, definition_id)
+        self.replace_last_object(f"/resource_definitions/{definition_id}")
 
     def assert_last_write_survived(self) -> None:
         if self.last_write is not None:
-            self.api.request_ok("GET", f"/resource_definitions/{self.last_write.data}")
+            self.api.request_ok("GET", self.last_write.data)
 
 
-class EnvironmentWriter(Writer):
-    """Creates environments with a component that may be deleted concurrently, and deletes every second one."""
+class EnvironmentWriter(ObjectWriter):
+    """Creates environments with a component that may be deleted concurrently."""
 
     def write_once(self, iteration: int) -> None:
         response = self.api.post("/environments", {"components": ["fuel"], "hierarchy_levels": ["nodes"]})
-        if not self.is_success_or_record_error(response):
-            return
-        environment_id = self.get_created_id(response)
-        if iteration % 2:
-            self.is_success_or_record_error(self.api.delete(f"/environments/{environment_id}"))
-        else:
-            self.last_write = AcknowledgedWrite(deletion_count=0, data=environment_id)
+        if self.is_success_or_record_error(response):
+            self.replace_last_object(f"/environments/{self.get_created_id(response)}")
 
     def assert_last_write_survived(self) -> None:
         if self.last_write is not None:
-            assert self.api.request_ok("GET", f"/environments/{self.last_write.data}")["hierarchy_levels"] == ["nodes"]
+            assert self.api.request_ok("GET", self.last_write.data)["hierarchy_levels"] == ["nodes"]
 
 
 WRITERS: list[type[Writer]] = [
