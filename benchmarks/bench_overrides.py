@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import shutil
-import statistics
 import sys
 import tempfile
 from collections.abc import Iterator
@@ -11,7 +10,7 @@ from pathlib import Path
 
 import yaml
 
-from benchmarks.measurement import Measurement, Summary, main
+from benchmarks.measurement import Measurement, Summary, compare_rounds, main
 from benchmarks.processes import CLI, Usage, measure_command
 from benchmarks.servers import run_configdb
 from benchmarks.trees import ENVIRONMENT_ID, LISTED_NODES_400_KB, write_environment
@@ -20,16 +19,16 @@ from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.core.inventory.keys import iter_leaves
 
 RULE_COUNT = 100
-ROUNDS = 3
 
 
 def measure(full: bool) -> Iterator[Measurement]:
     """Yield the times, request counts and peak memory, with 20 nodes in a quick run."""
+    node_count, rounds = (1000, 21) if full else (20, 3)
     with tempfile.TemporaryDirectory() as directory:
-        yield from _measure_rule_overhead(Path(directory), 1000 if full else 20)
+        yield from _measure_rule_overhead(Path(directory), node_count, rounds)
 
 
-def _measure_rule_overhead(directory: Path, node_count: int) -> Iterator[Measurement]:
+def _measure_rule_overhead(directory: Path, node_count: int, rounds: int) -> Iterator[Measurement]:
     """Sync two identical environments, add override rules to one, and yield the time and memory that they cost."""
     baseline_dir, cloud_dir = directory / "baseline", directory / "rules"
     for path in (baseline_dir, cloud_dir):
@@ -42,18 +41,12 @@ def _measure_rule_overhead(directory: Path, node_count: int) -> Iterator[Measure
     usages["the sync that writes them"] = _measure_sync(cloud_dir)
     usages["the next sync"] = _measure_sync(cloud_dir)
 
-    usage_pairs = [(_measure_sync(cloud_dir), _measure_sync(baseline_dir)) for _ in range(ROUNDS)]
-    idle_seconds, baseline_seconds = (
-        statistics.median(usage.seconds for usage in samples) for samples in zip(*usage_pairs, strict=True)
+    usage_pairs = [(_measure_sync(cloud_dir), _measure_sync(baseline_dir)) for _ in range(rounds)]
+    ratio, detail = compare_rounds(
+        [with_rules.seconds for with_rules, _ in usage_pairs], [without.seconds for _, without in usage_pairs]
     )
     name = f"idle sync of {node_count} nodes, {RULE_COUNT} rules / none"
-    yield Measurement(
-        name,
-        idle_seconds / baseline_seconds,
-        maximum=1.3,
-        detail=f"{idle_seconds:.1f} s and {baseline_seconds:.1f} s",
-        summary=Summary.RULES,
-    )
+    yield Measurement(name, ratio, maximum=1.3, detail=detail, summary=Summary.RULES)
     yield Measurement(
         "additional requests", _count_sync_requests(cloud_dir) - _count_sync_requests(baseline_dir), "", maximum=5
     )
