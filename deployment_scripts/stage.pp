@@ -26,10 +26,19 @@ exec { 'configdb-sync':
 # watching them takes longer, so that goes on after this task has ended.
 if $stage_name == 'post' {
   $arguments = "admin finish-nodes --from mcollective --env ${environment_id}"
+  $log_directory = '/var/log/configdb-sync'
 
+  # The shell skips a command whose output it cannot redirect, and in the background nobody would notice. So the log is
+  # tried first. If it is unusable, the job still runs, because it also reports its failures as findings.
   exec { 'configdb-sync-new-nodes':
-    command  => "setsid ${scripts}/configdb-sync ${arguments} </dev/null >>/var/log/configdb-sync/new-nodes.log 2>&1 &",
-    provider => shell,
-    require  => Exec['configdb-sync'],
+    command   => "log=${log_directory}/new-nodes.log
+      if ! (umask 077 && mkdir -p ${log_directory} && [ \$(stat -c %u ${log_directory}) = \$(id -u) ] && : >>\$log); then
+        echo \"warning: the new nodes are checked without a log; make ${log_directory} a writable directory of root\"
+        log=/dev/null
+      fi
+      setsid ${scripts}/configdb-sync ${arguments} </dev/null >>\$log 2>&1 &",
+    provider  => shell,
+    logoutput => true,
+    require   => Exec['configdb-sync'],
   }
 }

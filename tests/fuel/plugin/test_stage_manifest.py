@@ -21,10 +21,10 @@ def plugin(tmp_path: Path) -> Path:
     scripts = tmp_path / "plugin-0.1/deployment_scripts"
     scripts.mkdir(parents=True)
     manifest = (ROOT / "deployment_scripts/stage.pp").read_text(encoding="utf-8")
-    (scripts / "stage.pp").write_text(manifest.replace("/var/log/configdb-sync", str(tmp_path)))
+    (scripts / "stage.pp").write_text(manifest.replace("/var/log/configdb-sync", str(tmp_path / "log")))
     os.mkfifo(tmp_path / "go")
     (scripts / "upload_data_to_configdb").write_text(f'#!/bin/sh\necho "ok: $*"\n! test -e {tmp_path}/fail\n')
-    (scripts / "configdb-sync").write_text(f'#!/bin/sh\ncat {tmp_path}/go\necho "$*"\n')
+    (scripts / "configdb-sync").write_text(f'#!/bin/sh\ntouch {tmp_path}/started\ncat {tmp_path}/go\necho "$*"\n')
     for name in ("upload_data_to_configdb", "configdb-sync"):
         (scripts / name).chmod(0o755)
     return scripts.parent
@@ -53,9 +53,18 @@ def test_stage_gets_its_environment_and_its_failure_fails_the_task(plugin: Path)
 
 def test_last_stage_ends_before_the_new_nodes_are_finished(plugin: Path) -> None:
     assert "ok: --stage post --env 7" in apply_stage(plugin, "post", "7").stdout
-    log = plugin.parent / "new-nodes.log"
+    log = plugin.parent / "log/new-nodes.log"
+    assert log.parent.stat().st_mode & 0o777 == 0o700, "the missing directory has been created"
     (plugin.parent / "go").write_text("")
     wait_until(lambda: log.read_text() == "admin finish-nodes --from mcollective --env 7\n")
+
+
+def test_new_nodes_are_finished_even_if_the_log_cannot_be_written(plugin: Path) -> None:
+    (plugin.parent / "log/new-nodes.log").mkdir(parents=True)
+    process = apply_stage(plugin, "post", "7")
+    wait_until((plugin.parent / "started").exists)
+    (plugin.parent / "go").write_text("")
+    assert ("without a log" in process.stdout, "Exec[" in process.stderr) == (True, False)
 
 
 def test_environment_that_nailgun_has_not_expanded_runs_nothing(plugin: Path) -> None:
