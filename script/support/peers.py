@@ -45,14 +45,12 @@ class Program:
 
 
 MAWK = Program("mawk", "mawk")
-PGREP = Program("pgrep", "procps")
 RUBY = Program("ruby", "ruby")
 TOOLS = {
     "git": (Program("git", "git"),),
     "hiera": (RUBY, Program("hiera", "hiera")),
     "mawk": (MAWK,),
     "openssl": (Program("openssl", "openssl"),),
-    "pgrep": (PGREP,),
     "ruby": (RUBY,),
     "ruby-parse": (RUBY, Program("ruby-parse", "ruby-whitequark-parser")),
 }
@@ -68,7 +66,7 @@ NAMESPACE_PROGRAMS = (
 CONTAINER_PROGRAMS = (
     MAWK,
     Program("nsenter", "util-linux", relocatable=False),
-    PGREP,
+    Program("pgrep", "procps"),
     Program("socat", "socat", relocatable=False),
     Program("ss", "iproute2", relocatable=False),
     *NAMESPACE_PROGRAMS,
@@ -126,6 +124,7 @@ PEERS: dict[str, tuple[Program, ...]] = {
     ),
     # These come from PyPI or conda-forge, and the first test that uses one downloads it.
     "keystone": (),
+    "node-python": (),
     "node-ruby": (),
     "schemathesis": (),
     "tuning-box": (),

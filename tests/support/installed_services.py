@@ -64,7 +64,7 @@ class InstalledServices(ShellRpc):
     """A bus on which each node has its own ``/etc``. ``asked_ids`` are the nodes that have imported a service."""
 
     def __init__(self, root: Path) -> None:
-        super().__init__(f"{root}/bin:{PATH}", {"PYTHONPATH": f"{root}/site", "TMPDIR": f"{root}/tmp"})
+        super().__init__(f"{root}/bin:{PATH}", {"PYTHONPATH": f"{root}/site"})
         self.root = root
         self.silent_ids: set[str] = set()
         self.contacted_ids: set[str] = set()
@@ -107,8 +107,9 @@ class InstalledServices(ShellRpc):
         if shlex.split(data["cmd"])[7:9] == ["python", "describe"]:  # timeout -k 5 60 sh -c TEXT NAME
             self.asked_ids.append(identity)
         command = re.sub(r'"(/etc/|/var/)', rf'"{root}\1', data["cmd"])
-        # The daemons of other tests must not pass for this node's.
-        command = re.sub(r'"(nova|cinder|neutron|keystone|heat)-', r'"\1-installed-', command)
+        command = command.replace(" /var/run/", f" {self.root}/tmp/")
+        # The services of this machine must not pass for the node's.
+        command = command.replace("/run/systemd/", f"{root}/run/systemd/")
         outcome = super().call_node(identity, agent, action, {"cmd": command})
         assert isinstance(outcome, Reply)
         return Reply(identity, {**outcome.data, "stdout": outcome.data["stdout"].replace(root.encode(), b"")})

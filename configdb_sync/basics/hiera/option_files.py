@@ -19,7 +19,7 @@ class OptionFile(NamedTuple):
 
     @property
     def project(self) -> str:
-        """The service's Python package, such as ``nova``."""
+        """The service's Python package, such as ``nova``. Its daemons run as the user of that name."""
         return self.programs[0].partition("-")[0]
 
     @property

@@ -9,6 +9,7 @@ from typing import Annotated, Any, TypeAlias
 import msgspec
 
 from configdb_sync.basics.hiera.option_files import OPTION_FILES
+from configdb_sync.fuel.nodes.remote.programs import build_node_layout
 
 OptionName: TypeAlias = tuple[str, str]
 """A resource type of ``OPTION_FILES`` and a title, such as ``("nova_config", "DEFAULT/debug")``."""
@@ -18,9 +19,6 @@ OptionWrites: TypeAlias = Mapping[Any, tuple[str, ...] | None]
 
 COPIES_DIRECTORY = "/var/lib/configdb-sync-rollback"
 """Where a node keeps old files. They hold secrets, and must outlast a reboot, after which a rollout may resume."""
-
-_SYSTEMD_DIRECTORY = "/run/systemd/system"
-"""It exists on a node that was booted with systemd."""
 
 _Name = Annotated[str, msgspec.Meta(pattern=r"\A\w[\w.@:-]{0,127}\Z")]
 
@@ -110,7 +108,7 @@ def build_request(titles: Mapping[str, Collection[str]]) -> dict[str, Any]:
         file = OPTION_FILES[resource_type]
         facts = {"project": file.project, "is_paste": file.is_paste, **file._asdict()}
         files[resource_type] = {"type": resource_type, "titles": sorted(names), **facts}
-    return {"files": files, "copies": COPIES_DIRECTORY, "systemd": _SYSTEMD_DIRECTORY}
+    return {"files": files, "copies": COPIES_DIRECTORY, "layout": build_node_layout()}
 
 
 def build_upload(writes: OptionWrites) -> dict[str, dict[str, tuple[str, ...] | None]]:

@@ -30,7 +30,12 @@ from configdb_sync.fuel.nodes.remote.command_output import (
     split_lines,
 )
 from configdb_sync.fuel.nodes.remote.commands import CommandBuilder
-from configdb_sync.fuel.nodes.remote.programs import UPLOAD_FILE, build_call_arguments, parse_reply
+from configdb_sync.fuel.nodes.remote.programs import (
+    UPLOAD_FILE,
+    build_call_arguments,
+    build_daemons_arguments,
+    parse_reply,
+)
 from configdb_sync.fuel.nodes.service_files import (
     OptionName,
     OptionWrites,
@@ -174,7 +179,7 @@ class NodeServices:
 
         def plan(node_id: str, lines: list[str]) -> list[str]:
             steps = plan_restart(programs[node_id], split_check_outputs(lines, SUPERVISOR_CHECKS))
-            return [str(SUPERVISOR_WAIT_SECONDS), *steps]
+            return [*build_daemons_arguments(), str(SUPERVISOR_WAIT_SECONDS), *steps]
 
         def parse_restarted(node_id: str, lines: list[str]) -> frozenset[str]:
             return frozenset(programs[node_id]).intersection(lines)
@@ -254,7 +259,7 @@ class NodeServices:
 def _build_check_arguments(checks: Mapping[str, Sequence[str]]) -> list[str]:
     """Return the arguments of ``health.sh``, given those of each check by its name."""
     builder = CommandBuilder(CHECK_SECONDS)
-    words = []
+    words = build_daemons_arguments()
     for name, arguments in checks.items():
         words += [name, builder.build_command(f"health-{name}", *arguments)]
     return words

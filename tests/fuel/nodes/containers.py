@@ -1,4 +1,4 @@
-"""Nodes with their own processes, network, host name and state directories, which run this machine's programs."""
+"""Nodes with their own processes, network, users, ``/etc`` and state directories, for this machine's programs."""
 
 from __future__ import annotations
 
@@ -18,7 +18,8 @@ from configdb_sync.errors import NodeError
 from configdb_sync.fuel.mcollective.outcomes import Outcome, Reply
 from configdb_sync.fuel.nodes.health import HealthSample
 from configdb_sync.fuel.nodes.services import NodeServices
-from tests.fuel.nodes.shell import PATH, run_command
+from tests.fuel.nodes.shell import PATH, emulate_upload, run_command
+from tests.peers.node_python import ensure_node_python
 from tests.support.rpc import SequentialRpc
 from tests.support.waiting import wait_until
 
@@ -26,10 +27,22 @@ _UNSHARE = ("unshare", "--net", "--mount", "--uts", "--ipc", "--pid", "--kill-ch
 _PATH = f"/run/bin:{PATH}"
 # The shell stays as process 1 and reaps orphans. When its input ends, the kernel kills all the others.
 _INIT = """
-for directory in /run /dev/shm /var/lib /var/log /etc/apache2/sites-enabled; do
+mount -t tmpfs -o mode=755 none /run
+mkdir /run/bin /run/lock /run/python
+mount --bind "$2" /run/python
+ln -s /run/python/bin/python2.7 /run/bin
+cp -a /etc /run/etc
+mount --bind /run/etc /etc
+for directory in /dev/shm /var/lib /var/log /etc/apache2/sites-enabled; do
     [ ! -d $directory ] || mount -t tmpfs -o mode=755 none $directory
 done
-mkdir /run/bin /run/lock
+uid=64000
+for user in ceilometer heat keystone murano neutron nova sahara; do
+    uid=$((uid + 1))
+    sed -i "/^$user:/d" /etc/passwd /etc/group
+    echo "$user:x:$uid:$uid::/:/bin/false" >>/etc/passwd
+    echo "$user:x:$uid:" >>/etc/group
+done
 chmod 1777 /dev/shm
 ln -s /usr/bin/mawk /run/bin/awk
 hostname "$1"
@@ -45,7 +58,7 @@ exit
 
 @dataclass
 class Container(SequentialRpc):
-    """A node, and the bus that leads to it. Its ``awk`` is mawk, as on Ubuntu."""
+    """A node, and the bus that leads to it. As on Ubuntu 14.04, its ``awk`` is mawk, and it has Python 2.7."""
 
     node_id: str
     pid: int
@@ -59,6 +72,10 @@ class Container(SequentialRpc):
         return ["nsenter", f"--target={self.pid}", "--net", "--mount", "--uts", "--ipc", "--pid"]
 
     def call_node(self, identity: str, agent: str, action: str, data: Mapping[str, Any]) -> Outcome:
+        if agent == "uploadfile":
+            # Seen from outside, the link /var/run would lead to this machine's /run.
+            path = data["path"].replace("/var/run/", "/run/")
+            return emulate_upload(identity, {**data, "path": f"/proc/{self.pid}/root{path}"})
         output = run_command(data["cmd"], _PATH, self._prefix)
         return Reply(identity, {"stdout": output.stdout, "stderr": output.stderr, "exit_code": output.exit_code})
 
@@ -113,7 +130,7 @@ def run_container(node_id: str) -> Iterator[Container]:
     """Run a node whose host name is not Fuel's default, or skip the test."""
     if os.geteuid() != 0:
         pytest.skip("needs root")
-    command = [*_UNSHARE, "sh", "-ec", _INIT, "init", f"host{node_id}.test"]
+    command = [*_UNSHARE, "sh", "-ec", _INIT, "init", f"host{node_id}.test", str(ensure_node_python())]
     with subprocess.Popen(
         command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, umask=0o022
     ) as process:

@@ -15,6 +15,7 @@ from typing import Any
 from configdb_sync.errors import NodeError
 from configdb_sync.fuel.mcollective.outcomes import Outcome, Reply
 from configdb_sync.fuel.nodes.services import NodeServices
+from tests.fuel.nodes.process_table import ACCOUNTS_MODULE, ProcessTable
 from tests.fuel.nodes.shell import PATH, ShellRpc
 from tests.hiera_backend.backend import require_programs
 from tests.support.manifests import write_files
@@ -30,12 +31,14 @@ FIXED_PATHS = (
     "/etc/init/",
     "/etc/nova/",
     "/etc/heat/",
+    "/etc/keystone/",
     "/etc/neutron/",
     "/etc/apache2",
     "/var/lib/",
     "/var/run/",
+    "/proc/",
 )
-NODE_TOOLS = {"awk": "mawk", "pgrep": "pgrep"}
+NODE_TOOLS = {"awk": "mawk"}
 """The programs that every node has but this machine's system directories may lack, and the tool for each.
 
 Ubuntu's awk is mawk. Installing Pacemaker for other tests makes gawk this machine's default.
@@ -81,7 +84,8 @@ class RootedShell(ShellRpc):
     def call_node(self, identity: str, agent: str, action: str, data: Mapping[str, Any]) -> Outcome:
         if "cmd" not in data:
             return super().call_node(identity, agent, action, data)
-        command = data["cmd"]
+        # The path of an inbox comes from an earlier reply, so it has been moved already.
+        command = data["cmd"].replace(f"{self.root}/var/run/", "/var/run/")
         for path in FIXED_PATHS:
             command = command.replace(path, f"{self.root}{path}")
         return super().call_node(identity, agent, action, {**data, "cmd": command})
@@ -89,6 +93,20 @@ class RootedShell(ShellRpc):
     @property
     def services(self) -> NodeServices:
         return NodeServices(lambda: nullcontext(self), 120)
+
+    @property
+    def processes(self) -> ProcessTable:
+        return ProcessTable(self.root / "proc")
+
+    def install_upstart(self, pids: Mapping[str, int]) -> None:
+        """Have Upstart list running jobs, given the main process of each."""
+        listing = shlex.quote("".join(f"{job} start/running, process {pid}\n" for job, pid in pids.items()))
+        self.install("initctl", f"case $1 in version) echo upstart ;; list) printf %s {listing} ;; esac")
+
+    def configure_pacemaker(self, agents: Mapping[str, str]) -> None:
+        """Write Pacemaker's configuration, given the agent of each primitive."""
+        lines = [f'<primitive class="ocf" id="{name}" provider="fuel" type="{agents[name]}"/>' for name in agents]
+        write_files(self.root, {"var/lib/pacemaker/cib/cib.xml": "\n".join(lines)})
 
     def install(self, program: str, script: str) -> None:
         install_program(self.root / "bin", program, script)
@@ -110,7 +128,10 @@ def get_message(result: object) -> str:
 
 def create_shell(tmp_path: Path) -> RootedShell:
     shell = RootedShell(path=f"{tmp_path}/bin:{PATH}", root=tmp_path)
-    shell.install("python2.7", f'exec {shlex.quote(NODE_PYTHON)} "$@"')
+    (tmp_path / "var/run").mkdir(parents=True, exist_ok=True)
+    shell.processes.add(1, "root", "/sbin/init", parent=0)
+    write_files(tmp_path, {"site/sitecustomize.py": ACCOUNTS_MODULE})
+    shell.install("python2.7", f'PYTHONPATH={tmp_path}/site exec {shlex.quote(NODE_PYTHON)} "$@"')
     for name, tool in NODE_TOOLS.items():
         shell.install(name, f'exec {shlex.quote(require_tool(tool))} "$@"')
     return shell

@@ -12,6 +12,7 @@ from configdb_sync.basics.hiera.option_files import OPTION_FILES, OptionFile
 from configdb_sync.errors import NodeError
 from configdb_sync.fuel.nodes import services
 from tests.fuel.nodes.containers import Container, run_container
+from tests.fuel.nodes.small_services import install_upstart, start_job
 from tests.lab.broker import RABBITMQ_BIN_DIR
 from tests.support.tools import require_tool
 
@@ -27,12 +28,12 @@ Listen 127.0.0.2:5000
 Listen 127.0.0.3:35357
 <VirtualHost 127.0.0.2:5000>
   ServerName host1.test
-  WSGIDaemonProcess keystone_main display-name=keystone-main processes=2 threads=1
+  WSGIDaemonProcess keystone_main display-name=keystone-main processes=2 threads=1 user=keystone
   WSGIProcessGroup keystone_main
   WSGIScriptAlias / "/run/www/keystone.py"
 </VirtualHost>
 <VirtualHost *:35357>
-  WSGIDaemonProcess keystone_admin display-name=keystone-admin threads=1
+  WSGIDaemonProcess keystone_admin display-name=keystone-admin threads=1 user=keystone
   WSGIProcessGroup keystone_admin
   WSGIScriptAlias /v3 "/run/www/keystone.py"
 </VirtualHost>
@@ -63,6 +64,7 @@ listen stats
 # Like OpenStack's daemons, it leaves the connections to a worker. It keeps as many as /run/pool says.
 DAEMON = r"""
 $0 = '/usr/bin/python2.7 /usr/bin/' + ARGV[0]
+STDOUT.reopen('/dev/null')
 require 'socket'
 def call(socket, method, arguments)
   socket.write([1, 0, arguments.size + 4, 10, method, arguments, 0xCE].pack('CnNnna*C'))
@@ -98,7 +100,7 @@ end)
 
 
 @pytest.fixture
-def node(needs_containers: None) -> Iterator[Container]:
+def node(needs_containers: None, needs_node_python: None) -> Iterator[Container]:
     with run_container("1") as container:
         yield container
 
@@ -119,6 +121,8 @@ def apache(node: Container, needs_apache: None, needs_curl: None) -> Container:
 def test_application_that_cannot_load_is_unhealthy_until_it_is_repaired(apache: Container) -> None:
     before = apache.check_health()
     assert before.healthy.keys() == {f"apache:{name}" for name in ("apache2", "horizon", *KEYSTONE)}
+    # A reload does not end this process, and must not wait for that (U41).
+    apache.start("setpriv --reuid=nobody bash -c 'exec -a keystone-main sleep infinity'")
     apache.write("/run/keystone.conf", "fernett")
     assert apache.restart(*KEYSTONE) == set(KEYSTONE)
     with mock.patch.dict(OPTION_FILES, keystone_config=OptionFile("/run/keystone.conf", KEYSTONE)):
@@ -166,14 +170,16 @@ def test_only_a_lasting_connection_to_rabbitmq_keeps_its_mark(node: Container) -
     # Inode numbers grow strictly only on one processor.
     require_tool("ruby")
     daemon = f"taskset -c {min(os.sched_getaffinity(0))} ruby /run/daemon.rb"
-    node.start(f"{daemon} heat-engine guest")
-    assert not node.wait_for_health(lambda health: "connections to RabbitMQ" in health.checked).healthy
+    install_upstart(node)
+    start_job(node, "heat-engine", f"{daemon} heat-engine guest")
+    before = node.wait_for_health(lambda health: "connections to RabbitMQ" in health.checked)
+    assert list(before.healthy) == ["heat-engine"]
     node.run("mount -t tmpfs none /etc/rabbitmq")
     variables = "HOME=/run RABBITMQ_NODENAME=test@localhost RABBITMQ_NODE_PORT=5673"
     node.start(f"env {variables} {RABBITMQ_BIN_DIR}/rabbitmq-server")
     node.wait_for_command("test -e /run/connected-1")
     mark = node.wait_for_mark("rabbitmq:heat-engine")
-    node.start(f"{daemon} nova-compute wrong")
+    start_job(node, "nova-compute", f"{daemon} nova-compute wrong")
     for size in (5, 2):
         node.write("/run/pool", str(size))
         node.wait_for_command(f"test -e /run/connected-{size}")

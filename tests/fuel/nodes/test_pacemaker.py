@@ -14,7 +14,8 @@ import pytest
 from configdb_sync.errors import NodeError
 from configdb_sync.fuel.nodes import services
 from configdb_sync.fuel.nodes.health import MEMBERSHIP, QUORUM_ITEM
-from configdb_sync.fuel.nodes.remote.commands import load_script
+from configdb_sync.fuel.nodes.remote.commands import CommandBuilder
+from configdb_sync.fuel.nodes.remote.programs import build_daemons_arguments
 from tests.fuel.nodes.containers import Container, connect, run_container
 
 NODE_IDS = ("1", "2", "3")
@@ -45,7 +46,8 @@ meta-data) echo '<resource-agent name="daemon"><version>1.0</version><parameters
 monitor) [ -e /run/$program.pid ] || exit 7 ;;
 start)
     [ ! -e /run/$program.broken ] || { echo 'ocf-exit-reason:CANARY' >&2; exit 1; }
-    setsid bash -c "exec -a /usr/bin/$program sleep infinity" >/dev/null 2>&1 &
+    user=$(id -u "${program%%-*}") || user=0
+    setsid setpriv --reuid=$user bash -c "exec -a /usr/bin/$program sleep infinity" >/dev/null 2>&1 &
     echo $! >/run/$program.pid ;;
 stop)
     while [ -e /run/$program.slow ]; do touch /run/$program.stopping; sleep 0.1; done
@@ -102,7 +104,7 @@ def start_pacemaker(node: Container) -> None:
 
 
 @pytest.fixture(scope="module")
-def cluster(needs_pacemaker: None) -> Iterator[list[Container]]:
+def cluster(needs_pacemaker: None, needs_node_python: None) -> Iterator[list[Container]]:
     with ExitStack() as stack:
         nodes = [stack.enter_context(run_container(node_id)) for node_id in NODE_IDS]
         connect(nodes)
@@ -134,6 +136,8 @@ def test_clone_is_restarted_on_that_node_only(cluster: list[Container]) -> None:
 
 def test_dead_daemon_is_not_healthy_although_pacemaker_shows_it_as_started(cluster: list[Container]) -> None:
     node = cluster[1]
+    # Another user's process of that name neither hides the failure nor holds up the restart (U41).
+    node.start("setpriv --reuid=nobody bash -c 'exec -a /usr/bin/heat-engine sleep infinity'")
     node.run("kill $(cat /run/heat-engine.pid)")
     node.wait_for_health(lambda health: "pacemaker:p_heat-engine" not in health.healthy)
     assert "host2.test" in node.run("crm_resource --resource clone_p_heat-engine --locate")
@@ -147,7 +151,9 @@ def test_daemon_that_cannot_start_is_an_error_and_can_be_repaired(cluster: list[
     node.run("crm_resource --wait")
     assert [other.check_health().unhealthy for other in cluster] == [{"pacemaker:murano-engine"}, set(), set()]
     assert "CANARY" in node.run("crm_mon -1")
-    assert "CANARY" not in node.run(load_script("health-pacemaker"))
+    check = CommandBuilder().build_command("health-pacemaker")
+    output = node.run(CommandBuilder().build_command("health", *build_daemons_arguments(), "pacemaker", check))
+    assert ("pacemaker exit 0" in output, "CANARY" in output) == (True, False)
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(services, "SUPERVISOR_WAIT_SECONDS", 2)
         assert "did not start murano-engine" in str(node.restart("murano-engine"))
@@ -218,7 +224,7 @@ def test_standby_is_unhealthy_but_the_virtual_ip_that_moves_is_not(cluster: list
     host.run("crm_standby -v off; crm_resource --wait")
 
 
-@pytest.mark.needs("pacemaker")
+@pytest.mark.needs("pacemaker", "node-python")
 def test_silent_pacemaker_matters_only_where_it_is_configured() -> None:
     with run_container("4") as node:
         assert not node.check_health().unhealthy

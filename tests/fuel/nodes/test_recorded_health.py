@@ -29,7 +29,6 @@ def shell(tmp_path: Path) -> RootedShell:
     """A node that has no init system and runs no daemon."""
     shell = create_shell(tmp_path)
     shell.install("initctl", "exit 127")
-    install_processes(shell, {})
     return shell
 
 
@@ -42,11 +41,6 @@ def replay(name: str) -> str:
     return f"cat {shlex.quote(str(get_recording(name)))}"
 
 
-def install_processes(shell: RootedShell, pids: dict[str, int]) -> None:
-    cases = "".join(f"*'?{program}('*) echo {pid} ;;\n" for program, pid in pids.items())
-    shell.install("pgrep", f"case $* in\n{cases}*) exit 1 ;;\nesac")
-
-
 def check_health(shell: RootedShell, node_id: str = "19") -> HealthSample:
     health = shell.services.check_health([node_id])[node_id]
     assert isinstance(health, HealthSample), health
@@ -55,12 +49,14 @@ def check_health(shell: RootedShell, node_id: str = "19") -> HealthSample:
 
 
 def check_pacemaker(shell: RootedShell, recording: str, node: str, pids: dict[str, int]) -> HealthSample:
-    write_files(shell.root, {"var/lib/pacemaker/cib/cib.xml": "<primitive/>"})
+    shell.configure_pacemaker({f"p_{program}": program for program in pids})
     shell.install("crm_mon", f'[ "$*" = "--inactive --as-xml" ] && {replay(recording)}')
     shell.install("cibadmin", replay("constraints-1.1.14.xml"))
     shell.install("crm_node", f"echo {node}")
     shell.install("crm_attribute", "echo stop")
-    install_processes(shell, pids)
+    for program, pid in pids.items():
+        shell.processes.add(pid, program.partition("-")[0], program)
+        shell.processes.add(pid + 100, "nobody", program, age=60)
     return check_health(shell)
 
 
@@ -107,11 +103,16 @@ def test_haproxy_shows_the_rows_of_the_node(shell: RootedShell, version: str, no
 
 @pytest.mark.parametrize("version", ["3.12", "4.3"])
 def test_ss_shows_the_oldest_connection_of_each_daemon(shell: RootedShell, version: str) -> None:
-    # The scheduler's process ID also appears in the recording, as a file descriptor.
-    install_processes(shell, {"nova-conductor": 7, "neutron-openvswitch-agent": 5, "nova-scheduler": 3})
+    jobs = {"nova-conductor": 7, "neutron-openvswitch-agent": 5, "nova-scheduler": 3}
+    shell.install_upstart(jobs)
+    shell.processes.add(7, "nova", "nova-conductor", sockets=[116636])
+    shell.processes.add(8, "nova", "renamed-worker", parent=7, sockets=[116635])
+    shell.processes.add(5, "neutron", "neutron-openvswitch-agent", sockets=[116629])
+    shell.processes.add(3, "nova", "nova-scheduler", sockets=[100])
+    shell.processes.add(4, "nobody", "nova-scheduler", sockets=[116629])
     shell.install("ss", replay(f"ss-{version}.txt"))
     expected = {"rabbitmq:nova-conductor": "116635", "rabbitmq:neutron-openvswitch-agent": "116629"}
-    assert check_health(shell).healthy == expected
+    assert check_health(shell).healthy == expected | {job: str(pid) for job, pid in jobs.items()}
 
 
 @pytest.mark.parametrize(
@@ -137,7 +138,8 @@ def test_upstart_shows_the_running_jobs(
 def test_each_application_in_fuels_virtual_hosts_is_asked_at_its_own_address(shell: RootedShell) -> None:
     shutil.copytree(get_recording("apache2-fuel-9.2"), shell.root / "etc/apache2")
     make_writable(shell.root)
-    write_files(shell.root, {"var/run/apache2/apache2.pid": str(os.getpid())})
+    write_files(shell.root, {"var/run/apache2/apache2.pid": "137\n"})
+    shell.processes.add(137, "root", "/usr/sbin/apache2 -k start")
     statuses = {"192.168.0.4:5000/": 300, "192.168.0.4:35357/": 500, "192.168.0.4:80/horizon": 302}
     cases = "".join(f"*' http://{address}') echo {status} ;;\n" for address, status in statuses.items())
     shell.install("curl", f"case $* in\n{cases}*) exit 7 ;;\nesac")

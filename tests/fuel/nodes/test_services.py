@@ -1,17 +1,12 @@
 """U34, U37: the real scripts that list, inspect and restart services, in a real shell.
 
-The processes and Puppet are real. The init systems are stubs that print what the real tools print.
+Puppet is real. The init systems are stubs that print what the real tools print, and ``/proc`` is a directory.
 """
 
 from __future__ import annotations
 
-import os
-import secrets
 import shlex
-import subprocess
 import sys
-import time
-from collections.abc import Callable, Iterator
 from pathlib import Path
 from unittest import mock
 
@@ -22,7 +17,6 @@ from configdb_sync.errors import NodeError
 from configdb_sync.fuel.mcollective.client import BusRpc
 from configdb_sync.fuel.mcollective.outcomes import NoReply
 from configdb_sync.fuel.nodes.health import CHECKS, HealthSample
-from configdb_sync.fuel.nodes.service_files import ServiceFile
 from configdb_sync.fuel.nodes.services import NodeServices
 from tests.fuel.nodes.rooted_shell import NODE, RootedShell, create_shell, get_message, install_program, set_up_puppet
 from tests.lab.laboratory import Laboratory
@@ -57,13 +51,16 @@ INITCTL = f"""case $1 in
 version) echo 'init (upstart 1.12.1)' ;;
 list) printf %s {shlex.quote(UPSTART_JOBS)} ;;
 esac"""
+SYSTEMD_PROPERTIES = """\
+MainPID=9\nId=apt-daily.service\nTriggeredBy=apt-daily.timer\n
+MainPID=1800\nId=ceph-osd@0.service\n
+MainPID=2101\nId=nova-compute.service\nTransient=no\n
+MainPID=0\nId=ntp.service
+"""
 SYSTEMCTL = f"""case $* in
-'list-units --type=service --state=running '*--no-legend*) printf %s {shlex.quote(SYSTEMD_UNITS)} ;;
+'list-units --type=service --full '*--no-legend*) printf %s {shlex.quote(SYSTEMD_UNITS)} ;;
 'list-units --type=service --all --state=failed,inactive '*) printf %s {shlex.quote(IDLE_SYSTEMD_UNITS)} ;;
-'show --property=MainPID,Transient,TriggeredBy -- ceph-osd@0.service') echo MainPID=1800 ;;
-'show --property=MainPID,Transient,TriggeredBy -- nova-compute.service') echo MainPID=2101 ;;
-'show --property=MainPID,Transient,TriggeredBy -- ntp.service') echo MainPID=0 ;;
-*apt-daily.service) echo MainPID=9; echo TriggeredBy=apt-daily.timer ;;
+'show --property=Id,MainPID,Transient,TriggeredBy,Type -- apt-daily.'*) printf %s {shlex.quote(SYSTEMD_PROPERTIES)} ;;
 *) exit 1 ;;
 esac"""
 
@@ -75,7 +72,6 @@ def shell(tmp_path: Path) -> RootedShell:
 
 def list_running(shell: RootedShell, node_ids: list[str]) -> dict[str, object]:
     """Return the PIDs of each node's init services, None if it has no init system, or its error."""
-    shell.install("pgrep", "exit 1")
     results: dict[str, object] = dict(shell.services.check_health(node_ids))
     for node_id, health in results.items():
         if isinstance(health, HealthSample):
@@ -185,162 +181,13 @@ def test_bus_is_not_opened_without_nodes() -> None:
 
 
 def test_connections_are_found_in_the_format_of_ubuntu_14_04(shell: RootedShell) -> None:
-    shell.install("pgrep", "case $* in *nova-compute*) echo 21 ;; *nova-cert*) echo 2 ;; *) exit 1 ;; esac")
-    line = '0 0 10.0.0.4:41234 10.0.0.1:5673 users:(("nova-compute",21,2)) uid:108 ino:555 sk:ffff8800 <->'
+    shell.install_upstart({"nova-compute": 21})
+    shell.processes.add(21, "nova", "nova-compute", sockets=[555])
+    line = "0 0 10.0.0.4:41234 10.0.0.1:5673 uid:108 ino:555 sk:ffff8800 <->"
     shell.install("ss", f"echo '{line}'")
     health = shell.services.check_health([NODE])[NODE]
     assert isinstance(health, HealthSample)
-    assert health.healthy == {"rabbitmq:nova-compute": "555"}
-
-
-# Readers (U40)
-
-
-@pytest.fixture
-def name() -> str:
-    """A daemon's name that no other process on this machine has."""
-    return f"nova{secrets.token_hex(4)}-api"
-
-
-@pytest.fixture
-def start() -> Iterator[Callable[[str], int]]:
-    """Start a process that ``ps`` shows with the given command line, and return its ID."""
-    processes: list[subprocess.Popen[bytes]] = []
-
-    def start_process(command_line: str) -> int:
-        process = subprocess.Popen([command_line], executable="/bin/sh", stdin=subprocess.PIPE, stdout=subprocess.PIPE)
-        processes.append(process)
-        assert process.stdin is not None
-        assert process.stdout is not None
-        process.stdin.write(b"echo\n")
-        process.stdin.flush()
-        process.stdout.readline()
-        return process.pid
-
-    yield start_process
-    for process in processes:
-        process.communicate()
-
-
-@pytest.fixture
-def config(tmp_path: Path, name: str) -> Iterator[Path]:
-    """The file of ``nova_config``. The table has only ``name`` as its reader, so no other test's daemon is found."""
-    path = tmp_path / "it's nova.conf"
-    path.write_text("[DEFAULT]\ndebug=own\n")
-    with mock.patch.dict(OPTION_FILES, nova_config=OptionFile(str(path), (name,))):
-        yield path
-
-
-def read_config(services: NodeServices, node_id: str = NODE) -> ServiceFile:
-    files = services.read_files({node_id: {"nova_config": ["DEFAULT/debug"]}})[node_id]
-    assert not isinstance(files, NodeError), files
-    return files["nova_config"]
-
-
-def list_readers(shell: RootedShell) -> dict[str, bool]:
-    """Return whether each reader started after the file last changed."""
-    file = read_config(shell.services)
-    return {reader.name: not file.is_outdated(reader) for reader in file.readers}
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("keeps_time", [False, True])
-def test_oldest_process_counts_although_its_workers_are_younger(
-    shell: RootedShell, config: Path, name: str, start: Callable[[str], int], keeps_time: bool
-) -> None:
-    start(name)
-    time.sleep(2)  # A start just before the write counts as after it. A longer pause does no harm.
-    os.utime(config, (0, 0) if keeps_time else None)
-    time.sleep(0.05)
-    start(name)
-    assert list_readers(shell) == {name: False}
-
-
-def test_reader_has_the_files_of_its_command_line_in_order(
-    shell: RootedShell, config: Path, name: str, start: Callable[[str], int]
-) -> None:
-    root, other = shell.root, name.replace("-api", "-unlisted")
-    write_files(root, {"a.conf": "[DEFAULT]\ndebug=a", "d/2.conf": "[DEFAULT]\ndebug=2", "d/1.conf": "", "d/3.bak": ""})
-    (root / "link").symlink_to(config)
-    start(f"{other} --config-file {root}/a.conf --config-file={root}/link --config-dir {root}/d --config-file {root}/x")
-    start(f"{name} --config-file {root}/a.conf")
-    start(f"privsep-helper --config-file {root}/link")
-    file = read_config(shell.services)
-    (reader,) = file.readers
-    sources = [(Path(source.path).name, source.lines.get("DEFAULT/debug")) for source in file.list_sources(reader)]
-    assert sources == [("x", None), ("2.conf", ("2",)), ("1.conf", None), (config.name, ("own",)), ("a.conf", ("a",))]
-    assert (reader.name, file.problems) == (other, [f"{root}/x is missing, or is not a regular file"])
-
-
-def test_reader_without_arguments_also_reads_the_file_of_its_name(
-    shell: RootedShell, config: Path, name: str, start: Callable[[str], int]
-) -> None:
-    write_files(shell.root, {f"{name}.conf": ""})
-    start(name)
-    assert read_config(shell.services).readers[0].paths == (str(config), f"{shell.root}/{name}.conf")
-
-
-def test_job_is_the_one_whose_main_process_reads_the_file(
-    shell: RootedShell, config: Path, name: str, start: Callable[[str], int]
-) -> None:
-    (shell.root / "link").symlink_to(config)
-    pid = start(f"vendor-nic-agent --config-file {shell.root}/link")
-    start(name)
-    shell.install(
-        "initctl", f"echo vendor-agent start/running, process {pid}; echo ssh start/running, process {os.getpid()}"
-    )
-    assert list_readers(shell) == {"vendor-agent": True, name: True}
-
-
-@pytest.mark.usefixtures("config")
-@pytest.mark.parametrize(("unit", "is_main"), [("vendor-agent", True), ("ssh", False)])
-def test_systemds_unit_is_the_job_only_of_its_main_process(
-    shell: RootedShell, name: str, start: Callable[[str], int], unit: str, is_main: bool
-) -> None:
-    pid = start(name)
-    (shell.root / "run/systemd/system").mkdir(parents=True)
-    properties = f"MainPID=0\nId=ntp.service\n\nMainPID={pid if is_main else os.getpid()}\nId={unit}.service"
-    script = f"""case $* in
-    list-units*) echo 'ntp.service loaded'; echo '  {unit}.service loaded' ;;
-    'show --property=Id,MainPID -- ntp.service {unit}.service') echo '{properties}' ;;
-    esac"""
-    shell.install("systemctl", script)
-    assert list_readers(shell) == {unit if is_main else name: True}
-
-
-@pytest.mark.parametrize(
-    ("command_line", "is_found"),
-    [
-        ("{}", True),
-        ("python /usr/bin/{}", True),
-        ("/usr/bin/python2.7 /usr/bin/{} --log-file=/var/log/nova/nova-api.log", True),
-        ("/usr/bin/python -E -s /usr/bin/{}", True),
-        ("/usr/bin/python /usr/bin/{}-metadata", False),
-        ("/usr/bin/python /usr/bin/my-{}", False),
-        ("/usr/bin/python /usr/bin/rootwrap {}", False),
-        ("tail -f /var/log/{}", False),
-        ("/opt/{}/run", False),
-    ],
-)
-@pytest.mark.usefixtures("config")
-def test_program_is_recognized_by_its_whole_name(
-    shell: RootedShell, name: str, start: Callable[[str], int], command_line: str, is_found: bool
-) -> None:
-    start(command_line.format(name))
-    assert list_readers(shell) == ({name: True} if is_found else {})
-
-
-@pytest.mark.usefixtures("config")
-def test_python_daemon_is_found_even_if_it_renames_itself(shell: RootedShell, name: str) -> None:
-    """The kernel puts that name before the start time, without any escaping."""
-    source = "open('/proc/self/comm', 'w').write('a) b (c) 1 2'); print(flush=True); input()"
-    write_files(shell.root, {name: source})
-    with subprocess.Popen([sys.executable, shell.root / name], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as daemon:
-        assert daemon.stdout is not None
-        daemon.stdout.readline()
-        readers = list_readers(shell)
-        daemon.communicate(b"\n")
-    assert readers == {name: True}
+    assert health.healthy == {"nova-compute": "21", "rabbitmq:nova-compute": "555"}
 
 
 def test_python_that_fails_is_an_error_that_quotes_nothing(shell: RootedShell) -> None:
@@ -353,6 +200,7 @@ def test_python_that_fails_is_an_error_that_quotes_nothing(shell: RootedShell) -
 
 SUPERVISOR = """case $1:$* in
 version:*) echo upstart ;;
+list:* | list-units:*) ;;
 status:*unknown) exit 1 ;;
 status:*-down) echo "$3 stop/waiting" ;;
 status:*) echo "$3 start/running, process 5" ;;
@@ -380,12 +228,14 @@ def test_services_are_restarted_in_order_until_one_fails(shell: RootedShell, ini
     assert restarts == ["restart|nova-api", "restart|a b; $(c)", "restart|broken"]
 
 
-def test_stopped_service_is_started_unless_that_makes_a_second_copy(
-    shell: RootedShell, init_log: Path, name: str, start: Callable[[str], int]
-) -> None:
-    program = f"{name}-down"
+def test_stopped_service_is_started_unless_that_makes_a_second_copy(shell: RootedShell, init_log: Path) -> None:
+    program = "nova-down"
+    shell.processes.add(20, "nobody", program)
+    shell.processes.add(21, "nova", program)
     assert shell.services.restart({NODE: [program]}) == {NODE: frozenset({program})}
-    start(program)
+    write_files(shell.root, {"var/run/apache2/apache2.pid": "30"})
+    shell.processes.add(30, "root", "/usr/sbin/apache2 -k start")
+    shell.processes.add(31, "nova", program, parent=30)
     assert shell.services.restart({NODE: [program]}) == {NODE: frozenset()}
     actions = ["start"] if init_log.stem == "initctl" else ["reset-failed", "restart"]
     assert init_log.read_text().split() == [f"{action}|{program}" for action in actions]
@@ -418,9 +268,9 @@ def test_puppet_removes_exactly_the_named_options(shell: RootedShell) -> None:
     assert "unknown_config" in log.read_text().lower()
 
 
-@pytest.mark.usefixtures("config")
-def test_scripts_run_over_a_real_bus(laboratory: Laboratory, name: str, start: Callable[[str], int]) -> None:
+def test_scripts_run_over_a_real_bus(laboratory: Laboratory) -> None:
     for node in laboratory.nodes.values():
+        install_program(node.root / "usr/local/bin", "python2.7", f'exec {shlex.quote(sys.executable)} "$@"')
         # Which of the two is asked depends on this machine, whose /run the nodes share.
         install_program(node.root / "usr/local/bin", "initctl", INITCTL)
         install_program(node.root / "usr/local/bin", "systemctl", SYSTEMCTL)
@@ -432,9 +282,10 @@ def test_scripts_run_over_a_real_bus(laboratory: Laboratory, name: str, start: C
     }
     assert pids == dict.fromkeys(laboratory.nodes, "2101")
 
-    start(f"python /usr/bin/{name}")
     node_id, node = next(iter(laboratory.nodes.items()))
-    install_program(node.root / "usr/local/bin", "python2.7", f'exec {shlex.quote(sys.executable)} "$@"')
-    assert services.write_options({node_id: {("nova_config", "DEFAULT/debug"): ("größe",)}}) == {node_id: None}
-    file = read_config(services, node_id)
-    assert (file.own.lines, [reader.name for reader in file.readers]) == ({"DEFAULT/debug": ("größe",)}, [name])
+    write_files(node.root, {"usr/local/nova.conf": "[DEFAULT]\n"})
+    with mock.patch.dict(OPTION_FILES, nova_config=OptionFile("/usr/local/nova.conf", ("nova-api",))):
+        assert services.write_options({node_id: {("nova_config", "DEFAULT/debug"): ("größe",)}}) == {node_id: None}
+        files = services.read_files({node_id: {"nova_config": ["DEFAULT/debug"]}})[node_id]
+    assert not isinstance(files, NodeError), files
+    assert files["nova_config"].own.lines == {"DEFAULT/debug": ("größe",)}

@@ -38,7 +38,7 @@ def run_check(root: Path, name: str, client: str, replies: dict[str, str]) -> He
     cases = "".join(f"{shlex.quote(words)}) echo {shlex.quote(reply)} ;;\n" for words, reply in replies.items())
     (root / client).write_text(f'#!/bin/sh\ncase "$*" in\n{cases}*) exit 1 ;;\nesac\n')
     (root / client).chmod(0o755)
-    script = load_script(f"health-{name}").replace("/var/lib/ceph/", "./").replace("/etc/", "./")
+    script = load_script(f"health-{name}").replace("/var/lib/ceph/", f"{root}/").replace("/etc/", f"{root}/")
     environment = {"PATH": f"{root}:{os.defpath}"}
     result = subprocess.run(["sh", "-c", script], cwd=root, env=environment, capture_output=True, check=False)
     outputs = {check.name: CommandOutput(b"", b"", 0) for check in CHECKS}

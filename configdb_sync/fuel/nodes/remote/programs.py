@@ -16,6 +16,7 @@ from typing import Any, Generic, TypeVar
 import msgspec
 
 from configdb_sync.basics.common.names import sanitize_line
+from configdb_sync.basics.hiera.option_files import OPTION_FILES
 from configdb_sync.errors import NodeError
 
 T = TypeVar("T")
@@ -23,21 +24,22 @@ T = TypeVar("T")
 UPLOAD_FILE = "upload.json"
 """The file in a call's private directory for what must not be seen in the process list."""
 
+_SHARED_MODULES = ("texts", "safe_files", "ini_file", "entry_point")
 _MODULES = {
-    "describe": ("describe_options",),
-    "lint": ("describe_options",),
-    "read": ("read_files",),
-    **dict.fromkeys(("keep", "write", "restore"), ("read_files", "edit_files")),
+    **dict.fromkeys(("describe", "lint"), ("describe_options",)),
+    "read": ("daemons", "read_files"),
+    **dict.fromkeys(("keep", "write", "restore"), ("daemons", "read_files", "edit_files")),
 }
-"""The modules of each action. The last one has the function of that name."""
+"""The further modules of each action. The last one has the function of that name."""
 
 _LOADER = """\
 import sys, types
 for name, source in {modules!r}:
     module = sys.modules[name] = types.ModuleType(name)
     exec(compile(source, name, "exec"), vars(module))
-sys.modules["entry_point"].call(getattr(module, sys.argv[1]))
+{statement}
 """
+_CALL_ACTION = 'sys.modules["entry_point"].call(getattr(module, sys.argv[1]))'
 
 
 class _Reply(msgspec.Struct, Generic[T]):
@@ -46,16 +48,42 @@ class _Reply(msgspec.Struct, Generic[T]):
 
 
 @functools.cache
-def _build_program(action: str) -> str:
+def _build_program(names: tuple[str, ...], statement: str) -> str:
+    """Return a program that loads some modules and runs a statement, in which ``module`` is the last of them."""
     directory = files(__package__) / "scripts"
-    names = ("ini_file", "entry_point", *_MODULES[action])
     modules = [(name, (directory / f"{name}.py").read_text(encoding="ascii")) for name in names]
-    return base64.b64encode(gzip.compress(_LOADER.format(modules=modules).encode(), mtime=0)).decode()
+    source = _LOADER.format(modules=modules, statement=statement)
+    return base64.b64encode(gzip.compress(source.encode(), mtime=0)).decode()
+
+
+def build_node_layout() -> dict[str, Any]:
+    """Return what ``daemons.py`` needs to know about a node, as a JSON object (U41).
+
+    ``services`` has each service by the name of its user, with the programs whose names do not begin with that name
+    and a hyphen. The other entries are the paths at which the processes and their supervisors are found.
+    """
+    services: dict[str, list[str]] = {file.project: [] for file in OPTION_FILES.values()}
+    for file in OPTION_FILES.values():
+        services[file.project] += [name for name in file.programs if not name.startswith(f"{file.project}-")]
+    return {
+        "services": services,
+        "proc": "/proc/",
+        "systemd": "/run/systemd/system",
+        "upstart": "/etc/init/",
+        "cib": "/var/lib/pacemaker/cib/cib.xml",
+        "apache": "/var/run/apache2/apache2.pid",
+    }
+
+
+def build_daemons_arguments() -> list[str]:
+    """Return the first arguments of ``health.sh`` and ``restart.sh``, with which they run ``daemons.py`` (U41)."""
+    return [_build_program(("texts", "daemons"), "module.main()"), json.dumps(build_node_layout())]
 
 
 def build_call_arguments(action: str, requests: Iterable[object], inbox: str = "") -> list[str]:
     """Return the arguments of ``python.sh``. The requests must contain no value."""
-    return [action, inbox, _build_program(action), *map(json.dumps, requests)]
+    program = _build_program((*_SHARED_MODULES, *_MODULES[action]), _CALL_ACTION)
+    return [action, inbox, program, *map(json.dumps, requests)]
 
 
 def parse_reply(line: str, result_type: Any) -> Any:

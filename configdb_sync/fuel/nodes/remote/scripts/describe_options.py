@@ -9,8 +9,10 @@ import difflib
 import re
 import sys
 
-from ini_file import IniFile, RefusalError, encode, fold_section, read_lines
+from ini_file import IniFile, fold_section
 from oslo_config import cfg
+from safe_files import read_lines
+from texts import RefusalError, encode
 
 # A service loads these libraries late, so importing its options does not reveal that it uses them.
 LATE_LIBRARIES = ("oslo", "keystonemiddleware", "osprofiler")
@@ -111,9 +113,9 @@ class OptionCatalog(object):
                 self._add(section, options)
 
 
-def list_named_sections(path, questions):
+def list_named_sections(file_lines, questions):
     """Return the sections that an option such as ``enabled_backends`` or ``auth_section`` names."""
-    lines = [line.rstrip() for line in read_lines(path)]
+    lines = [line.rstrip() for line in file_lines]
     lines += [title.partition("/")[2] + "=" + text for title, texts in questions for text in texts]
     matches = filter(None, (re.match(r"\w+_(?:backends|section)\s*[=:](.*)", line) for line in lines))
     return {fold_section(name.strip(" \t\r\"'")) for match in matches for name in match.group(1).split(",")}
@@ -235,7 +237,7 @@ def describe(request):
     questions, catalog = request["upload"][request["type"]], OptionCatalog()
     if not catalog.load(request["project"]):
         raise RefusalError(request["project"] + " is not installed, or cannot list its options")
-    named_sections = list_named_sections(request["path"], questions)
+    named_sections = list_named_sections(read_lines(request["path"], request["project"]), questions)
     results = [describe_option(catalog, named_sections, title, texts) for title, texts in questions]
     return [dict(result, failed_entry_points=catalog.failed_entry_points) for result in results]
 
@@ -269,8 +271,9 @@ def lint(request):
     catalog, rejected = OptionCatalog(), []
     catalog.load(request["project"])
     for paths in request["readers"]:
+        files = [IniFile(path, read_lines(path, request["project"])) for path in paths]
         # Only the last line of an option counts.
-        last_lines = {line.name: (path, line) for path in paths for line in IniFile(path).assignments}
+        last_lines = {line.name: (file.path, line) for file in files for line in file.assignments}
         for path, line in sorted(last_lines.values(), key=lambda pair: (pair[0], pair[1].start)):
             fault = find_fault(catalog, line)
             if fault:

@@ -4,14 +4,17 @@ A file is only ever replaced as a whole, and only after oslo.config has read the
 changed. ``fuel/nodes/service_files.py`` documents the requests.
 """
 
+import contextlib
 import glob
 import os
 import re
 import subprocess
 import tempfile
 
-from ini_file import IniFile, RefusalError, encode, fold_section, parse_title, read_lines
-from read_files import locate_original
+from ini_file import IniFile, fold_section, parse_title
+from read_files import locate_original, read_copy
+from safe_files import SafeFile, locate_descriptor, read_lines
+from texts import RefusalError, encode
 
 
 def end_line(line, ending):
@@ -91,22 +94,20 @@ def verify(old, new, wanted):
         raise RefusalError("oslo.config would not read %s from %s as intended" % (", ".join(sorted(wanted)), old.path))
 
 
-def store(path, lines, model=None):
-    """Replace a file atomically. It gets the owner and mode of ``model``, or is private."""
+@contextlib.contextmanager
+def stage_file(path, lines):
+    """Yield the descriptor of a new, private file with these lines. It replaces ``path`` when the block succeeds."""
     directory, name = os.path.split(path)
     prefix = ".%s.configdb-sync." % name
-    for leftover in glob.glob(os.path.join(directory, prefix + "*")):
-        os.remove(leftover)
+    for leftover in os.listdir(directory):
+        if leftover.startswith(prefix) and not os.path.isdir(os.path.join(directory, leftover)):
+            os.remove(os.path.join(directory, leftover))
     descriptor, new_path = tempfile.mkstemp(prefix=prefix, dir=directory)
     try:
         with os.fdopen(descriptor, "wb") as stream:
             stream.write(encode("".join(lines)))
             stream.flush()
-            if model is not None:
-                copy_attributes(path, descriptor)
-            os.fsync(descriptor)
-        if model is not None and read_lines(path) != model.lines:
-            raise RefusalError("someone else is changing %s" % path)
+            yield descriptor
         os.rename(new_path, path)
     finally:
         if os.path.lexists(new_path):
@@ -116,23 +117,31 @@ def store(path, lines, model=None):
     os.close(descriptor)
 
 
-def copy_attributes(path, descriptor):
-    """Give an open file the owner, the mode and the access control list of another. Python 2 cannot read the last."""
-    # The service's user may own the directory, and so could put a link in place of the new file's name.
-    target = "/proc/%d/fd/%d" % (os.getpid(), descriptor)
-    command = ["cp", "--attributes-only", "--preserve=all", "--no-preserve=timestamps", "--", path, target]
-    if subprocess.call(command):  # noqa: S603
-        raise RefusalError("cannot copy the owner and mode of %s" % path)
+def copy_attributes(source, descriptor):
+    """Give an open file the owner, the mode and the access control list of a ``SafeFile``.
+
+    Python 2 cannot read an access control list, so ``cp`` does this. It gets both files as descriptors, because the
+    service's user could put a link in place of either name.
+    """
+    command = ["cp", "--dereference", "--attributes-only", "--preserve=all", "--no-preserve=timestamps"]
+    command += [locate_descriptor(0), locate_descriptor(1)]
+    if subprocess.call(command, stdin=source.descriptor, stdout=descriptor):  # noqa: S603
+        raise RefusalError("cannot copy the owner and mode of %s" % source.path)
 
 
-def replace_file(old, new, wanted):
-    """Put a new content in place, if it has passed. A file that is left alone keeps its time, so nothing restarts."""
+def replace_file(target, old, new, wanted):
+    """Verify the new content of a ``SafeFile``, and put it in place atomically."""
     verify(old, new, wanted)
-    if new.lines != old.lines:
-        try:
-            store(os.path.realpath(old.path), new.lines, model=old)
-        except EnvironmentError as error:
-            raise RefusalError("cannot replace %s: %s" % (old.path, error.strerror))
+    if new.lines == old.lines:
+        return  # The file keeps its time, so nothing restarts.
+    try:
+        with stage_file(target.entry, new.lines) as descriptor:
+            copy_attributes(target, descriptor)
+            os.fsync(descriptor)
+            if target.read_lines() != old.lines or not target.is_in_place():
+                raise RefusalError("someone else is changing %s" % target.path)
+    except EnvironmentError as error:
+        raise RefusalError("cannot replace %s: %s" % (target.path, error.strerror))
 
 
 def locate_copy(directory, path):
@@ -140,11 +149,11 @@ def locate_copy(directory, path):
     return os.path.join(directory, path.replace("/", "_"))
 
 
-def read_copy(path, description):
-    """Return a kept file."""
+def require_copy(path, description):
+    """Return a kept file. Raises ``RefusalError`` if it is missing."""
     if not os.path.exists(path):
         raise RefusalError("the %s were not kept" % description)
-    return IniFile(path)
+    return read_copy(path)
 
 
 def list_files(request):
@@ -161,12 +170,13 @@ def keep(request):
             os.remove(copy)
     for file in list_files(request):
         path = file["path"]
-        lines = IniFile(path).lines
+        lines = IniFile(path, read_lines(path, file["project"])).lines
         try:
             for copy in [locate_copy(directory, path)] + [locate_original(directory, path, t) for t in file["titles"]]:
                 if not os.path.isdir(os.path.dirname(copy)):
                     os.mkdir(os.path.dirname(copy), 0o700)
-                store(copy, lines)
+                with stage_file(copy, lines) as descriptor:
+                    os.fsync(descriptor)
         except EnvironmentError as error:
             raise RefusalError("cannot copy %s to %s: %s" % (path, directory, error.strerror))
 
@@ -175,18 +185,19 @@ def write(request):
     """Give options the texts in the upload. One that has None gets its original lines."""
     for file in list_files(request):
         path, wanted = file["path"], request["upload"][file["type"]]
-        old = new = IniFile(path)
         copies = {
-            title: read_copy(locate_original(request["copies"], path, title), "original lines of " + title)
+            title: require_copy(locate_original(request["copies"], path, title), "original lines of " + title)
             for title, texts in wanted.items()
             if texts is None
         }
-        # Once all of these options are back, the second round finds any copy that the file then matches as a whole.
-        for title in sorted(copies) * 2:
-            new, wanted[title] = revert_options(new, copies[title], [title]), copies[title].list_texts(title)
-        for title in sorted(wanted):
-            new = set_option(new, title, wanted[title])
-        replace_file(old, new, wanted)
+        with SafeFile(path, file["project"], is_written=True) as target:
+            old = new = IniFile(path, target.read_lines())
+            # Once all of these options are reverted, the second round finds any copy that the whole file then matches.
+            for title in sorted(copies) * 2:
+                new, wanted[title] = revert_options(new, copies[title], [title]), copies[title].list_texts(title)
+            for title in sorted(wanted):
+                new = set_option(new, title, wanted[title])
+            replace_file(target, old, new, wanted)
 
 
 def restore(request):
@@ -195,8 +206,11 @@ def restore(request):
     for file in list_files(request):
         path, titles = file["path"], file["titles"]
         try:
-            old, copy = IniFile(path), read_copy(locate_copy(request["copies"], path), "old lines of " + path)
-            replace_file(old, revert_options(old, copy, titles), {title: copy.list_texts(title) for title in titles})
+            copy = require_copy(locate_copy(request["copies"], path), "old lines of " + path)
+            wanted = {title: copy.list_texts(title) for title in titles}
+            with SafeFile(path, file["project"], is_written=True) as target:
+                old = IniFile(path, target.read_lines())
+                replace_file(target, old, revert_options(old, copy, titles), wanted)
         except RefusalError as error:
             errors.append(str(error))  # The other files must still go back.
     if errors:

@@ -4,7 +4,7 @@ import json
 import os
 import sys
 
-from ini_file import RefusalError, decode, encode
+from texts import RefusalError, decode, encode
 
 UPLOAD = "upload.json"
 

@@ -1,5 +1,7 @@
-# Arguments: [NAME COMMAND]...
+# Arguments: DAEMONS_PROGRAM NODE_LAYOUT [NAME COMMAND]...
 # Run the commands at once. Print "NAME out LINE" and "NAME err LINE" for their output, and "NAME exit CODE".
+export daemons_program="$1" node_layout="$2"
+shift 2
 add_prefix() {
     while IFS= read -r line || [ -n "$line" ]; do printf '%s %s\n' "$1" "$line"; done
 }

@@ -4,31 +4,15 @@ All texts are native strings, so a file keeps its bytes whatever its encoding.
 """
 
 import collections
-import os
 import re
-import sys
+
+from texts import RefusalError
 
 Assignment = collections.namedtuple("Assignment", "name start end value")
 """One setting of the option ``name``, a result of ``parse_title``, in ``lines[start:end]``."""
 
 Block = collections.namedtuple("Block", "section start assignments")
 """A section's header, which is ``lines[start]``, and what is set below it. A file may have several for one section."""
-
-
-class RefusalError(Exception):
-    """A message for the operator. It never quotes a value."""
-
-
-def encode(text):
-    """Return the bytes of a native string, or of a text from JSON."""
-    if isinstance(text, bytes):
-        return text
-    return text.encode("utf-8") if sys.version_info[0] == 2 else text.encode("utf-8", "surrogateescape")
-
-
-def decode(data):
-    """Return bytes as a native string."""
-    return data if sys.version_info[0] == 2 else data.decode("utf-8", "surrogateescape")
 
 
 def fold_section(group):
@@ -43,20 +27,12 @@ def parse_title(title):
     return fold_section(section), option
 
 
-def read_lines(path):
-    """Return a file's lines with their ends. Raises ``RefusalError`` and ``EnvironmentError``."""
-    if not os.path.isfile(path):  # A pipe would block.
-        raise RefusalError("%s is missing, or is not a regular file" % path)
-    with open(path, "rb") as stream:
-        return [decode(line) for line in stream]
-
-
 class IniFile(object):
     """A file's ``lines``, and the ``blocks`` that oslo.config finds in them. Raises ``RefusalError`` if it cannot."""
 
-    def __init__(self, path, lines=None):
+    def __init__(self, path, lines):
         self.path = path
-        self.lines = read_lines(path) if lines is None else lines
+        self.lines = lines
         self.blocks = []
         self._parse()
         self.assignments = [assignment for block in self.blocks for assignment in block.assignments]

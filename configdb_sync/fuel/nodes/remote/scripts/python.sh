@@ -4,7 +4,6 @@
 # is the working directory, and is removed afterward.
 action=$1 inbox=$2 program=$3
 shift 3
-# Python imports from its working directory, so that must not be /tmp.
 cd "${inbox:-/}" || exit 1
 [ -z "$inbox" ] || trap 'rm -rf -- "$inbox"' EXIT
 trap 'exit 1' HUP INT TERM

@@ -8,16 +8,17 @@ import glob
 import hashlib
 import os
 import re
-import subprocess
-import time
 
-from ini_file import IniFile, RefusalError, decode, encode, parse_title
+from daemons import NAME, list_daemons
+from ini_file import IniFile, parse_title
+from safe_files import SafeFile, act_as, read_lines
+from texts import RefusalError, encode
 
-NAME = r"\w[\w.@:-]{0,127}"
-PROGRAM = re.compile(r"(?:\S*python\S*(?: -\S+)* )?(?:\S*/)?(%s)(?: |$)" % NAME)
+MAX_FILES = 100
+"""How many files one daemon may read."""
 
-Process = collections.namedtuple("Process", "started pid program paths")
-"""``started`` is in seconds since the epoch, and ``paths`` are the files that its command line lists, in order."""
+Reader = collections.namedtuple("Reader", "name daemon paths")
+"""``name`` is the job or the program to restart, and ``paths`` are the daemon's files, in the order of reading."""
 
 
 def locate_original(directory, path, title):
@@ -26,90 +27,67 @@ def locate_original(directory, path, title):
     return os.path.join(directory, "originals", digest)
 
 
-def read_text(path):
-    """Return the content of a small file."""
-    with open(path, "rb") as stream:
-        return decode(stream.read())
+def read_copy(path):
+    """Return a file in the directory of copies, which belongs to root."""
+    return IniFile(path, read_lines(path, "root"))
 
 
-def list_config_paths(pid, words):
-    """Return the real paths of the files that a command line has oslo.config read, in that order."""
-    paths = []
-    for word, next_word in zip(words, words[1:] + [""]):
-        option, has_value, value = word.partition("=")
-        if option in ("--config-file", "--config-dir"):
-            path = os.path.join("/proc", pid, "cwd", value if has_value else next_word)
-            paths += sorted(glob.glob(os.path.join(path, "*.conf"))) if option == "--config-dir" else [path]
-    return list(map(os.path.realpath, paths))
-
-
-def list_processes():
-    """Return the running programs, the oldest first."""
-    # The kernel counts whole ticks from the boot. Reading the clocks in this order, and rounding up, can only make a
-    # start seem a moment later than it was. That is harmless, because a daemon takes longer to reach its file.
-    uptime = float(read_text("/proc/uptime").split()[0])
-    booted = time.time() - uptime
-    processes = []
-    for pid in filter(str.isdigit, os.listdir("/proc")):
-        try:
-            words = read_text("/proc/%s/cmdline" % pid).rstrip("\0").split("\0")
-            # The process chooses the name in parentheses, which may have any characters.
-            ticks = int(read_text("/proc/%s/stat" % pid).rpartition(") ")[2].split()[19])
-            # A process that has renamed itself has a single argument.
-            paths = list_config_paths(pid, words if words[1:] else words[0].split())
-        except (EnvironmentError, IndexError):
-            continue  # It has ended.
-        match = PROGRAM.match(" ".join(words))
-        if match:
-            processes.append(Process(booted + (ticks + 1.0) / os.sysconf("SC_CLK_TCK"), pid, match.group(1), paths))
-    return sorted(processes)
-
-
-def run(*command):
-    """Return what a command prints, or nothing if it is not installed."""
+def list_config_paths(daemon, layout):
+    """Return the files that a daemon's command line has oslo.config read, in that order."""
     try:
-        return decode(subprocess.Popen(command, stdout=subprocess.PIPE).communicate()[0])  # noqa: S603
+        directory = os.readlink(os.path.join(layout["proc"], str(daemon.process.pid), "cwd"))
     except OSError:
-        return ""
+        directory = "/"  # The daemon has just ended.
+    paths, words = [], daemon.arguments
+    # A daemon can rewrite its command line, and must not have root list a private directory that way.
+    with act_as(daemon.process.uid):
+        for word, next_word in zip(words, words[1:] + [""]):
+            option, has_value, value = word.partition("=")
+            if option in ("--config-file", "--config-dir"):
+                path = os.path.join(directory, value if has_value else next_word)
+                paths += sorted(glob.glob(os.path.join(path, "*.conf"))) if option == "--config-dir" else [path]
+    if len(paths) > MAX_FILES:
+        raise RefusalError("the command line of %s names more than %d files" % (daemon.program, MAX_FILES))
+    return paths
 
 
-def list_jobs(systemd_directory):
-    """Return the jobs of Upstart or systemd, by the ID of their main process.
-
-    A job that merely contains a daemon is not its own. It might be ``ssh`` or ``pacemaker``.
-    """
-    if not os.path.isdir(systemd_directory):
-        jobs = re.findall(r"(?m)^(%s) start/\S+, process (\d+)$" % NAME, run("initctl", "list"))
-        return {pid: job for job, pid in jobs}
-    listing = run("systemctl", "list-units", "--type=service", "--full", "--plain", "--no-legend", "--no-pager")
-    units = re.findall(r"(?m)^ *(%s\.service) " % NAME, listing)
-    blocks = run("systemctl", "show", "--property=Id,MainPID", "--", *units).split("\n\n")
-    properties = [dict(re.findall(r"(?m)^(\w+)=(\S+?)(?:\.service)?$", block)) for block in blocks]
-    return {unit.get("MainPID"): unit.get("Id") for unit in properties}
+def resolve_path(path, daemon, file):
+    """Return the path under which one of a daemon's files is reported, such as ``ml2_conf.ini`` for ``plugin.ini``."""
+    if os.path.realpath(path) == os.path.realpath(file["path"]):
+        return file["path"]
+    try:
+        with SafeFile(path, file["project"], reader_uids=[daemon.process.uid]) as target:
+            return target.real_path
+    except RefusalError:
+        # The target of a forbidden link would pass the checks under its own name.
+        return path
 
 
-def list_read_paths(process, file):
-    """Return the files that a process reads if ``file`` is one of them, and else nothing."""
-    path = os.path.realpath(file["path"])
-    if path in process.paths:
-        return process.paths
-    if process.program not in file["programs"] or (process.paths and not file["is_paste"]):
+def list_read_paths(daemon, file, layout):
+    """Return the files that a daemon reads if ``file`` is one of them, and else nothing."""
+    if daemon.user not in ("root", file["project"]):
+        return []
+    path = file["path"]
+    named_paths = [resolve_path(named_path, daemon, file) for named_path in list_config_paths(daemon, layout)]
+    if path in named_paths:
+        return named_paths
+    if daemon.program not in file["programs"] or (named_paths and not file["is_paste"]):
         return []
     # No command line names the files of Paste, nor any file of an application under Apache. oslo.config then also
     # looks for a file that is named after the program.
-    own_path = os.path.join(os.path.dirname(path), process.program + ".conf")
+    own_path = os.path.join(os.path.dirname(path), daemon.program + ".conf")
     return [path, own_path] if own_path != path and os.path.exists(own_path) and not file["is_paste"] else [path]
 
 
-def describe_file(path, titles):
-    """Return an ``OptionSource``."""
+def describe_file(path, file, **checks):
+    """Return an ``OptionSource`` with the options that are wanted of ``file``. ``checks`` go to ``SafeFile``."""
     try:
-        content = IniFile(path)
+        content = IniFile(path, read_lines(path, file["project"], **checks))
     except RefusalError as error:
         return {"path": path, "problem": str(error)}
-    names = [block.section for block in content.blocks]
-    repeated = {block.section for block in content.blocks if block.assignments and names.count(block.section) > 1}
-    lines = {title: content.list_texts(title) for title in titles if content.find(title)}
+    counts = collections.Counter(block.section for block in content.blocks)
+    repeated = {block.section for block in content.blocks if block.assignments and counts[block.section] > 1}
+    lines = {title: content.list_texts(title) for title in file["titles"] if content.find(title)}
     return {"path": path, "lines": lines, "repeated_sections": sorted(repeated)}
 
 
@@ -118,40 +96,50 @@ def has_changed_since(path, moment):
     return not os.path.exists(path) or moment < max(os.path.getmtime(path), os.path.getctime(path))
 
 
-def describe_readers(file, processes, jobs):
-    """Yield a ``Daemon`` for each daemon of a file."""
-    groups = collections.OrderedDict()
-    for process in processes:
-        paths = list_read_paths(process, file)
+def find_readers(file, daemons, layout):
+    """Return the daemons that read a file, as a ``Reader`` each."""
+    readers = collections.OrderedDict()
+    for daemon in daemons:
+        paths = tuple(list_read_paths(daemon, file, layout))
+        name = daemon.job if re.match(NAME + "$", daemon.job or "") else daemon.program
         if paths:
-            groups.setdefault((process.program, tuple(paths)), []).append(process)
-    real_path = os.path.realpath(file["path"])
-    for (program, paths), group in groups.items():
-        job = next((jobs[process.pid] for process in group if process.pid in jobs), None)
-        # Helpers such as privsep-helper get their daemon's arguments, and go when it does.
-        if job or program in file["programs"] or program.startswith(file["project"] + "-"):
-            names = [file["path"] if path == real_path else path for path in paths]
-            # The oldest process is the one that has read the files. Its workers may be younger.
-            changed = [path for path in names if has_changed_since(path, group[0].started)]
-            yield {"name": job or program, "program": program, "paths": names, "changed_paths": changed}
+            # Apache runs several processes for one application. The oldest one decides whether it is outdated.
+            readers.setdefault((name, daemon.program, paths), Reader(name, daemon, paths))
+    return list(readers.values())
+
+
+def describe_reader(reader):
+    """Return a ``Daemon`` of the reply."""
+    changed = [path for path in reader.paths if has_changed_since(path, reader.daemon.process.started)]
+    return {"name": reader.name, "program": reader.daemon.program, "paths": reader.paths, "changed_paths": changed}
+
+
+def describe_other_files(file, readers):
+    """Yield an ``OptionSource`` for each further file of some readers. Their owners must be able to read it."""
+    paths = {path for reader in readers for path in reader.paths} - {file["path"]}
+    for path in sorted(paths):
+        path_readers = [reader for reader in readers if path in reader.paths]
+        source = describe_file(path, file, reader_uids={reader.daemon.process.uid for reader in path_readers})
+        if "problem" in source:
+            source["problem"] += " (a file of %s)" % ", ".join(sorted({reader.name for reader in path_readers}))
+        yield source
 
 
 def read(request):
     """Return a ``ServiceFile`` for each file that exists, by resource type."""
     files = {name: file for name, file in request["files"].items() if os.path.exists(file["path"])}
-    processes, jobs = (list_processes(), list_jobs(request["systemd"])) if files else ([], {})
+    daemons = list_daemons(request["layout"]) if files else []
     reply = {}
     for resource_type, file in files.items():
-        path, titles = file["path"], file["titles"]
-        readers = list(describe_readers(file, processes, jobs))
-        other_paths = {other for reader in readers for other in reader["paths"]} - {path}
-        copies = {title: locate_original(request["copies"], path, title) for title in titles}
+        readers = find_readers(file, daemons, request["layout"])
+        copies = {title: locate_original(request["copies"], file["path"], title) for title in file["titles"]}
         reply[resource_type] = {
-            "own": describe_file(path, titles),
-            "others": [describe_file(other, titles) for other in sorted(other_paths)],
-            "readers": readers,
+            # If the file must not be written, the plan should say so before any node is changed.
+            "own": describe_file(file["path"], file, is_written=True),
+            "others": list(describe_other_files(file, readers)),
+            "readers": list(map(describe_reader, readers)),
             "originals": {
-                title: IniFile(copy).list_texts(title) for title, copy in copies.items() if os.path.exists(copy)
+                title: read_copy(copy).list_texts(title) for title, copy in copies.items() if os.path.exists(copy)
             },
         }
     return reply

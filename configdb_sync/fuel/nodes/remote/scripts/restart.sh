@@ -1,11 +1,11 @@
-# Arguments: SECONDS STEP...
+# Arguments: DAEMONS_PROGRAM NODE_LAYOUT SECONDS STEP...
 # Restart or start programs, and print the name of each. SECONDS limits each wait for Pacemaker or Apache. The steps:
 #   init PROGRAM
 #   apache "PROGRAM..."
 #   pacemaker PROGRAM PRIMITIVE CLONE NODE CLEANUP     CLONE and CLEANUP may be empty.
 set -f
-seconds=$1
-shift
+daemons_program=$1 node_layout=$2 seconds=$3
+shift 3
 
 fail() { printf '%s\n' "$1" >&2; exit 1; }
 # A supervisor's messages can quote the configuration.
@@ -104,7 +104,7 @@ restart_with_pacemaker() {
     for name in $clone $primitive; do
         crm_resource --resource "$name" --meta --get-parameter target-role 2>/dev/null | grep -qix stopped && return
     done
-    old_pids=$(find_processes "$program" -o)
+    old_pids=$(find_processes "$program" | head -n 1)
     # A node that lost power during a restart has left its ban.
     clear_ban_at_end_of_input </dev/null
     error=$({ stop_resource | clear_ban_at_end_of_input; } 2>&1) || fail "${error:-cannot remove the constraint $ban}"
