@@ -24,6 +24,8 @@ _SECRET_NAME = re.compile(
     r"|snmp[_\W]?community|community[_\W]?(?:string|name)|(?<!bgp_)communit(?:y|ies)(?:$|_?r[ow]$|_?\d)"
     # As in Galera's `wsrep_sst_auth`, which holds `user:password`.
     r"|authorization$|(?<=[^\W_])_auth(?:_blob)?$"
+    # This is half of the login that controls every node of every environment.
+    r"|^mco_user$"
     # Swift's salts have several names, and the address of a webhook is all that it takes to use it.
     r"|hash[_\W]?(?:path[_\W]?)?(?:pre|suf)fix$|pepper$|hook[_\W]?ur[il]s?$",
     re.IGNORECASE,
@@ -94,7 +96,9 @@ _SECRET_FORMATS = re.compile(
 
 _MIN_TOKEN_LENGTH = 20
 _GENERATED_WORD = re.compile(r"(?=[^.\s]{8,200}$)(?:.*?\d[A-Za-z]++\d|(?=.*[A-Z]).*\d)")
-_COMMON_VALUE = re.compile(r"[a-z_-]{0,10}|.{0,5}|[\d.:]{0,15}|/[\w.-]++/[\w./-]++|\w++://.*+|%\{.*+", re.DOTALL)
+_COMMON_VALUE = re.compile(
+    r"[a-z_-]{0,10}|mcollective|.{0,5}|[\d.:]{0,15}|/[\w.-]++/[\w./-]++|\w++://.*+|%\{.*+", re.DOTALL
+)
 """Words such as ``admin`` and ``ceilometer``, numbers, addresses, paths, URLs and Hiera expressions."""
 
 
