@@ -218,7 +218,7 @@ class Tenants:
         return [TenantAuditEntry(**{**vars(entry), "time": from_microseconds(entry.time)}) for entry in entries]
 
     def get_token(self, tenant_id: str) -> str:
-        """Return a tenant's token for the public endpoint. Its users need the token if there is no Keystone.
+        """Return a tenant's token for the public endpoint. Its users need it unless that endpoint uses Keystone.
 
         The tenant must exist. A later tenant with the same ID has a different token (T16).
         """

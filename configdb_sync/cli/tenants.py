@@ -364,8 +364,8 @@ def repair(tenants: Tenants) -> None:
 def show_token(tenants: Tenants, *, tenant: str, replace: bool) -> None:
     """Print or replace a tenant's token for the public endpoint.
 
-    The tenant's users need it if the service does not use Keystone. It stops working when it is replaced, for example
-    because it has leaked, and when the tenant is purged.
+    The tenant's users send it with each request. A service that uses Keystone accepts it only if tenant_tokens is set.
+    It stops working when it is replaced, for example because it has leaked, and when the tenant is purged.
     """
     click.echo(tenants.replace_token(tenant) if replace else tenants.get_token(tenant))
 

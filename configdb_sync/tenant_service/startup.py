@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from contextlib import closing
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
-from configdb_sync.api.admin.serve import ServiceOptions, read_token
+from configdb_sync.api.admin.serve import ServiceOptions, read_public_login, read_token
 from configdb_sync.api.service import ServiceApi
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.infrastructure.http.listen_address import ListenAddress, parse_listen_address
@@ -46,6 +46,7 @@ class TenantServiceOptions(ServiceOptions):
     admin: str = "127.0.0.1:8083"
     public: str | None = None
     admin_role: str = "admin"
+    tenant_tokens: bool = False
     public_cloud: str | None = None
     retention: float = DEFAULT_RETENTION_DAYS
     listed: int = 100
@@ -149,8 +150,8 @@ class _Authentication:
 
     def create_public_access(self, registry: Registry) -> Access:
         access: Access
-        if self.options.auth == "keystone":
-            cloud = clouds.read(self._get_public_environ())
+        cloud = read_public_login(self.session, vars(self.options))
+        if cloud is not None:
             access = self.options.create_keystone_access(cloud, self.session, "tenants-public", self.public_bulkhead)
         else:
             access = TenantTokenAccess(self.session.state.read_tenants_key(), registry)
@@ -175,14 +176,3 @@ class _Authentication:
             return OpenAccess(options.admin_role)
         token = read_token(options.token_file) if options.token_file else session.state.read_tenants_token()
         return TokenAccess(token, options.admin_role)
-
-    def _get_public_environ(self) -> Mapping[str, str]:
-        """Return the variables of the public endpoint's login. ``public_cloud`` replaces the service's own login."""
-        if self.options.public_cloud is None:
-            return self.session.environ
-        unrelated_variables = {
-            name: value
-            for name, value in self.session.environ.items()
-            if name == "OS_CLIENT_CONFIG_FILE" or not name.startswith("OS_")
-        }
-        return unrelated_variables | {"OS_CLOUD": self.options.public_cloud}

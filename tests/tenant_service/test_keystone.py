@@ -9,6 +9,7 @@ import requests
 import yaml
 
 from tests.peers import keystone as peer
+from tests.support.command_line import CommandLine
 from tests.support.waiting import wait_until
 from tests.tenants.support import Api, read_public_port, run_tenant_service
 
@@ -67,6 +68,18 @@ def test_roles_and_projects_decide_access(keystone: peer.Keystone, tmp_path: Pat
         keystone.revoke(public.token)
         wait_until(lambda: [public.get("/v1.0/mine").status for _ in range(6)] == [401] * 6, timeout=60)
         assert admin.get("/v1.0/mine").status == 200
+
+
+def test_tenants_use_their_own_tokens_while_operators_use_keystone(keystone: peer.Keystone, tmp_path: Path) -> None:
+    """T17: a tenant needs no user in Keystone, and each endpoint refuses the tokens of the other."""
+    arguments = (*peer.AUTH_OPTIONS, "--public", "127.0.0.1:0", "--drivers", "none", "--tenant-tokens")
+    with run_tenant_service(tmp_path / "state", *arguments, **keystone.environ) as (endpoint, process):
+        admin, public_port = Api(endpoint.port, keystone.issue_token()), read_public_port(process)
+        assert admin.put("/v1.0/blue", json={"metadata": {"project_id": get_admin_project_id(keystone)}}).status == 201
+        token = CommandLine(tmp_path / "state")("tenant", "token", "blue").out.strip()
+        assert Api(public_port, token).get("/v1.0/blue").status == 200
+        assert Api(public_port, admin.token).get("/v1.0/blue").status == 401
+        assert Api(admin.port, token).get("/v1.0/blue").status == 401
 
 
 def create_keystone_entity(keystone: peer.Keystone, entity_type: str, name: str, **attributes: object) -> str:

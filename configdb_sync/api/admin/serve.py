@@ -153,6 +153,24 @@ def _build_server_settings(session: Session, options: ConfigDBServerOptions) -> 
     )
 
 
+def read_public_login(session: Session, options: Mapping[str, Any]) -> clouds.Cloud | None:
+    """Return the Keystone login of the tenant service's public endpoint, or None if that takes tenant tokens (T17).
+
+    ``options`` are those of ``serve tenants``, by their names in the settings file. Raises ``SettingsError``.
+    """
+    if options.get("auth") != "keystone" or options.get("tenant_tokens"):
+        return None
+    if options.get("public_cloud") is None:
+        return clouds.read(session.environ)
+    # The variables of the service's own login would take precedence over the entry in clouds.yaml.
+    unrelated_variables = {
+        name: value
+        for name, value in session.environ.items()
+        if name == "OS_CLIENT_CONFIG_FILE" or not name.startswith("OS_")
+    }
+    return clouds.read(unrelated_variables | {"OS_CLOUD": options["public_cloud"]})
+
+
 def read_token(path: Path) -> str:
     """Read a service's token from a file with mode 0600. Raises ``SettingsError``."""
     hint = f"use a file with a token of at least {_MIN_TOKEN_LENGTH} printable ASCII characters"

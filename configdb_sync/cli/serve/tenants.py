@@ -27,6 +27,11 @@ _option = functools.partial(field_option, TenantServiceOptions)
 @_option("--public", "HOST:PORT", "Address of the public endpoint, where users read their own tenant.")
 @shared_options
 @_option("--admin-role", "ROLE", "With --auth keystone, the role of operators.")
+@click.option(
+    "--tenant-tokens",
+    is_flag=True,
+    help="With --auth keystone, use Keystone only for operators, and give tenants their own tokens.",
+)
 @_option("--public-cloud", "NAME", "The entry in clouds.yaml that validates tokens on the public endpoint.")
 @_option("--retention", "DAYS", "How long a deleted tenant can be recovered.", DurationRange(timedelta(days=1)))
 @_option("--listed", "N", "Maximum number of resources listed in the response to a move.", click.IntRange(0))
