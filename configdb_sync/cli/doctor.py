@@ -18,7 +18,7 @@ from configdb_sync.cli.output import output_option, show_json_with_hints, show_m
 from configdb_sync.operations.doctor.results import HealthCheck
 from configdb_sync.operations.doctor.settings import SettingInfo, list_settings
 
-_RESULT_LABELS = {"ok": "ok", "failed": "FAIL", "skipped": "-"}
+_RESULT_LABELS = {"ok": "ok", "warning": "WARN", "failed": "FAIL", "skipped": "-"}
 _VALUE_INDENT = " " * 24
 
 
@@ -84,5 +84,10 @@ def _show_checks(results: Iterable[HealthCheck]) -> list[HealthCheck]:
         for label, node_ids in node_ids_by_result.items():
             show_message(f"  {label:<21} {', '.join(node_ids)}", indent=_VALUE_INDENT)
     failure_count = sum(check.result == "failed" for check in checks)
-    show_message(f"{failure_count} of {len(checks)} checks failed." if failure_count else "All checks passed.")
+    if failure_count:
+        show_message(f"{failure_count} of {len(checks)} checks failed.")
+    elif any(check.result == "warning" for check in checks):
+        show_message("No check failed, but read the warning above.")
+    else:
+        show_message("All checks passed.")
     return checks

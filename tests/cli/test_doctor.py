@@ -6,12 +6,17 @@ from pathlib import Path
 from typing import NamedTuple
 
 import pytest
+import yaml
 
+from configdb_sync.api.wiring import session
 from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.basics.settings import loader
 from configdb_sync.basics.settings.loader import PARSERS
+from configdb_sync.fuel.plugin.fuel_settings import Master
 from tests.cli.support import join_wrapped_lines
 from tests.fuel.nailgun.conftest import create_small_nailgun
 from tests.support.command_line import CommandLine
+from tests.support.manifests import write_files
 from tests.support.nailgun import serve_with_login
 from tests.support.trees import create_node_trees
 
@@ -43,6 +48,44 @@ def test_default_settings_pass_all_checks(cli: CommandLine) -> None:
         "broker": "skipped",
         "nodes": "skipped",
     }
+
+
+@pytest.mark.parametrize(
+    ("options", "expected_result"),
+    [
+        ({"auth": "keystone"}, "warning"),
+        ({"auth": "keystone", "public_cloud": "same-host"}, "warning"),
+        ({"auth": "keystone", "public_cloud": "same-domain"}, "warning"),
+        ({"auth": "keystone", "public_cloud": "company"}, "ok"),
+        ({"auth": "keystone", "tenant_tokens": True}, "ok"),
+        ({}, "ok"),
+    ],
+)
+def test_tenants_in_fuels_keystone_cause_a_warning(
+    cli: CommandLine, monkeypatch: pytest.MonkeyPatch, tmp_path: Path, options: dict[str, object], expected_result: str
+) -> None:
+    """T17: Nailgun would treat their users as administrators."""
+    clouds = {
+        "same-host": {"auth": {"auth_url": "http://10.20.0.2:5000"}},
+        "same-domain": {"auth": {"auth_url": "http://192.0.2.1:5000", "user_domain_name": "fuel"}},
+        "company": {"auth": {"auth_url": "http://192.0.2.1:5000"}},
+    }
+    documents = {
+        "etc/fuel/astute.yaml": {"ADMIN_NETWORK": {"ipaddress": "10.20.0.2"}},
+        "clouds.yaml": {"clouds": clouds},
+        "settings.yaml": {
+            "login": {"auth_url": "http://10.20.0.2:5000"},
+            "services": {"tenants": {"public": "127.0.0.1:8084", **options}},
+        },
+    }
+    write_files(tmp_path, {name: yaml.safe_dump(document) for name, document in documents.items()})
+    (tmp_path / "settings.yaml").chmod(0o600)
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(session, "MASTER", Master(tmp_path))
+    monkeypatch.setattr(loader, "DEFAULT_FILE", tmp_path / "settings.yaml")
+    monkeypatch.setattr("configdb_sync.fuel.plugin.units.Systemd.is_running", lambda _: False)
+    assert run_doctor(cli)["tenants"].result == expected_result
+    assert ("All checks passed" in cli("doctor").out) is (expected_result == "ok")
 
 
 def test_each_setting_is_shown_with_its_origin(

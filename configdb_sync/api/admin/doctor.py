@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from contextlib import closing, suppress
 
+from configdb_sync.api.admin.serve import read_public_login
 from configdb_sync.api.admin.services import ServiceDefinition, check_services
 from configdb_sync.api.wiring import sources
 from configdb_sync.api.wiring.readers import load_reader_map
 from configdb_sync.api.wiring.rollout_findings import find_interrupted_batch
-from configdb_sync.api.wiring.session import Session
+from configdb_sync.api.wiring.session import Session, open_service_session
 from configdb_sync.api.workspace import Workspace
 from configdb_sync.basics.common.hints import add_environment
 from configdb_sync.basics.common.wording import format_node_ids
@@ -60,6 +61,8 @@ def run_checks(
         yield run_check("plugin", lambda: _check_plugin(session, environment_id))
     yield _check_manifests(session, environment_id)
     yield run_check("services", lambda: check_services(session, services))
+    if session.settings.services.get("tenants", {}).get("public"):
+        yield _check_tenant_login(session, services["tenants"])
     uses_bus = node is not None or role is not None or bus.is_bus_configured(session.settings)
     broker_check = run_check("broker", lambda: _check_brokers(session) if uses_bus else None)
     yield broker_check
@@ -141,6 +144,17 @@ def _check_manifests(session: Session, environment_id: int | None) -> HealthChec
         return master.check_manifests(load_reader_map(session, environment_id))
     except ConfigDBSyncError as error:
         return build_failed_check("manifests", error)
+
+
+def _check_tenant_login(session: Session, definition: ServiceDefinition) -> HealthCheck:
+    try:
+        options = definition.parse_options(session.settings.services["tenants"])
+        # On a master, the service sees neither this shell's OS_* variables nor the login in an environment's form.
+        service_session = open_service_session() if session.master.read_admin_address() else session
+        login = read_public_login(service_session, options)
+    except ConfigDBSyncError as error:
+        return build_failed_check("tenants", error)
+    return master.check_tenant_login(login, session.master.find_hosts(session.settings.nailgun))
 
 
 def _check_brokers(session: Session) -> str:

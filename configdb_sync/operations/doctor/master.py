@@ -16,6 +16,8 @@ from configdb_sync.fuel.nailgun.client import NailgunClient
 from configdb_sync.fuel.nailgun.connect import get_keystone_trust, get_nailgun_trust
 from configdb_sync.fuel.nailgun.roster import get_skip_reason
 from configdb_sync.infrastructure.http.trust import Trust
+from configdb_sync.infrastructure.http.urls import get_host
+from configdb_sync.infrastructure.keystone.clouds import MASTER_DOMAIN, Cloud
 from configdb_sync.infrastructure.keystone.login import read_login
 from configdb_sync.operations.backup.state_copy import verify_secrets
 from configdb_sync.operations.doctor.results import HealthCheck
@@ -56,6 +58,25 @@ def check_keystone(
     login = read_login(environ, default_ca=trust.file, ignore_hostname=trust.ignore_hostname)
     login.get_token()
     return f"logged in at {login.display_url}{_UNVERIFIED_NOTE if login.cloud.insecure else ''}"
+
+
+def check_tenant_login(login: Cloud | None, master_hosts: Collection[str]) -> HealthCheck:
+    """Return a warning if tenants authenticate against Fuel's Keystone (T17).
+
+    ``login`` is the public endpoint's, or None if that takes tenant tokens.
+    """
+    if login is None:
+        return HealthCheck("tenants", "ok", "use their own tokens")
+    host = get_host(login.auth["auth_url"])
+    # A master may have addresses that its configuration does not list, so its domain identifies it as well.
+    if host not in master_hosts and login.user_domain.value != MASTER_DOMAIN:
+        return HealthCheck("tenants", "ok", f"log in to the Keystone at {host}")
+    return HealthCheck(
+        "tenants",
+        "warning",
+        f"log in to Fuel's Keystone at {host}, and Nailgun treats every user there as an administrator",
+        "set services.tenants.tenant_tokens to true, give each tenant its token, and delete their users in Keystone",
+    )
 
 
 def check_configdb(client: ConfigDBClient, environment_id: int | None, *, is_insecure: bool) -> str:

@@ -30,7 +30,7 @@ class HealthCheck(msgspec.Struct, frozen=True):
     """The result of checking one system. Only the check named ``nodes`` has ``nodes``."""
 
     name: str
-    result: Literal["ok", "failed", "skipped"]
+    result: Literal["ok", "warning", "failed", "skipped"]
     message: str
     hint: str | None = None
     exit_code: ExitCode = ExitCode.OK
