@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 import logging
+import threading
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 from configdb_sync.api.environment import Environment
 from configdb_sync.api.wiring.override_access import lock_for_writing, open_editor, open_view
 from configdb_sync.api.wiring.queries import open_stored_nodes
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.jsonvalues import Document, Json
-from configdb_sync.basics.common.masking import Masker
+from configdb_sync.basics.common.masking import Masker, erase_digests
 from configdb_sync.basics.common.names import LevelPath
 from configdb_sync.configdb.client import changes
 from configdb_sync.configdb.client.client import ConfigDBClient
@@ -37,6 +38,15 @@ _MAX_MATCHES = 100_000
 """Limits the memory that one search takes. A match is counted once per node."""
 
 
+@dataclass
+class _StoredSecrets:
+    """The secrets that were found in all documents of an environment when these had the given ``revisions``."""
+
+    revisions: dict[int, str] | None = None
+    values: frozenset[str] = field(default=frozenset(), repr=False)
+    lock: threading.Lock = field(default_factory=threading.Lock)
+
+
 @dataclass(frozen=True)
 class ServiceApi:
     """Reads and writes documents for the tenant service and the status. Thread-safe.
@@ -47,6 +57,7 @@ class ServiceApi:
 
     session: Session
     get_client: Callable[[], ConfigDBClient]
+    _secrets_by_environment: dict[int, _StoredSecrets] = field(default_factory=dict, init=False, compare=False)
 
     def environment(self, environment_id: int) -> Environment:
         """Return an environment for reading, which uses the shared client."""
@@ -135,6 +146,31 @@ class ServiceApi:
         _, masked_document = self._read_plain_and_masked(address)
         return masked_document
 
+    def read_masked_effective(self, address: DocumentAddress) -> Document:
+        """Return a document's effective data for a tenant, with the same placeholder for every secret (T17).
+
+        That includes copies of the secrets in the environment's other documents, and of this service's password.
+        """
+        effective = self.get_client().get_effective(address.env, address.levels, address.definition)
+        masker = self.load_masker(address.env, address.levels).with_secrets_in([effective, self.session.settings.login])
+        masker = masker.with_secrets(values=self._find_stored_secrets(address.env))
+        masked_document: Document = erase_digests(masker.mask((), effective))
+        return masked_document
+
+    def _find_stored_secrets(self, environment_id: int) -> frozenset[str]:
+        """Return the secrets at all levels of an environment. The nodes are read again only after a change."""
+        secrets = self._secrets_by_environment.setdefault(environment_id, _StoredSecrets())
+        with secrets.lock:
+            # The revisions are read first, so that a write during the scan causes another scan.
+            revisions = self.read_revisions(environment_id)
+            if revisions != secrets.revisions:
+                inventory = self.load_inventory(environment_id)
+                level_paths = [*(node.levels for node in inventory.nodes), *inventory.vacant_levels]
+                storage = OverrideStorage.open(self.get_client(), environment_id)
+                masker = storage.load_masker(self.session.masker, storage.read_rules(), level_paths)
+                secrets.revisions, secrets.values = revisions, masker.secret_values
+            return secrets.values
+
     def put_overrides(
         self, address: DocumentAddress, overrides: Document, *, author: str, run: str, check: Callable[[Document], None]
     ) -> None:
@@ -169,7 +205,7 @@ class ServiceApi:
     def _read_plain_and_masked(self, address: DocumentAddress) -> tuple[Document, Document]:
         """Return a document's effective data twice: unmasked, and with the values of sensitive rules masked."""
         effective = self.get_client().get_effective(address.env, address.levels, address.definition)
-        # This masker knows no stored secrets. Masking a copy of one would confirm a tenant's guess at it.
+        # This masker knows no stored secrets, because the caller may read them.
         storage = OverrideStorage.open(self.get_client(), address.env)
         masker = storage.load_masker(self.session.masker, storage.read_rules_for_levels([address.levels]))
         return effective, masker.mask_sensitive((), effective)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Collection, Iterable
+from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from functools import cached_property
 from http import HTTPStatus
@@ -12,7 +12,7 @@ from wsgiref.types import StartResponse, WSGIEnvironment
 from configdb_sync.basics.common.clock import generate_request_id
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.infrastructure.policy.enforcer import Policy
-from configdb_sync.infrastructure.policy.rules import OPERATOR_RULE
+from configdb_sync.infrastructure.policy.rules import OPERATOR_RULE, SECRETS_RULE
 from configdb_sync.infrastructure.web.access import ANONYMOUS, Access, Caller, TokenBuckets, build_forbidden_error
 from configdb_sync.infrastructure.web.errors import (
     INTERNAL_ERROR_MESSAGE,
@@ -35,7 +35,7 @@ from configdb_sync.infrastructure.web.responses import ApiResponse
 from configdb_sync.infrastructure.web.service import CURRENT_REQUEST, LoggedRequest
 from configdb_sync.tenant_service.context import ServiceContext
 from configdb_sync.tenant_service.errors import NOT_FOUND_MESSAGE, translate_error
-from configdb_sync.tenant_service.messages import respond
+from configdb_sync.tenant_service.messages import mask_free_text, respond
 from configdb_sync.tenant_service.parameters import convert_query
 from configdb_sync.tenant_service.representations import ErrorBody, ErrorDetails
 from configdb_sync.tenant_service.routes import ROUTER
@@ -134,7 +134,10 @@ class TenantsApplication:
         caller = ANONYMOUS if route.rules is None else self._authenticate(environ, route, match, target)
         parse_parameters = pages.parse_form_query if route.is_page else parse_query
         parameters = parse_parameters(target.query, frozenset(route.query.__struct_fields__))
-        self._authorize(caller, route, match, parameters)
+        rule = route.select_rule(parameters, public=self.public)
+        if rule is not None:
+            self._authorize(caller, rule, match)
+        may_read_secrets = rule is not None and self._may_read_secrets(caller, rule, match)
         is_operator = not self.public and self.policy.is_allowed(OPERATOR_RULE, caller)
         if route.is_page and route.rules is not None:
             # The pages show all tenants, so a policy file cannot open them to anyone else.
@@ -144,16 +147,29 @@ class TenantsApplication:
         query = convert_query(parameters, route.query)
         conditions = read_preconditions(environ) if route.is_conditional else Preconditions()
         request = Request(
-            request_id, environ, self.context, ROUTER, match, query, conditions, caller, self.public, is_operator
+            request_id,
+            environ,
+            self.context,
+            ROUTER,
+            match,
+            query,
+            conditions,
+            caller,
+            self.public,
+            is_operator,
+            may_read_secrets,
         )
         try:
-            return route.handler(request)
+            response = route.handler(request)
         except ResourceMovedError as error:
             # A tenant's users must not learn the new owner (T12). They cannot reach admin-only routes, such as moves.
             if route.is_public and not is_operator:
                 raise
             location = replace(match, tenant=error.owner).build_url(target.query)
             raise http_error(301, error.message, ("Location", location)) from None
+        if route.is_public and match.tenant is not None and not may_read_secrets:
+            mask_free_text(response)
+        return response
 
     def _select_route(self, match: Match, method: str) -> Route:
         """Return this endpoint's route for a method. Raises ``HTTPError`` 404 or 405."""
@@ -190,17 +206,25 @@ class TenantsApplication:
             return caller.user_id or caller.name
         return f"tenant {caller.tenant}" if caller.tenant is not None else f"project {caller.project}"
 
-    def _authorize(self, caller: Caller, route: Route, match: Match, parameter_names: Collection[str]) -> None:
+    def _authorize(self, caller: Caller, rule: str, match: Match) -> None:
         """Enforce the route's policy rule. Raises ``HTTPError`` 401 or 403."""
-        rule = route.select_rule(parameter_names, public=self.public)
-        if rule is None:
-            return
-        is_owner = match.tenant is not None and self._is_user_of_tenant(caller, match.tenant, rule)
-        if not self.policy.is_allowed(rule, caller, is_owner=is_owner, environment=match.environment):
+        if not self._is_allowed(caller, rule, match):
             if self.public:
                 # The same message whether or not the tenant exists.
                 raise http_error(403, "this token does not give access to the requested tenant")
             raise build_forbidden_error(rule, caller)
+
+    def _may_read_secrets(self, caller: Caller, rule: str, match: Match) -> bool:
+        """Return whether a caller whom ``rule`` has admitted gets the response unmasked (T17)."""
+        # A policy file can admit a tenant's users to the admin endpoint too, which must not get them around the
+        # masking. So that endpoint trusts only a caller whom it would admit without being a user of the tenant.
+        if not self.public and self.policy.is_allowed(rule, caller, is_owner=False, environment=match.environment):
+            return True
+        return self._is_allowed(caller, SECRETS_RULE, match)
+
+    def _is_allowed(self, caller: Caller, rule: str, match: Match) -> bool:
+        is_owner = match.tenant is not None and self._is_user_of_tenant(caller, match.tenant, rule)
+        return self.policy.is_allowed(rule, caller, is_owner=is_owner, environment=match.environment)
 
     def _is_user_of_tenant(self, caller: Caller, tenant_id: str, rule: str) -> bool:
         """Return whether the caller is a user of the tenant. Queries the registry only if ``rule`` needs it.

@@ -71,14 +71,16 @@ def _show_effective_data(request: Request[DataSourceQuery], documents: ServiceAp
     tenant_id, levels = request.resource.tenant, parse_level(level)
     resource = request.context.registry.get_data_source(request.resource)
     data_source_fields = msgspec.structs.asdict(build_data_source_view(tenant_id, resource))
+    read_effective = documents.read_effective if request.may_read_secrets else documents.read_masked_effective
     try:
         address = documents.resolve(build_document_address(resource, levels))
-        effective_data = documents.read_effective(address)
+        effective_data = read_effective(address)
     except UnavailableError:
         # Respond with the last known status. The service keeps no documents, so it never shows stale values (T2).
         headers = build_metadata_headers(tenant_id, resource, compute_row_etag(tenant_id, resource))
         return respond(EffectiveView(**data_source_fields, level=dict(levels)), 203, headers)
     view = EffectiveView(**data_source_fields, level=dict(address.levels), effective=dict(effective_data))
+    # The ETag covers only what the caller gets. With a hash of the secrets, a tenant could test guesses at them (T17).
     etag = _compute_effective_etag(tenant_id, resource, address, effective_data)
     return respond_conditionally(
         request, etag, build_metadata_headers(tenant_id, resource, etag), lambda: encode_body(view)

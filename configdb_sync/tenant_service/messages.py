@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Callable
 from typing import Any
 
@@ -10,6 +11,7 @@ from werkzeug.datastructures import MIMEAccept
 from werkzeug.http import parse_accept_header
 
 from configdb_sync.basics.common import jsonvalues
+from configdb_sync.basics.common.masking import Masker, erase_digests
 from configdb_sync.infrastructure.web import requests
 from configdb_sync.infrastructure.web.errors import http_error
 from configdb_sync.infrastructure.web.responses import ApiResponse, HeaderLines, encode_json_body
@@ -57,6 +59,21 @@ def encode_body(body: msgspec.Struct, fields: str | None = None) -> bytes:
     if fields is not None:
         document = {name: value for name, value in document.items() if name in fields.split(",")}
     return encode_json_body(document)
+
+
+def mask_free_text(response: ApiResponse) -> None:
+    """Mask what looks like a secret in the status details and the metadata of a response about a tenant (T17).
+
+    Nodes, status drivers and operators write these texts. They must be available while ConfigDB is down, so they are
+    not compared with the secrets that are stored there.
+    """
+    if not response.data:
+        return
+    body, masker = json.loads(response.data), Masker(key=b"")
+    for resource in (body, *body.get("resources", ())):
+        for name in resource.keys() & {"status_details", "metadata"}:
+            resource[name] = erase_digests(masker.mask((), resource[name]))
+    response.data = encode_json_body(body)
 
 
 def respond(body: msgspec.Struct, status: int = 200, headers: HeaderLines = ()) -> ApiResponse:

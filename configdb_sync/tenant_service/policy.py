@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from oslo_policy.policy import DocumentedRuleDefault, Operation, RuleDefault
 
 from configdb_sync.configdb.server import routes as configdb_routes
-from configdb_sync.infrastructure.policy.rules import build_default_rules
+from configdb_sync.infrastructure.policy.rules import SECRETS_RULE, build_default_rules
 from configdb_sync.infrastructure.web.access import Caller, check_token
 from configdb_sync.infrastructure.web.errors import http_error
 from configdb_sync.infrastructure.web.requests import Environ
@@ -26,6 +26,8 @@ def _iter_guarded_operations() -> Iterator[tuple[str | None, Operation]]:
         for rules in filter(None, (route.rules, route.value_rules)):
             for rule in (rules.admin, rules.public):
                 yield rule, Operation(path=route.path, method=route.method)
+        if route.value_rules is not None:
+            yield SECRETS_RULE, Operation(path=route.path, method=route.method)
     for configdb_route in configdb_routes.ROUTES:
         for rule in (configdb_route.rule, *configdb_route.query_rules.values()):
             for method in configdb_route.methods:

@@ -185,6 +185,8 @@ class Request(Generic[QueryT]):
     is_public: bool
     is_operator: bool
     """Whether the caller may learn of other tenants."""
+    may_read_secrets: bool
+    """Whether the caller gets the passwords in a tenant's documents (T17)."""
 
     @property
     def resource(self) -> ResourcePath:

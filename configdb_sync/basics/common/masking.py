@@ -62,6 +62,22 @@ def contains_mask(value: Json) -> bool:
     return isinstance(value, str) and _PLACEHOLDER.search(value) is not None
 
 
+def erase_digests(value: Json) -> Json:
+    """Return a masked value in which the placeholders no longer depend on the secrets (T17).
+
+    Otherwise, a reader who knows one password could tell where else it is used. Masked keys are numbered by their
+    position, because the keys of a mapping must differ.
+    """
+    if isinstance(value, dict):
+        return {
+            f"<masked {index:08x}>" if _PLACEHOLDER.fullmatch(key) else key: erase_digests(child)
+            for index, (key, child) in enumerate(value.items())
+        }
+    if isinstance(value, list):
+        return [erase_digests(child) for child in value]
+    return "<masked 00000000>" if isinstance(value, str) and _PLACEHOLDER.fullmatch(value) else value
+
+
 class _ScannedBlock(NamedTuple):
     """The paths of the labeled secrets, and the distinctive secrets, in the value of a top-level key."""
 

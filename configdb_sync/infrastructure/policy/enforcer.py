@@ -74,6 +74,7 @@ class Policy:
                         "user_id": caller.user_id,
                         "user_name": caller.name,
                         "project_id": caller.project,
+                        "tenant_id": caller.tenant,
                         "is_operator_project": caller.is_operator_project,
                     }
                 )

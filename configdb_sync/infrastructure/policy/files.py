@@ -205,7 +205,8 @@ def find_ownership_rules(checks_by_rule: Mapping[str, str]) -> frozenset[str]:
 def _find_rule_problem(rule_name: str, check_string: str, default_checks: Mapping[str, str]) -> str | None:
     """Return why an entry of the policy file is invalid, or None if it is valid."""
     if rule_name.startswith("public:") and rule_name not in default_checks:
-        return f"unknown rule {rule_name!r}; tenants can only read, by 'public:get' and 'public:get_values'"
+        public_rules = ", ".join(repr(name) for name in default_checks if name.startswith("public:"))
+        return f"unknown rule {rule_name!r}; tenants can only read, by {public_rules}"
     if ":" in rule_name and rule_name not in default_checks:
         return f"unknown rule {rule_name!r}; the names of custom rules must not contain a colon"
     if not check_string.strip():

@@ -13,6 +13,7 @@ NAMESPACE = "configdb_sync"
 """The name of the entry point through which oslo.policy's tools find the rules."""
 OPERATOR_RULE = "operator"
 OWN_TENANT_RULE = "own_tenant"
+SECRETS_RULE = "public:get_secrets"
 NODE_ROLE_PREFIX = "configdb-node-"
 """Followed by an environment's ID, the role with which the Hiera backend reads that environment."""
 
@@ -20,7 +21,7 @@ ADMIN_WRITE_RULES = ("admin:put_tenant", "admin:delete_tenant", "admin:recover_t
 """The rules of the tenant API that guard a change. A tenant's users may make none."""
 TENANTLESS_RULES = ("admin:list_tenants", "admin:get_status", "admin:metrics")
 """The rules of the tenant API whose URLs name no tenant."""
-CALLER_ATTRIBUTES = ("roles", "user_id", "user_name", "project_id", "is_operator_project")
+CALLER_ATTRIBUTES = ("roles", "user_id", "user_name", "project_id", "tenant_id", "is_operator_project")
 """What a check can test about the caller."""
 
 _ROLE_NAME = re.compile(r"[^\s()%]+")
@@ -52,12 +53,15 @@ _OPERATOR = f"rule:{OPERATOR_RULE}"
 _OWN_TENANT = f"rule:{OWN_TENANT_RULE}"
 _READER = "rule:reader"
 _READER_OR_NODE = "rule:reader or rule:node"
-_VALUES_DESCRIPTION = "Read the values of a data source, including passwords."
 
 _ROUTE_RULES = (
     ("admin:list_tenants", _OPERATOR, "List the tenants, including those that can be recovered."),
     ("admin:get", _OPERATOR, "Read any tenant, its environments and its data sources."),
-    ("admin:get_values", _OPERATOR, f"{_VALUES_DESCRIPTION} This includes the status of a node, and the search."),
+    (
+        "admin:get_values",
+        _OPERATOR,
+        "Read the values of a data source, including passwords. This includes the status of a node, and the search.",
+    ),
     (
         "admin:get_status",
         _OPERATOR,
@@ -72,7 +76,13 @@ _ROUTE_RULES = (
     ("admin:audit", _OPERATOR, "Read the audit trail of one tenant or of all."),
     ("admin:metrics", f"{_OPERATOR} or rule:monitor", "Read the metrics, which contain tenant IDs."),
     ("public:get", _OWN_TENANT, "Read a tenant, its environments and its data sources."),
-    ("public:get_values", _OWN_TENANT, _VALUES_DESCRIPTION),
+    ("public:get_values", _OWN_TENANT, "Read the values of a data source, with the secrets masked."),
+    (
+        SECRETS_RULE,
+        "!",
+        "Get those values unmasked. They include the MCollective login, which gives root on the master and on all"
+        " nodes, so this makes a tenant as trusted as an operator. 'tenant_id:blue' matches the token of tenant blue.",
+    ),
     (
         ConfigDBRule.LIST_COMPONENTS,
         _READER_OR_NODE,
