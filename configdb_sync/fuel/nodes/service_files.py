@@ -63,12 +63,15 @@ class ServiceFile(msgspec.Struct, frozen=True):
     Attributes:
         others: The other files of its readers.
         originals: By title, the original lines of those requested options for which the node has kept them.
+        unsupervised: The file's programs that root or the service's user runs without a known supervisor, for
+            example by hand. They are not readers, and are only mentioned to the operator (U41).
     """
 
     own: OptionSource
     others: tuple[OptionSource, ...] = ()
     readers: tuple[Daemon, ...] = ()
     originals: Mapping[str, tuple[str, ...]] = {}
+    unsupervised: tuple[_Name, ...] = ()
 
     def __post_init__(self) -> None:
         paths = {source.path for source in (self.own, *self.others)}

@@ -35,6 +35,7 @@ class ProcessTable:
         """Add a process that has started ``age`` seconds before it is seen. ``sockets`` are inode numbers."""
         ticks = (_UPTIME_SECONDS - age) * os.sysconf("SC_CLK_TCK")
         files = {
+            "exe": "",
             "cmdline": "".join(f"{word}\0" for word in command.split()),
             # The kernel does not escape the name, which the process chooses.
             "stat": f"{pid} (a) S 1 (c) S {parent} {'0 ' * 17}{ticks} 0\n",

@@ -15,7 +15,8 @@ from tests.support.fixtures import require_data
 from tests.support.manifests import write_files
 
 INIT, CRON, APACHE, WRAPPER, PID = 1, 10, 137, 12, 500
-JOBS = {"cron": CRON, "apache2": APACHE, "nova-cert": WRAPPER}
+PROGRAMS = ("nova-compute", "nova-cert", "placement_wsgi")
+JOBS = {"cron": CRON, "apache2": APACHE, "nova-wrapped": WRAPPER}
 
 
 @pytest.fixture
@@ -56,17 +57,32 @@ def start_job(shell: RootedShell, job: str, command: str, user: str = "root", ag
     [
         pytest.param(INIT, {("nova", "nova-compute")}, id="pacemaker"),
         pytest.param(CRON, set(), id="cron"),
-        pytest.param(WRAPPER, {("nova", "nova-cert"), ("root", "nova-cert")}, id="su"),
-        pytest.param(APACHE, {("nova", name) for name in ("nova-compute", "nova-cert", "placement_wsgi")}, id="apache"),
+        pytest.param(WRAPPER, {(user, name) for user in ("nova", "root") for name in PROGRAMS}, id="su"),
+        pytest.param(APACHE, {("nova", name) for name in PROGRAMS}, id="apache"),
     ],
 )
 @pytest.mark.parametrize("user", ["nova", "root", "glance", "nobody"])
 def test_daemon_needs_both_its_owner_and_a_supervisor(
     shell: RootedShell, config: Path, user: str, parent: int, expected: set[tuple[str, str]]
 ) -> None:
-    for pid, program in enumerate(["nova-compute", "nova-cert", "placement_wsgi", "nova-manage", "cron"], start=PID):
+    for pid, program in enumerate([*PROGRAMS, "nova-manage", "cron"], start=PID):
         shell.processes.add(pid, user, f"{program} --config-file {config}", parent=parent)
-    assert list_readers(shell) == sorted(program for owner, program in expected if owner == user)
+    file = read_file(shell)
+    readers = {reader.program for reader in file.readers}
+    assert readers == {program for owner, program in expected if owner == user}
+    assert set(file.unsupervised) == (set(PROGRAMS) - readers if user in {"nova", "root"} else set())
+
+
+def test_setuid_program_does_not_pass_for_roots_daemon(shell: RootedShell, config: Path) -> None:
+    start_job(shell, "heat-api", f"nova-api --config-file {config} --config-file /etc/shadow")
+    (shell.root / f"proc/{PID}/exe").chmod(0o4755)
+    assert list_readers(shell) == []
+
+
+def test_helper_that_a_daemon_runs_as_root_is_no_daemon(shell: RootedShell, config: Path) -> None:
+    start_job(shell, "nova-api", "nova-api", "nova")
+    shell.processes.add(20, "root", f"nova-rootwrap --config-file {config} --config-file /etc/shadow", parent=PID)
+    assert [reader.program for reader in read_file(shell).readers] == ["nova-api"]
 
 
 @pytest.mark.parametrize(

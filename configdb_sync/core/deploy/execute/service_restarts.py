@@ -237,6 +237,10 @@ class ServiceSupervisor:
         """Note what the restarts have left undone on a node. Yield the resource types that a daemon has yet to read."""
         for option, old_facts in before.items():
             facts, path = after.get(option, old_facts), OPTION_FILES[option.resource_type].path
+            unsupervised = old_facts.file.unsupervised if old_facts.file else ()
+            for program in unsupervised:
+                message = f"a process of {program} has no known supervisor; restart it yourself if it must read {path}"
+                self.unchecked.append((node_id, message))
             if outdated := list_outdated_readers(facts):
                 advice = f"restart it, then {RETRY_HINT}"
                 if any(reader.program in self._protected_programs for reader in outdated):
@@ -246,7 +250,7 @@ class ServiceSupervisor:
             elif vanished := [old for old in old_facts.readers if old.name not in {new.name for new in facts.readers}]:
                 # It has crashed, or Pacemaker has moved its single instance to a node that may have the old file.
                 self.unchecked.append((node_id, f"{_join_names(vanished)} was not seen running with the new {path}"))
-            elif not facts.readers:
+            elif not (facts.readers or unsupervised):
                 self.unchecked.append((node_id, f"no service that reads {path} is running, and none was started"))
 
     def _inspect(self, options: Mapping[str, Collection[ServiceOption]]) -> Mapping[str, NodeFacts | NodeError]:

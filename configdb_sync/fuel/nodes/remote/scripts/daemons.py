@@ -7,14 +7,13 @@ it has both a supervisor and the right owner:
 supervisor          the process is                                         its owner is
 ==================  =====================================================  ==========================
 Upstart or systemd  a job's main process, or its descendant if the job is  the service's user or root
-                    named after the program
+                    named after the service
 Apache              a child of Apache's main process                       the service's user
 Pacemaker           a child of process 1, and a resource runs the program  the service's user
 ==================  =====================================================  ==========================
 
 Fuel's resource agents start a daemon in the background and exit, which is why its parent is process 1. A SysV script
-does the same, so a running job without a main process is treated like a resource. Root's ownership does not count for
-such a process, because any user can leave a setuid program such as ``sudo`` running under another name.
+does the same, so a running job without a main process is treated like a resource.
 
 The readers of a file, the restarts and the health checks all use this definition. ``layout`` is always the result of
 ``build_node_layout`` in ``fuel/nodes/remote/programs.py``.
@@ -25,14 +24,14 @@ import json
 import os
 import pwd
 import re
+import stat
 import subprocess
 import sys
 import time
 
 from texts import RefusalError, decode
 
-NAME = r"\w[\w.@:-]{0,127}"
-PROGRAM = re.compile(r"(?:\S*python\S*(?: -\S+)* )?(?:\S*/)?(%s)(?: |$)" % NAME)
+NAME = re.compile(r"\w[\w.@:-]{0,127}\Z")
 MAX_COMMAND_BYTES = 16384
 BROKER_PORTS = "( dport = :5673 or dport = :5672 or dport = :5671 )"
 
@@ -47,9 +46,9 @@ Job = collections.namedtuple("Job", "name pid is_running")
 """A service of the init system that is running, starting or stopping. ``pid`` is 0 if it has no main process."""
 
 Process = collections.namedtuple("Process", "started pid parent_pid uid")
-"""``started`` is in seconds since the epoch, and ``uid`` is the real user ID."""
+"""``started`` is in seconds since the epoch, and ``uid`` is the result of ``find_owner``."""
 
-Daemon = collections.namedtuple("Daemon", "process user program arguments job pids")
+Daemon = collections.namedtuple("Daemon", "process user program arguments job is_supervised pids")
 """A daemon's main process. ``job`` is None outside the init system, and ``pids`` includes the workers."""
 
 
@@ -113,6 +112,18 @@ def list_pacemaker_programs(layout):
     return {AGENT_PROGRAMS.get(name, name) for name in re.findall(r' (?:id|type)="(?:p_)?([^"]*)', primitives)}
 
 
+def find_owner(directory):
+    """Return the user ID of the process with this directory in ``/proc``, or None if that cannot be told."""
+    match = re.search(r"(?m)^Uid:\s+(\d+)", read_text(os.path.join(directory, "status")))
+    uid = int(match.group(1)) if match else None
+    try:
+        # Any user can start sudo under another name, and stop it at a moment when even its real user ID is root's.
+        is_borrowed = uid == 0 and os.stat(os.path.join(directory, "exe")).st_mode & stat.S_ISUID
+    except OSError:
+        return None
+    return None if is_borrowed else uid
+
+
 def read_processes(layout, pids):
     """Return those of some processes that still run, by ID."""
     # The kernel counts whole ticks from the boot. Reading the clocks in this order, and rounding up, can only make a
@@ -121,12 +132,12 @@ def read_processes(layout, pids):
     booted = time.time() - uptime
     processes = {}
     for pid in filter(str.isdigit, map(str, pids)):
+        directory = os.path.join(layout["proc"], pid)
         # The process chooses the name in parentheses, which may have any characters.
-        fields = read_text(os.path.join(layout["proc"], pid, "stat")).rpartition(") ")[2].split()
-        owner = re.search(r"(?m)^Uid:\s+(\d+)", read_text(os.path.join(layout["proc"], pid, "status")))
-        if fields and owner:
+        fields = read_text(os.path.join(directory, "stat")).rpartition(") ")[2].split()
+        if fields:
             started = booted + (int(fields[19]) + 1.0) / os.sysconf("SC_CLK_TCK")
-            processes[int(pid)] = Process(started, int(pid), int(fields[1]), int(owner.group(1)))
+            processes[int(pid)] = Process(started, int(pid), int(fields[1]), find_owner(directory))
     return processes
 
 
@@ -136,8 +147,11 @@ def read_command(layout, pid):
     if not words[1:]:
         # The process may have renamed itself, as in "ceilometer-polling: master process [COMMAND LINE]".
         words = words[0].rstrip("] ").split()
-    match = PROGRAM.match(" ".join(words))
-    return match.group(1).rstrip(":") if match else "", words
+    names = [os.path.basename(word) for word in " ".join(words).split() if not word.startswith("-")]
+    if names and "python" in names[0]:
+        names = names[1:] or names
+    program = names[0].rstrip(":") if names else ""
+    return program if NAME.match(program) else "", words
 
 
 def find_apache(layout):
@@ -170,21 +184,27 @@ class Supervisors(object):
         self._detached_programs.update(job.name for job in jobs if job.is_running and not job.pid)
         self._services = layout["services"]
 
-    def runs_as_job(self, process, user, program, job):
-        """Return whether a process is the daemon of ``job``, the job to which it or one of its ancestors belongs."""
-        service = self._find_service(program)
-        if job is None or (service and user not in ("root", service)):
-            return False
+    def identify(self, process, user, command, job):
+        """Return a process as a ``Daemon``, or None if it cannot be one, whether or not it has a supervisor.
+
+        ``command`` is a result of ``read_command``. ``job`` is that of the process or of its nearest ancestor with one.
+        """
+        program, arguments = command
+        service = self.find_service(program)
+        is_main = process.pid in self.jobs_by_pid
+        # The name of a plugin's daemon need not reveal its service, but then it must have a job of its own.
+        is_plausible = user in ("root", service) if service else is_main
+        # A tool such as nova-manage must never be restarted, even if someone has written a job for it.
+        if not (program and is_plausible) or program.endswith("-manage"):
+            return None
         # A job may start its daemon through su or a shell. But cron and ssh have descendants too.
-        is_wrapped = service is not None and program in job
-        return process.pid in self.jobs_by_pid or is_wrapped
-
-    def runs_without_job(self, process, user, program):
-        """Return whether Apache, Pacemaker or a SysV script runs a process."""
+        if is_main or (job and service in job):
+            return Daemon(process, user, program, arguments, job, True, [])
         is_detached = process.parent_pid == 1 and program in self._detached_programs
-        return user == self._find_service(program) and (is_detached or process.parent_pid == self._apache_pid)
+        is_supervised = user == service and (is_detached or process.parent_pid == self._apache_pid)
+        return Daemon(process, user, program, arguments, None, is_supervised, [])
 
-    def _find_service(self, program):
+    def find_service(self, program):
         """Return the service of a program, such as ``nova``, which is also the name of its user. It may be None."""
         for service, programs in self._services.items():
             if program in programs or program.startswith(service + "-"):
@@ -192,8 +212,11 @@ class Supervisors(object):
         return None
 
 
-def list_daemons(layout):
-    """Return the running daemons, the oldest first. Raises ``RefusalError`` if the init system does not respond."""
+def scan_processes(layout):
+    """Return the running daemons, and the processes that lack only a supervisor to be one. The oldest come first.
+
+    Both are lists of ``Daemon``. Raises ``RefusalError`` if the init system does not respond.
+    """
     supervisors = Supervisors(layout)
     users = find_users(list(layout["services"]) + ["root"])
     children = collections.defaultdict(list)
@@ -201,24 +224,24 @@ def list_daemons(layout):
         children[process.parent_pid].append(process)
 
     # Walk down the process tree, and pass on to each process the job and the daemon of its parent.
-    daemons = []
+    found = []
     pending = [(process, None, None) for process in children.pop(1, [])]
     while pending:
         process, job, daemon = pending.pop()
         job, user = supervisors.jobs_by_pid.get(process.pid, job), users.get(process.uid)
+        # Whatever a service's daemon starts is a worker or a helper. Any other program, such as sh, may be a wrapper.
+        is_worker = daemon and daemon.is_supervised and supervisors.find_service(daemon.program)
         # The command lines of other users are not even read, because a process can make that read block.
-        program, arguments = read_command(layout, process.pid) if user else ("", [])
-        is_worker = daemon is not None and program == daemon.program
-        # A tool such as nova-manage must never be restarted, even if someone has written a job for it.
-        if program and not is_worker and not program.endswith("-manage"):
-            has_job = supervisors.runs_as_job(process, user, program, job)
-            if has_job or supervisors.runs_without_job(process, user, program):
-                daemon = Daemon(process, user, program, arguments, job if has_job else None, [])
-                daemons.append(daemon)
+        if user and not is_worker:
+            candidate = supervisors.identify(process, user, read_command(layout, process.pid), job)
+            if candidate:
+                daemon = candidate
+                found.append(daemon)
         if daemon and user == daemon.user:
             daemon.pids.append(process.pid)
         pending += [(child, job, daemon) for child in children.pop(process.pid, [])]
-    return sorted(daemons, key=lambda daemon: daemon.process)
+    found.sort(key=lambda daemon: daemon.process)
+    return [entry for entry in found if entry.is_supervised], [entry for entry in found if not entry.is_supervised]
 
 
 def list_open_files(layout, pid):
@@ -254,7 +277,8 @@ def answer_query(layout, query, programs):
     if query == "apache":
         pid = find_apache(layout)
         return [(pid, "apache2")] if pid else []
-    daemons = [daemon for daemon in list_daemons(layout) if daemon.program in programs] if programs else []
+    all_daemons, _ = scan_processes(layout)
+    daemons = [daemon for daemon in all_daemons if daemon.program in programs]
     if query == "connections":
         return list_connections(layout, daemons)
     return [(daemon.process.pid, daemon.program) for daemon in daemons]

@@ -7,9 +7,8 @@ import collections
 import glob
 import hashlib
 import os
-import re
 
-from daemons import NAME, list_daemons
+from daemons import NAME, scan_processes
 from ini_file import IniFile, parse_title
 from safe_files import SafeFile, act_as, read_lines
 from texts import RefusalError, encode
@@ -101,7 +100,7 @@ def find_readers(file, daemons, layout):
     readers = collections.OrderedDict()
     for daemon in daemons:
         paths = tuple(list_read_paths(daemon, file, layout))
-        name = daemon.job if re.match(NAME + "$", daemon.job or "") else daemon.program
+        name = daemon.job if NAME.match(daemon.job or "") else daemon.program
         if paths:
             # Apache runs several processes for one application. The oldest one decides whether it is outdated.
             readers.setdefault((name, daemon.program, paths), Reader(name, daemon, paths))
@@ -128,7 +127,7 @@ def describe_other_files(file, readers):
 def read(request):
     """Return a ``ServiceFile`` for each file that exists, by resource type."""
     files = {name: file for name, file in request["files"].items() if os.path.exists(file["path"])}
-    daemons = list_daemons(request["layout"]) if files else []
+    daemons, unsupervised = scan_processes(request["layout"]) if files else ([], [])
     reply = {}
     for resource_type, file in files.items():
         readers = find_readers(file, daemons, request["layout"])
@@ -138,6 +137,7 @@ def read(request):
             "own": describe_file(file["path"], file, is_written=True),
             "others": list(describe_other_files(file, readers)),
             "readers": list(map(describe_reader, readers)),
+            "unsupervised": sorted({entry.program for entry in unsupervised}.intersection(file["programs"])),
             "originals": {
                 title: read_copy(copy).list_texts(title) for title, copy in copies.items() if os.path.exists(copy)
             },
