@@ -161,7 +161,10 @@ def test_values_are_read_and_overridden_through_the_tenants_url(
         assert (response.status, response.json["effective"]["uid"], response.json["status"]) == (200, "2", "ACTIVE")
         assert api("HEAD", url).etag == response.etag
         user = Api(port, cli("tenant", "token", "admin").out.strip())
-        assert user.get(url).json["effective"] == response.json["effective"]
+        masked, unmasked = user.get(url).json["effective"], response.json["effective"]
+        assert (masked.keys(), masked["network_metadata"]) == (unmasked.keys(), unmasked["network_metadata"])
+        assert masked["rabbit"] == {"password": "<masked 00000000>"}
+        assert unmasked["rabbit"] == {"password": "not-real-rabbit"}
         assert user.put(url, json={"debug": True}).status == 405
         assert user.get(f"{url_for('admin', ENVIRONMENT_ID, 'globals')}?level=nodes=2").status == 404
         assert api.get(f"{url_for('b', ENVIRONMENT_ID, 'globals')}?level=nodes=2").status == 200
