@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import shutil
 import subprocess
+import sys
 from collections.abc import Callable
 from pathlib import Path
 
@@ -78,6 +79,48 @@ def test_last_error_line_of_the_bundled_python_is_shown(plugin_dir: Path, tmp_pa
     assert len(process.stderr.splitlines()) == 1
     assert process.returncode == 2
     assert process.stderr.startswith("failed:")
+
+
+@pytest.fixture
+def checkout(plugin_dir: Path) -> Path:
+    """A checkout in which no script has run yet."""
+    for name in ("script", "configdb_sync"):
+        (plugin_dir / name).symlink_to(ROOT / name)
+    return plugin_dir
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("launcher", ["configdb-sync", "upload_data_to_configdb"])
+def test_checkout_runs_through_a_link_from_another_directory(checkout: Path, tmp_path: Path, launcher: str) -> None:
+    """F11: the launchers use the checkout's environment, and import nothing from the current directory."""
+    (checkout / ".venv").symlink_to(sys.prefix)
+    (tmp_path / "link").symlink_to(checkout / "deployment_scripts" / launcher)
+    (tmp_path / "click.py").write_text("raise SystemExit('imported from the current directory')")
+    process = subprocess.run(
+        ["./link", "--help"], cwd=tmp_path, env={"PATH": PATH}, capture_output=True, text=True, check=False
+    )
+    assert (process.returncode, process.stderr) == (0, "")
+    assert process.stdout.startswith("Usage: configdb-sync")
+
+
+@pytest.mark.parametrize("programs", [[], ["python"], ["configdb-sync"]], ids=["missing", "empty", "without Python"])
+def test_checkout_without_a_working_environment_names_the_missing_step(checkout: Path, programs: list[str]) -> None:
+    """F11: neither glibc nor the installation is to blame in a checkout."""
+    for name in programs:
+        create_fake_python(checkout / ".venv/bin" / name)
+    process = run_launcher(checkout)
+    assert process.returncode == 2
+    assert f"run {checkout}/script/bootstrap" in process.stderr
+
+
+@pytest.mark.parametrize("names", [[], ["script/bootstrap", "checksums.sha1"], ["script/bootstrap", "runtime/lib"]])
+def test_damaged_installation_never_uses_a_stray_environment(plugin_dir: Path, names: list[str]) -> None:
+    """F11: this includes a package from ``fpb --build .``, which contains the scripts of a checkout."""
+    for name in (*names, ".venv/bin/python", ".venv/bin/configdb-sync"):
+        create_fake_python(plugin_dir / name)
+    process = run_launcher(plugin_dir)
+    assert (process.returncode, process.stdout) == (2, "")
+    assert "runtime/bin/python3 is missing; install the plugin again" in process.stderr
 
 
 def _get_bytecode_cache_dir(jail: Jail) -> Path:
