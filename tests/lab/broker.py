@@ -73,7 +73,8 @@ class Broker:
 
 
 def create_broker(directory: Path, password: str) -> Broker:
-    """Configure a broker in ``directory``, which must be accessible to all users. Does not start it."""
+    """Configure a broker in ``directory``, whose parent must be accessible to all users. Does not start it."""
+    directory.mkdir(mode=0o700)
     for name in ("data", "log"):
         (directory / name).mkdir(parents=True)
     amqp_port, stomp_port, tls_port, epmd_port, distribution_port = (find_free_port() for _ in range(5))

@@ -37,6 +37,8 @@ class Laboratory:
     psk: str
     broker: Broker
     nodes: dict[str, Node]
+    bus_config: Sequence[str]
+    """The lines of MCollective's configuration that the client and the daemons share."""
 
     @property
     def config(self) -> Path:
@@ -116,22 +118,20 @@ def run_laboratory(node_ids: Sequence[str] = NODE_IDS, *, log_level: str = "info
         stack.callback(broker.stop)
         broker.start()
         (directory / "facts.yaml").write_text("--- {}\n")
-        common_config = _build_common_config(broker, directory)
+        bus_config = _build_bus_config(broker, directory, psk)
         client_config = [
-            *common_config,
+            *bus_config,
             "identity = master",
-            f"plugin.psk = {psk}",
             f"logfile = {directory}/client.log",
+            "loglevel = warn",
+            "libdir = /usr/share/mcollective",
         ]
-        (directory / "client.cfg").write_text(
-            "\n".join([*client_config, "loglevel = warn", "libdir = /usr/share/mcollective"])
-        )
-        (directory / "client.cfg").chmod(0o600)
+        (directory / "client.cfg").touch(mode=0o600)
+        (directory / "client.cfg").write_text("\n".join(client_config))
         nodes = {
-            node_id: create_node(directory / f"nodes/{node_id}", node_id, common_config, log_level=log_level, psk=psk)
-            for node_id in node_ids
+            node_id: create_node(directory / f"nodes/{node_id}", node_id, bus_config, log_level) for node_id in node_ids
         }
-        laboratory = Laboratory(directory, psk, broker, nodes)
+        laboratory = Laboratory(directory, psk, broker, nodes, bus_config)
         for node in nodes.values():
             stack.callback(node.process.stop)
             node.process.start()
@@ -139,11 +139,12 @@ def run_laboratory(node_ids: Sequence[str] = NODE_IDS, *, log_level: str = "info
         yield laboratory
 
 
-def _build_common_config(broker: Broker, directory: Path) -> list[str]:
+def _build_bus_config(broker: Broker, directory: Path, psk: str) -> list[str]:
     return [
         "main_collective = mcollective",
         "collectives = mcollective",
         "securityprovider = psk",
+        f"plugin.psk = {psk}",
         "connector = rabbitmq",
         "direct_addressing = 1",
         "ttl = 4294957",

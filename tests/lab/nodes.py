@@ -77,32 +77,37 @@ class Node:
         return "".join(path.read_text(errors="replace") for path in sorted(self.directory.glob("mcollective.log*")))
 
 
-def create_node(
-    directory: Path, node_id: str, common_config: Sequence[str], *, log_level: str = "info", psk: str
-) -> Node:
-    """Configure a node in ``directory`` without starting it. ``common_config`` holds the shared config lines."""
+def configure_daemon(directory: Path, node_id: str, bus_config: Sequence[str], log_level: str) -> list[str]:
+    """Write the configuration of a node's MCollective daemon to ``directory``, and return the command that runs it.
+
+    ``bus_config`` holds the lines that all members of the bus share.
+    """
     agents_dir = directory.parent / "plugins/mcollective/agent"
     if not agents_dir.exists():
         agents_dir.mkdir(parents=True)
         agent_files = [path for path in AGENTS_DIR.glob("*.rb") if path.name != "ruby3.rb"]
         for path in (*AGENTS_DIR.glob("*.ddl"), *agent_files):
             shutil.copy(path, agents_dir)
-    directory.mkdir(parents=True)
+    # Whoever can read the key of the bus can run commands as root.
+    directory.mkdir(mode=0o700, parents=True)
     config_lines = [
-        *common_config,
+        *bus_config,
         f"libdir = {agents_dir.parents[1]}",
         f"identity = {node_id}",
-        f"plugin.psk = {psk}",
         f"loglevel = {log_level}",
         f"logfile = {directory}/mcollective.log",
         "daemonize = 0",
     ]
     (directory / "server.cfg").write_text("\n".join(config_lines) + "\n")
+    return [*build_mcollective_command("usr/sbin/mcollectived"), "--config", f"{directory}/server.cfg"]
+
+
+def create_node(directory: Path, node_id: str, bus_config: Sequence[str], log_level: str) -> Node:
+    """Configure a node in ``directory`` without starting it. The arguments are those of ``configure_daemon``."""
+    daemon_command = shlex.join(["exec", *configure_daemon(directory, node_id, bus_config, log_level)])
     etc = directory / "root/etc"
     shutil.copytree("/etc", etc, symlinks=True, ignore=_IGNORED_ETC_FILES, ignore_dangling_symlinks=True)
     mount_commands = [f"mount --bind '{directory}/root/{name}' /{name}" for name in ("etc", *PRIVATE_DIRS)]
-    daemon = build_mcollective_command("usr/sbin/mcollectived")
-    daemon_command = shlex.join(["exec", *daemon, "--config", f"{directory}/server.cfg"])
     command = ["unshare", "-m", "--propagation", "private", "sh", "-ec", "\n".join([*mount_commands, daemon_command])]
     environ = {"PATH": PATH, "HOME": "/root", "LANG": "C"}
     node = Node(node_id, directory, Program(command, environ, directory / "console.log"))
