@@ -1,8 +1,12 @@
-"""``script/lab``: runs a laboratory for manual testing until it is interrupted."""
+"""``script/lab``: runs a small cloud, or simulated nodes, on this machine (F11).
+
+The options are described in ``script/lab`` itself, so that ``--help`` works before anything is installed.
+"""
 
 from __future__ import annotations
 
 import contextlib
+import logging
 import os
 import signal
 import sys
@@ -10,94 +14,114 @@ import threading
 from pathlib import Path
 
 import click
+import peers
+import pytest
 
 from configdb_sync.api.wiring.sources import load_bus_settings
 from configdb_sync.basics.common.exit_codes import get_exit_code
 from configdb_sync.basics.settings.loader import read_settings
 from configdb_sync.errors import ConfigDBSyncError
 from tests.lab import laboratory
-from tests.support.simulator.faults import FaultKind
+from tests.lab.cloud import DESCRIPTION, run_cloud
+from tests.lab.tour import run_tour
 from tests.support.simulator.runner import build_node_trees, run_simulator
 
+_STOP_SIGNALS = (signal.SIGHUP, signal.SIGINT, signal.SIGTERM)
+_INSTRUCTIONS = """
+Open a second terminal, become root, and try these commands:
 
-@click.command(context_settings={"help_option_names": ["-h", "--help"]})
-@click.option(
-    "--nodes", default=4, show_default=True, type=click.IntRange(1, 50), help="Number of MCollective daemons."
-)
-@click.option("--debug", is_flag=True, help="Log at debug level, like Fuel's daemons.")
-@click.option(
-    "--simulate",
-    "count",
-    type=click.IntRange(1, 5000),
-    metavar="N",
-    help="Simulate N nodes in memory instead; no daemon runs and no file is written.",
-)
-@click.option("--env", "environment", type=click.IntRange(1), default=1, show_default=True, metavar="N")
-@click.option(
-    "--from",
-    "directory",
-    type=click.Path(path_type=Path),
-    metavar="DIR",
-    help="Simulate the nodes in this directory of trees, node-<id>/etc/hiera/... (with --simulate: the first N).",
-)
-@click.option("--fault", "faults", multiple=True, metavar="NODE=KIND", help=f"Inject a fault: {', '.join(FaultKind)}.")
-@click.option(
-    "--mco-config",
-    metavar="FILE",
-    help="Simulate on the broker that this MCollective client.cfg names, without root (default: the lab's own broker).",
-)
+  . {activate_script}
+  mco ping                                 # MCollective's own client finds the nodes
+  upload_data_to_configdb --env 1          # the task that Fuel runs in a deployment
+  configdb-sync status
+  configdb-sync override set nova.conf:DEFAULT/cpu_allocation_ratio=4 --all
+  configdb-sync deploy
+  on-node 2 cat /etc/nova/nova.conf        # "on-node 2" alone opens a shell there
+  on-node 2 cat /run/nova-compute.json     # the values that the daemon has read
+  on-node 2 cat /var/log/console           # why a daemon has crashed
+
+Press Ctrl-C here to stop the cloud and delete its data."""
+
+
+@click.command()
+@click.option("--tour", is_flag=True)
+@click.option("--debug", is_flag=True)
+@click.option("--simulate", "count", type=click.IntRange(1, 5000))
+@click.option("--env", "environment", type=click.IntRange(1))
+@click.option("--from", "directory", type=click.Path(path_type=Path))
+@click.option("--fault", "faults", multiple=True)
+@click.option("--mco-config")
 def lab(
     *,
-    nodes: int,
+    tour: bool,
     debug: bool,
     count: int | None,
-    environment: int,
+    environment: int | None,
     directory: Path | None,
     faults: tuple[str, ...],
     mco_config: str | None,
 ) -> None:
-    """Run RabbitMQ and MCollective nodes on loopback until interrupted. Requires root.
-
-    Give simulated nodes a separate broker or vhost, because every client on the bus can reach them.
-    """
+    """Run what the options select."""
     if count is None and directory is None:
-        if faults or mco_config is not None:
-            raise click.UsageError("--fault and --mco-config need --simulate or --from")
-        _run_daemons(nodes, debug=debug)
+        if faults or environment is not None or mco_config is not None:
+            raise click.UsageError("--env, --fault and --mco-config need --simulate or --from")
+        _show_cloud(tour=tour, debug=debug)
         return
-    trees = build_node_trees(count, environment, directory)
+    if tour or debug:
+        raise click.UsageError("--tour and --debug need the example cloud; leave out --simulate and --from")
+    trees = build_node_trees(count, environment or 1, directory)
     if mco_config is not None:
         run_simulator(load_bus_settings(read_settings({"mco_config": mco_config}, os.environ)), trees, faults)
         return
-    _require_prerequisites()
+    _install_peers("mcollective")
     with laboratory.run_laboratory([]) as running_lab:
         click.echo(f"configdb-sync doctor --mco-config {running_lab.config}")
         run_simulator(running_lab.build_settings(), trees, faults)
 
 
-def _require_prerequisites() -> None:
-    reason = laboratory.find_missing_prerequisite()
-    if reason is not None:
-        raise click.ClickException(reason)
+def _install_peers(*names: str) -> None:
+    peers.install(names)
+    if reason := laboratory.find_missing_prerequisite():
+        pytest.skip(reason)
 
 
-def _run_daemons(node_count: int, *, debug: bool) -> None:
-    _require_prerequisites()
-    node_ids = [str(number) for number in range(1, node_count + 1)]
-    with laboratory.run_laboratory(node_ids, log_level="debug" if debug else "info") as running_lab:
-        click.echo(f"configdb-sync doctor --mco-config {running_lab.config}")
-        for node in running_lab.nodes.values():
-            click.echo(f"node {node.node_id}: /etc is {node.etc}, its log is {node.directory}/mcollective.log")
-        click.echo("Press Ctrl-C to stop.")
-        sys.stdout.flush()
+def _show_cloud(*, tour: bool, debug: bool) -> None:
+    _install_peers("mcollective", "containers")
+    click.echo("Starting RabbitMQ and three nodes...")
+    with run_cloud("debug" if debug else "info") as cloud:
+        click.echo(DESCRIPTION)
+        if tour:
+            run_tour(cloud)
+            return
         with contextlib.suppress(KeyboardInterrupt):
+            click.echo(_INSTRUCTIONS.format(activate_script=cloud.activate_script))
             threading.Event().wait()
 
 
-if __name__ == "__main__":
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
+def _interrupt_once(*_: object) -> None:
+    """Start the clean-up, and keep a second Ctrl-C from cutting it short."""
+    for number in _STOP_SIGNALS:
+        signal.signal(number, signal.SIG_IGN)
+    raise KeyboardInterrupt
+
+
+def main() -> None:
+    for number in _STOP_SIGNALS:
+        signal.signal(number, _interrupt_once)
+    # Nailgun's server would print a line for every request.
+    logging.getLogger("werkzeug").setLevel(logging.ERROR)
     try:
         lab(prog_name="script/lab")
     except ConfigDBSyncError as error:
         click.echo(f"script/lab: {error}", err=True)
         sys.exit(get_exit_code(error))
+    except pytest.skip.Exception as error:
+        # The lab is built from the tests' peers, which report in this way that the machine cannot run them.
+        sys.exit(
+            f"script/lab: {error}\nIt needs root on an x86_64 Debian, and a container must be privileged."
+            " script/demo has no such requirements."
+        )
+
+
+if __name__ == "__main__":
+    main()

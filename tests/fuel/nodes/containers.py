@@ -49,7 +49,6 @@ hostname "$1"
 echo "127.0.0.1 localhost $1" >/run/hosts
 mount --bind /run/hosts /etc/hosts
 ip link set lo up
-ip link add name br0 type bridge
 echo ready
 cat
 exit
@@ -68,7 +67,8 @@ class Container(SequentialRpc):
         return NodeServices(lambda: nullcontext(self), 120)
 
     @property
-    def _prefix(self) -> list[str]:
+    def enter_command(self) -> list[str]:
+        """The start of a command line that runs a program on the node."""
         return ["nsenter", f"--target={self.pid}", "--net", "--mount", "--uts", "--ipc", "--pid"]
 
     def call_node(self, identity: str, agent: str, action: str, data: Mapping[str, Any]) -> Outcome:
@@ -76,7 +76,7 @@ class Container(SequentialRpc):
             # Seen from outside, the link /var/run would lead to this machine's /run.
             path = data["path"].replace("/var/run/", "/run/")
             return emulate_upload(identity, {**data, "path": f"/proc/{self.pid}/root{path}"})
-        output = run_command(data["cmd"], _PATH, self._prefix)
+        output = run_command(data["cmd"], _PATH, self.enter_command)
         return Reply(identity, {"stdout": output.stdout, "stderr": output.stderr, "exit_code": output.exit_code})
 
     def discover(self, *, timeout: float, expected: Collection[str] = ()) -> list[str]:
@@ -84,7 +84,7 @@ class Container(SequentialRpc):
 
     def run(self, script: str) -> str:
         """Run a script that must succeed, and return its output."""
-        output = run_command(f"set -e; umask 022\n{script}", _PATH, self._prefix)
+        output = run_command(f"set -e; umask 022\n{script}", _PATH, self.enter_command)
         assert output.exit_code == 0, output.stderr
         return output.stdout.decode().strip()
 
@@ -96,7 +96,7 @@ class Container(SequentialRpc):
         self.run(f"mkdir -p $(dirname {path}); printf %s {shlex.quote(text)} >{path}; chmod 755 {path}")
 
     def wait_for_command(self, command: str) -> None:
-        wait_until(lambda: run_command(command, _PATH, self._prefix).exit_code == 0)
+        wait_until(lambda: run_command(command, _PATH, self.enter_command).exit_code == 0)
 
     def check_health(self) -> HealthSample:
         health = self.services.check_health([self.node_id])[self.node_id]
@@ -131,8 +131,15 @@ def run_container(node_id: str) -> Iterator[Container]:
     if os.geteuid() != 0:
         pytest.skip("needs root")
     command = [*_UNSHARE, "sh", "-ec", _INIT, "init", f"host{node_id}.test", str(ensure_node_python())]
+    # In a session of its own, the node does not get the terminal's Ctrl-C. It ends when this block closes its input.
     with subprocess.Popen(
-        command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, umask=0o022
+        command,
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        umask=0o022,
+        start_new_session=True,
     ) as process:
         assert process.stdout is not None
         if (line := process.stdout.readline().strip()) != "ready":
@@ -143,6 +150,7 @@ def run_container(node_id: str) -> Iterator[Container]:
 def connect(containers: list[Container]) -> None:
     """Join nodes in a network, in which each has the address 10.0.0.ID."""
     hub = containers[0]
+    hub.run("ip link add name br0 type bridge")
     for node in containers:
         port = f"port{node.node_id}"
         command = f"ip link add name {port} type veth peer name eth0 netns {node.pid}"

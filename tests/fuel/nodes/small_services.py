@@ -41,6 +41,8 @@ OPTIONS = [
     cfg.FloatOpt("cpu_allocation_ratio", default=0.0),
     cfg.StrOpt("compute_driver", default="fake.FakeDriver"),
     cfg.StrOpt("host"),
+    cfg.BoolOpt("debug", default=False),
+    cfg.IntOpt("reserved_host_memory_mb", default=512),
 ]
 def list_opts():
     return [("DEFAULT", OPTIONS)]
@@ -62,7 +64,8 @@ if os.path.exists("{START_HOOK}"):
     os.system("sh {START_HOOK}")
 if cfg.CONF.compute_driver != "fake.FakeDriver":
     sys.exit("Unable to load the virtualization driver")
-json.dump(dict((option.name, cfg.CONF[option.name]) for option in options), report)
+values = dict((option.name, cfg.CONF[option.name]) for option in options)
+report.write(json.dumps(values, indent=2, separators=(",", ": "), sort_keys=True) + "\\n")
 report.close()
 os.close(1)
 signal.pause()
@@ -81,13 +84,17 @@ def start_job(node: Container, job: str, command: str) -> None:
     node.run(f"initctl start -- {job}")
 
 
-def start_nova(node: Container) -> None:
-    """Install and start ``nova-compute``, whose user owns ``/etc/nova``."""
+def start_nova(
+    node: Container, program: str = "nova-compute", config: str = "[DEFAULT]\ncpu_allocation_ratio=8.0\n"
+) -> None:
+    """Install and start one of Nova's daemons, with ``config`` as its ``nova.conf``. Its user owns ``/etc/nova``."""
     _install_package(node, "nova")
-    node.write(NOVA_CONF, "[DEFAULT]\ncpu_allocation_ratio=8.0\n")
-    node.write("/etc/nova/nova-compute.conf", "[DEFAULT]\n")
+    node.write(NOVA_CONF, config)
+    own_files = ["/etc/nova/nova-compute.conf"] if program == "nova-compute" else []
+    for path in own_files:
+        node.write(path, "[DEFAULT]\n")
     node.run("chown -R nova: /etc/nova; chmod 750 /etc/nova; chmod 640 /etc/nova/*")
-    _start_daemon(node, "nova-compute", NOVA_CONF, "/etc/nova/nova-compute.conf")
+    _start_daemon(node, program, NOVA_CONF, *own_files)
 
 
 def start_neutron(node: Container) -> None:

@@ -2,6 +2,6 @@
 configuration:
   nova_config:
     DEFAULT/cpu_allocation_ratio:
-      value: 4.0
+      value: 2.0
     DEFAULT/reserved_host_memory_mb:
       value: 1024
