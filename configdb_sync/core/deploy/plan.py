@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Literal, NamedTuple, TypeAlias
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent, is_json_equal
 from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.basics.common.truth import NoTruthValue
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.option_values import WantedOption
@@ -258,7 +259,7 @@ class Batch:
 
 
 @dataclass(frozen=True)
-class RolloutPlan:
+class RolloutPlan(NoTruthValue):
     """What ``deploy`` would do.
 
     Attributes:
@@ -279,6 +280,8 @@ class RolloutPlan:
         settled: The keys that need no batch, because the daemons already run with their options (U40).
         values: The old and new values, by ID of the nodes in the batches (U40).
     """
+
+    _truth_hint = "`batches` or `errors`"
 
     environment: int
     batches: tuple[Batch, ...] = ()

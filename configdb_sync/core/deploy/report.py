@@ -11,6 +11,7 @@ from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.basics.common.stages import STAGE_TASKS, Stage
+from configdb_sync.basics.common.truth import NoTruthValue
 from configdb_sync.basics.common.wording import format_count, format_node_ids
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.deploy.noop_changes import PropertyChange, extract_changes
@@ -196,7 +197,7 @@ def mask_message(message: str, masker: Masker) -> str:
 
 
 @dataclass(frozen=True)
-class RolloutReport:
+class RolloutReport(NoTruthValue):
     """The outcome of ``deploy``.
 
     Attributes:
@@ -216,6 +217,8 @@ class RolloutReport:
         has_started: It has worked on some nodes, if only to finish an earlier rollout.
         failures: The failed values that it has stopped, or has retried without success (U39).
     """
+
+    _truth_hint = "`exit_code` against ExitCode.OK"
 
     plan: RolloutPlan
     syncs: tuple[Report, ...] = ()

@@ -10,6 +10,7 @@ from typing import Any, TypeAlias
 
 from configdb_sync.basics.common.jsonvalues import ABSENT
 from configdb_sync.basics.common.masking import Masker
+from configdb_sync.basics.common.truth import NoTruthValue
 from configdb_sync.core.history.undo import find_blocks_by_digest, group_blocks_by_document
 from configdb_sync.core.overrides.raw_documents import RawDocuments
 from configdb_sync.core.overrides.rules import BlockChange, Change, Rule
@@ -45,8 +46,10 @@ Entry: TypeAlias = StoredRun | ChangeEntry
 
 
 @dataclass(frozen=True)
-class Log:
+class Log(NoTruthValue):
     """Runs and changes, the newest first. ``errors`` explains why changes are missing, if any are."""
+
+    _truth_hint = "`entries`"
 
     entries: Sequence[Entry]
     errors: Sequence[ConfigDBSyncError] = ()

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 
 from configdb_sync.basics.common.jsonvalues import Json
+from configdb_sync.basics.common.truth import NoTruthValue
 from configdb_sync.configdb.client.changes import list_versions, read_version
 from configdb_sync.configdb.client.model import DocumentAddress, DocumentVersion
 from configdb_sync.core.history.undo import NoSuchEntryError
@@ -14,8 +15,10 @@ from configdb_sync.core.sync import diff
 
 
 @dataclass(frozen=True)
-class VersionDiff:
+class VersionDiff(NoTruthValue):
     """The masked differences between two versions of a document."""
+
+    _truth_hint = "`changes`"
 
     address: DocumentAddress
     kind: str

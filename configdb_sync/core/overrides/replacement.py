@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from configdb_sync.basics.common.names import format_names
+from configdb_sync.basics.common.truth import NoTruthValue
 from configdb_sync.core.inventory.nodes import UnknownNodeError
 from configdb_sync.core.overrides import edits
 from configdb_sync.core.overrides.editor import ChangeRequest, OverrideEditor
@@ -17,8 +18,10 @@ from configdb_sync.errors import SettingsError
 
 
 @dataclass(frozen=True)
-class Replacement:
+class Replacement(NoTruthValue):
     """The outcome of moving a node's rules. ``raw_overrides`` are those that stay with the old node."""
+
+    _truth_hint = "`result.change` or `result.errors`"
 
     result: ChangeResult
     raw_overrides: Sequence[RawAddress]

@@ -13,6 +13,7 @@ import msgspec
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json, JsonOrAbsent
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import format_level_path, format_names
+from configdb_sync.basics.common.truth import NoTruthValue
 from configdb_sync.basics.hiera.keys import KeyedOutput, KeyPath
 from configdb_sync.basics.hiera.option_files import OptionOrigin
 from configdb_sync.configdb.client.model import DocumentVersion
@@ -176,7 +177,7 @@ class ValueChange:
 
 
 @dataclass(frozen=True)
-class ChangeResult:
+class ChangeResult(NoTruthValue):
     """The outcome of changing rules, or of a dry run.
 
     Attributes:
@@ -194,6 +195,8 @@ class ChangeResult:
         node_ids: The known nodes that the change applies to.
         failures: The failed values of the changed top-level keys that keep an override from some node (U39).
     """
+
+    _truth_hint = "`change` or `errors`"
 
     change: Change | None
     statuses: tuple[OverrideStatus, ...]
@@ -257,13 +260,15 @@ class ApplyResult(ChangeResult):
 
 
 @dataclass(frozen=True)
-class ExportResult:
+class ExportResult(NoTruthValue):
     """An exported overrides file.
 
     Attributes:
         variables: The environment variables that applying the file needs, each with the rule whose value it must hold.
         omitted: The raw overrides, which a file cannot express.
     """
+
+    _truth_hint = "`rules`"
 
     text: str = field(repr=False)
     rules: tuple[Rule, ...]

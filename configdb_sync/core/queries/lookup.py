@@ -64,7 +64,8 @@ def look_up(
             lookup = _add_explanation(lookup, details, file_warnings)
     except HieraLookupError as error:
         raise SettingsError(f"{format_key(key)}: {error}", hint="the same lookup fails in Hiera on the node") from None
-    return replace(lookup, notes=(*(stored.notes if stored else ()), *masking_notes)), masker
+    notes = (*(stored.notes if stored else ()), *masking_notes)
+    return replace(lookup, notes=notes, _shows_secrets=masker.show_secrets), masker
 
 
 def _load_node_masker(

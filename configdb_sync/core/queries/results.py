@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from typing import Generic, NamedTuple, TypeVar
 
 from configdb_sync.basics.common.jsonvalues import Json
+from configdb_sync.basics.common.truth import NoTruthValue
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.queries.comparison import Difference
 from configdb_sync.core.queries.explanation import Explanation
@@ -23,8 +24,10 @@ class MissingKeyError(SettingsError):
 
 
 @dataclass(frozen=True)
-class LookupResult:
+class LookupResult(NoTruthValue):
     """What Puppet reads for a key.
+
+    The result is not the value. Using it as a condition, or comparing it with a value, raises ``TypeError`` (F11).
 
     Attributes:
         node_ids: The selected nodes, which all have the same value.
@@ -35,13 +38,37 @@ class LookupResult:
         display_value: The value to print. Its secrets are masked, unless the lookup was made with ``show_secrets``.
     """
 
-    _value: Json = field(repr=False)
+    _truth_hint = "`value` or `exists`"
+
+    _value: Json
     node_ids: tuple[str, ...]
     explanation: Explanation | None = None
     unevaluated: tuple[str, ...] = ()
     notes: tuple[str, ...] = ()
     error: MissingKeyError | None = None
-    display_value: Json = field(default=None, repr=False)
+    display_value: Json = None
+    _shows_secrets: bool = False
+
+    def __eq__(self, other: object) -> bool:
+        if isinstance(other, LookupResult):
+            return vars(self) == vars(other)
+        if other is None or isinstance(other, bool | int | float | str | list | dict):
+            raise TypeError("LookupResult cannot be compared with a value; compare its `value` instead")
+        return NotImplemented
+
+    def __hash__(self) -> int:
+        # Otherwise `result in {"kvm", "qemu"}` would be false without ever reaching the comparison above.
+        raise TypeError("LookupResult cannot be looked up in a set or a dict; use its `value` instead")
+
+    def __repr__(self) -> str:
+        if not self.exists:
+            outcome = "exists=False"
+        elif self._shows_secrets:
+            # A repr ends up in logs and tracebacks, and this lookup has not worked out which values are secret.
+            outcome = "value=<hidden>"
+        else:
+            outcome = f"value={self.display_value!r}"
+        return f"LookupResult({outcome}, node_ids={self.node_ids!r})"
 
     @property
     def exists(self) -> bool:
@@ -57,8 +84,10 @@ class LookupResult:
 
 
 @dataclass(frozen=True)
-class SearchResult(Generic[MatchT]):
+class SearchResult(NoTruthValue, Generic[MatchT]):
     """The matching keys, with secrets masked. ``notes`` name the nodes that are missing or were skipped."""
+
+    _truth_hint = "`matches`"
 
     matches: tuple[MatchT, ...]
     notes: tuple[str, ...] = ()
@@ -83,7 +112,7 @@ class KeyCounts(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Comparison:
+class Comparison(NoTruthValue):
     """How nodes or environments differ, with secrets masked.
 
     Attributes:
@@ -92,6 +121,8 @@ class Comparison:
         notes: The nodes that are missing or were skipped, and how different layouts were compared.
         key: The key that the comparison was restricted to, if any.
     """
+
+    _truth_hint = "`has_differences`"
 
     environment_ids: tuple[int, ...]
     keys: tuple[tuple[Difference, ...], ...]

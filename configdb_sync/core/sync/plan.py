@@ -14,6 +14,7 @@ from typing import Any
 
 from configdb_sync.basics.common.jsonvalues import dumps_canonical
 from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.basics.common.truth import NoTruthValue
 from configdb_sync.basics.hiera.data_sources import NodeMap
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.ledger import KeyDigest
@@ -176,7 +177,7 @@ class EnvironmentChange:
 
 
 @dataclass(frozen=True)
-class Plan:
+class Plan(NoTruthValue):
     """What a run would do.
 
     Attributes:
@@ -186,6 +187,8 @@ class Plan:
         default_source: The source that was read because the caller named none.
         seen_digests: For each node with overrides whose files were parsed, what they hold; see ``KeyCheck.seen``.
     """
+
+    _truth_hint = "`has_changes` or `problems`"
 
     environment: int
     environment_change: EnvironmentChange

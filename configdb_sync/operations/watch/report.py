@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
+from configdb_sync.basics.common.truth import NoTruthValue
 from configdb_sync.core.overrides.warnings import WarningKind
 from configdb_sync.core.sync.report.outcome import Report
 from configdb_sync.errors import ConfigDBSyncError
@@ -37,12 +38,16 @@ class EnvironmentCheck:
         """The exit code of the sync if it failed, else the exit code for the findings."""
         if self.sync_error is not None:
             return get_exit_code(self.sync_error)
-        return (self.sync_report and self.sync_report.exit_code) or self.result.exit_code
+        if self.sync_report is not None and self.sync_report.exit_code is not ExitCode.OK:
+            return self.sync_report.exit_code
+        return self.result.exit_code
 
 
 @dataclass(frozen=True)
-class WatchReport:
+class WatchReport(NoTruthValue):
     """The results of one round. ``error`` is set if a round of ``Watcher.repeat`` failed as a whole."""
+
+    _truth_hint = "`exit_code` against ExitCode.OK"
 
     checks: Sequence[EnvironmentCheck]
     error: ConfigDBSyncError | None = None

@@ -20,6 +20,7 @@ from configdb_sync.basics.common.names import (
     format_names,
     natural_sort_key,
 )
+from configdb_sync.basics.common.truth import NoTruthValue
 from configdb_sync.configdb.client import changes
 from configdb_sync.configdb.client.document_cache import DocumentCache
 from configdb_sync.configdb.client.model import OVERRIDES, VALUES, DocumentAddress, OverrideSummary
@@ -101,8 +102,10 @@ class RemovedNode:
 
 
 @dataclass(frozen=True)
-class ForgetResult:
+class ForgetResult(NoTruthValue):
     """The removed nodes. ``forgotten_ids`` lists those whose data was deleted, and is None for a preview."""
+
+    _truth_hint = "`forgotten_ids` or `errors`"
 
     nodes: tuple[RemovedNode, ...]
     is_environment_gone: bool

@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from datetime import datetime
 
 from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
+from configdb_sync.basics.common.truth import NoTruthValue
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.overrides.tracking.observations import NodeObservation
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary
@@ -84,7 +85,7 @@ class NodeReport:
 
 
 @dataclass(frozen=True)
-class Report:
+class Report(NoTruthValue):
     """The outcome of a run.
 
     Attributes:
@@ -95,6 +96,8 @@ class Report:
         missing_ids, removed_ids, default_source: As in ``Plan``. A missing node may be gone, so it is no failure.
         deployment: Which keys are deployed, after a ``post`` stage or a manual sync that changed overridden keys (U34).
     """
+
+    _truth_hint = "`exit_code` against ExitCode.OK"
 
     run_id: str
     environment: int
