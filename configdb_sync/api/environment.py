@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Literal, Never
 from configdb_sync.api.arguments import DEFAULT_BATCH_SIZE, Key, reject_removed_arguments
 from configdb_sync.api.wiring.queries import look_up_key, open_stored_nodes
 from configdb_sync.api.wiring.session import Session
+from configdb_sync.api.wiring.tenant_setting import reject_other_tenant, warn_about_other_tenant
 from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.basics.hiera.layers import PuppetCaller
 from configdb_sync.core.inventory.keys import parse_key
@@ -73,6 +74,13 @@ class Environment:
         options = runs.build_run_options(self.session.settings, self.id)
         runs.check_source(self.session, self._get_source_or_last_used(), options)
 
+    def check_tenant(self) -> None:
+        """Raise ``SettingsError`` if the workspace's argument ``tenant`` is not the environment's owner (F11).
+
+        A new environment has no owner yet. Plans, rollouts and syncs outside a deployment begin with this check.
+        """
+        reject_other_tenant(self.session, self.id)
+
     def _get_source_or_last_used(self) -> str | Path:
         """Return the source that the caller chose, else the source of the last sync."""
         from configdb_sync.api.wiring.sources import find_last_source
@@ -121,6 +129,7 @@ class Environment:
 
         options = runs.build_run_options(self.session.settings, self.id, accept=accept, node_changes=node_changes)
         selection, source = parse_selection(node, role), self._get_source_or_last_used()
+        self.check_tenant()
         with runs.open_run(self.session, source, options, listener, selection=selection) as run:
             return replace(run.plan(), default_source=self._format_default_source(source))
 
@@ -164,12 +173,16 @@ class Environment:
             options, plan_digest=digest, stage=stage, within=None if within is None else frozenset(within)
         )
         selection, source = parse_selection(node, role), self._get_source_or_last_used()
+        if stage is None:  # A deployment must not fail over this, so it gets only the warning below.
+            self.check_tenant()
         job = runs.SyncJob(session, options)
         with supervise(job):
             if stage is not None and selection.selects_all_nodes:
                 selection = parse_selection(find_running_batch(session, self.id), None)
             with runs.open_run(session, source, options, listener, on_note, selection=selection) as run:
                 report = replace(job.execute(run), default_source=self._format_default_source(source))
+        # This follows the run, because a new state learns the owner only then, from ConfigDB.
+        warn_about_other_tenant(session, self.id)
         job.report_missed_stages()
         report = replace(report, deployment=job.summarize_deployment(report))
         job.update_dashboard_link()
@@ -219,6 +232,7 @@ class Environment:
         reject_removed_arguments(removed)
         options = rollout.parse_options(batch=batch, noop=noop, together=together, redeploy=redeploy, retry=retry)
         request = rollout.RolloutRequest(self.id, parse_selection(node, role), options)
+        self.check_tenant()
         return rollout.plan_rollout(self.session, request, self.source)
 
     def deploy(
@@ -270,6 +284,7 @@ class Environment:
 
         reject_removed_arguments(removed)
         options = rollout.parse_options(batch=batch, noop=noop, together=together, redeploy=redeploy, retry=retry)
+        self.check_tenant()
         return rollout.deploy(
             self.session,
             rollout.RolloutRequest(self.id, parse_selection(node, role), options),

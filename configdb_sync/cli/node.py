@@ -256,6 +256,7 @@ def forget_nodes(
     The original values of overridden keys are kept, in case the node comes back with overrides in its files.
     An environment that was deleted in Fuel is forgotten with its last node.
     """
+    env.check_tenant()
     result = replace(env, source=source).nodes.forget(node, **options)
     if output_format == "text":
         show_lines(map(sanitize_line, _format_forget_result(env.id, result)))

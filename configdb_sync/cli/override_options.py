@@ -35,6 +35,7 @@ def with_sync(*setting_names: str, min_id: int = 1) -> Callable[[F], F]:
         @functools.wraps(function)
         def wrapper(env: Environment, *, dry_run: bool, sync: bool, **options: Any) -> Any:
             _check_sync_options(env, sync=sync, dry_run=dry_run)
+            env.check_tenant()
             return function(env, dry_run=dry_run, sync=sync, **options)
 
         return wrapper  # type: ignore[return-value]

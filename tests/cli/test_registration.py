@@ -122,6 +122,8 @@ def test_service_with_another_name_is_reused(cli: CommandLine, keystone: peer.Ke
     """Clients look the service up by type, so a second one would make the endpoint ambiguous."""
     keystone.request("POST", "/services", {"service": {"type": "config", "name": "tuning-box"}})
     assert "service tuning-box of type config: unchanged" in register(cli).out
+    # A name applies only to a new service, which must not go unmentioned (F11).
+    assert "it keeps its name; to call it mine" in register(cli, "--service-name", "mine").out
     for _ in range(2):
         keystone.request("POST", "/services", {"service": {"type": "config", "name": "more"}})
     result = register(cli, "--service-name", "more")

@@ -42,6 +42,8 @@ PLACEHOLDERS = {
     r"key": "debug",
     r"node|^OLD$": "2",
     r"^NEW$": "3",
+    r"present_name": "admin",
+    r"wanted_name": "blue",
     r"tenant|owner|^DESTINATION$": "acme",
     r"file|path": "{directory}/file",
     r"url": "https://fuel.example.com:8082",
@@ -65,6 +67,7 @@ PARSE_ONLY = (
 PREPARATIONS = {
     "override apply FILE": "override export --env 1 --output {directory}/file",
     "config rm-override": "config override --env 1 -r astute --node 2 --set debug=true",
+    "tenant move {present_name}": "tenant create blue",
     "tenant recover": "tenant delete acme",
     "admin restore": "admin backup {directory}/file",
     "admin load": "admin dump --env 1 {directory}/directory",

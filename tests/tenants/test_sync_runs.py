@@ -71,7 +71,7 @@ def test_sync_registers_the_home_tenant_and_its_data_sources(
     assert registry.get_tenant("Bob's").status is Status.ACTIVE
     assert read_status(registry, "Bob's", "astute") == (Status.ACTIVE, None)
     # A different tenant setting in a later run moves nothing.
-    assert sync(cli, cloud_dir, "--tenant", "other") == 0
+    assert sync(cli, cloud_dir, "--tenant", "other") == ExitCode.USAGE
     assert registry.find_home_tenant(ENVIRONMENT_ID) == registry.get_tenant("Bob's")
 
 

@@ -71,7 +71,10 @@ def register(login: Login, registration: Registration) -> Iterator[RegistrationS
     elif _is_disabled(service):
         api.update("services", service, enabled=True)
         action = "enabled"
-    yield RegistrationStep(f"service {service.get('name')} of type {SERVICE_TYPE}", action)
+    description = f"service {service.get('name')} of type {SERVICE_TYPE}"
+    if registration.service not in {service.get("name"), Registration.service}:
+        description += f" (it keeps its name; to call it {registration.service}, use `openstack service set --name`)"
+    yield RegistrationStep(description, action)
     url = registration.url
     for interface, endpoint in endpoints.items():
         action = None
