@@ -39,7 +39,7 @@ from configdb_sync.tenant_service.messages import mask_free_text, respond
 from configdb_sync.tenant_service.parameters import convert_query
 from configdb_sync.tenant_service.representations import ErrorBody, ErrorDetails
 from configdb_sync.tenant_service.routes import ROUTER
-from configdb_sync.tenant_service.routing import Match, Request, Route
+from configdb_sync.tenant_service.routing import OPENAPI_PATH, VERSION_PATH, Match, Request, Route
 from configdb_sync.tenant_service.status_page import pages
 from configdb_sync.tenants import usage
 from configdb_sync.tenants.errors import ResourceMovedError
@@ -94,6 +94,7 @@ class TenantsApplication:
             _set_request_id_and_reason_phrase(response, logged_request.request_id)
             # Otherwise a cache may keep a redirect, a 404 or a 410 for as long as it likes.
             response.headers.setdefault("Cache-Control", "no-store")
+            response.headers.add("Link", f'<{OPENAPI_PATH}>; rel="service-desc"')
             elapsed_seconds = self.context.clock.monotonic() - started_at
             try:
                 self._record_usage(environ, match, response, logged_request.request_id, elapsed_seconds)
@@ -126,6 +127,9 @@ class TenantsApplication:
             error = http_error(500, INTERNAL_ERROR_MESSAGE)
         if is_page:
             return pages.render_error(self.context, environ, error, logged_request.request_id), match
+        if match is not None and match.template == VERSION_PATH:
+            # People try this URL first, but it lists the tenants, so it cannot be open like the other roots.
+            error = http_error(error.status, f"{error.message}; {OPENAPI_PATH} describes this API", *error.headers)
         return build_error_response(error, logged_request.request_id), match
 
     def _dispatch(self, environ: WSGIEnvironment, target: RequestTarget, match: Match, request_id: str) -> ApiResponse:

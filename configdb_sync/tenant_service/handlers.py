@@ -29,6 +29,7 @@ from configdb_sync.tenant_service.messages import (
 )
 from configdb_sync.tenant_service.parameters import MoveQuery, ResourcePageQuery, TenantListQuery
 from configdb_sync.tenant_service.representations import (
+    ApiRoot,
     AuditPage,
     Health,
     TenantBody,
@@ -36,7 +37,7 @@ from configdb_sync.tenant_service.representations import (
     build_metadata_headers,
     compute_row_etag,
 )
-from configdb_sync.tenant_service.routing import Request
+from configdb_sync.tenant_service.routing import OPENAPI_PATH, VERSION_PATH, WADL_PATH, Request
 from configdb_sync.tenants.errors import MoveUnsupportedError
 from configdb_sync.tenants.moves import DataRevisions, MovePreview
 from configdb_sync.tenants.outbox_worker import check_move_support
@@ -282,6 +283,14 @@ def read_audit_page(request: Request[NumberedPageQuery]) -> AuditPage:
 def list_audit_entries(request: Request[NumberedPageQuery]) -> ApiResponse:
     """List the audit trail, newest first. Entries are kept after their tenant is purged (T15)."""
     return respond(read_audit_page(request))
+
+
+def show_root(request: Request[Query]) -> ApiResponse:
+    """Show where this endpoint's API is described (F11)."""
+    links = {"openapi": OPENAPI_PATH, "wadl": WADL_PATH}
+    if request.is_public:
+        return respond(ApiRoot(name="Tenant API", links=links))
+    return respond(ApiRoot(name="Tenant admin API", links={**links, "tenants": VERSION_PATH}))
 
 
 def show_health(request: Request[Query]) -> ApiResponse:

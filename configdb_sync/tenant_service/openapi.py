@@ -154,6 +154,7 @@ def _list_error_statuses(route: Route, *, public: bool) -> set[int]:
         statuses |= {413, 415}
     if public:
         statuses.discard(301)  # A redirect would name another tenant.
+        statuses.discard(303)  # This endpoint has no status page to send a browser to.
     return statuses
 
 

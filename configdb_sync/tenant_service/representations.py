@@ -207,6 +207,13 @@ class Health(Body, kw_only=True):
     status: Literal["ok"]
 
 
+class ApiRoot(Body, kw_only=True):
+    """The name of an endpoint, and the URLs of its descriptions."""
+
+    name: str
+    links: dict[str, str]
+
+
 class ErrorDetails(Body, kw_only=True):
     """Why a request failed."""
 

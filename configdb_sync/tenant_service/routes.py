@@ -23,13 +23,21 @@ from configdb_sync.tenant_service.parameters import (
     SignInQuery,
     TenantListQuery,
 )
-from configdb_sync.tenant_service.routing import Handler, PolicyRules, Route, Router
+from configdb_sync.tenant_service.routing import (
+    OPENAPI_PATH,
+    VERSION_PATH,
+    WADL_PATH,
+    Handler,
+    PolicyRules,
+    Route,
+    Router,
+)
 from configdb_sync.tenant_service.status_page import handlers as status
 from configdb_sync.tenant_service.status_page import pages
 from configdb_sync.tenants.parameters import DataSourceQuery, NumberedPageQuery, PageQuery, Query, ShowQuery
 from configdb_sync.tenants.representations import DataSourceView
 
-_TENANT = "/v1.0/{tenantId}"
+_TENANT = VERSION_PATH + "/{tenantId}"
 _ENVIRONMENT = _TENANT + "/environments/{environment}"
 _DATA_SOURCE = _ENVIRONMENT + "/resources/{dataSource}"
 _ANY_ENVIRONMENT = "/environments/{environment}"
@@ -94,7 +102,7 @@ def _build_page_route(
 
 ROUTES = (
     # Tenants
-    Route("GET", "/v1.0", handlers.list_tenants, _LIST_TENANTS, TenantListQuery, {200: bodies.TenantPage}),
+    Route("GET", VERSION_PATH, handlers.list_tenants, _LIST_TENANTS, TenantListQuery, {200: bodies.TenantPage}),
     Route(
         "GET",
         _TENANT,
@@ -258,6 +266,8 @@ ROUTES = (
     Route("POST", "/status/sign-in", pages.sign_in, None, SignInQuery, is_page=True),
     Route("POST", "/status/sign-out", pages.sign_out, None, is_page=True),
     # The service itself
+    Route("GET", "/", handlers.show_root, None, responses={200: bodies.ApiRoot}, errors=(303,)),
+    Route("GET", VERSION_PATH + "/", handlers.show_root, None, responses={200: bodies.ApiRoot}),
     Route("GET", "/healthz", handlers.show_health, None, responses={200: bodies.Health}, errors=(503,)),
     Route(
         "GET",
@@ -267,8 +277,8 @@ ROUTES = (
         responses={200: None},
         media_type="text/plain",
     ),
-    Route("GET", "/openapi.json", openapi.show_openapi, None, responses={200: openapi.JsonObject}),
-    Route("GET", "/application.wadl", wadl.show_wadl, None, responses={200: None}, media_type=wadl.MEDIA_TYPE),
+    Route("GET", OPENAPI_PATH, openapi.show_openapi, None, responses={200: openapi.JsonObject}),
+    Route("GET", WADL_PATH, wadl.show_wadl, None, responses={200: None}, media_type=wadl.MEDIA_TYPE),
 )
 
 ROUTER = Router(ROUTES)

@@ -21,6 +21,9 @@ from configdb_sync.tenants.parameters import Query
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.urls import quote_path
 
+VERSION_PATH = "/v1.0"
+OPENAPI_PATH = "/openapi.json"
+WADL_PATH = "/application.wadl"
 ENVIRONMENT_PATTERN = "0|[1-9][0-9]{0,18}"
 _MAX_ENVIRONMENT_ID = 2**63 - 1
 
@@ -147,12 +150,13 @@ class Router:
 
         Raises ``InvalidNameError`` for an invalid tenant ID or data source name, and ``HTTPError`` 404.
         """
-        if len(segments) > 1 and segments[0] == "v1.0":
+        path = "/" + "/".join(segments)
+        if path.startswith(f"{VERSION_PATH}/") and path != f"{VERSION_PATH}/":
             paths.validate_tenant_id(segments[1])
-        if not segments[0]:
+        if path.startswith("//"):
             raise http_error(404, NOT_FOUND_MESSAGE)  # Werkzeug would strip the extra leading slashes.
         try:
-            template, variables = self._adapter.match("/" + "/".join(segments))
+            template, variables = self._adapter.match(path)
         except NotFound:
             raise http_error(404, NOT_FOUND_MESSAGE) from None
         if "data_source" in variables:

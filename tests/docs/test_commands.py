@@ -21,7 +21,7 @@ from tests.support import packages, processes
 from tests.support.command_line import CommandLine, Result
 from tests.support.documents import Command, find_missing_line, parse_commands
 from tests.support.fixtures import ROOT
-from tests.support.service import run_configdb_server, run_public_endpoint
+from tests.support.service import run_configdb_server, run_tenant_endpoint
 from tests.support.tools import require_tool
 
 PAGES = [path for path in sorted((ROOT / "docs").rglob("*.md")) if parse_commands(path.read_text(encoding="utf-8"))]
@@ -53,13 +53,13 @@ def list_commands_in_reading_order(page: Path) -> list[Command]:
     Of the tutorial, only its last section matters to other pages, and only if they send the reader there.
     """
     text = page.read_text(encoding="utf-8")
-    readme_commands = parse_commands((ROOT / "README.md").read_text(encoding="utf-8").partition("## Use it")[2])
-    commands = [command for command in readme_commands if not command.text.startswith("export PATH=")]
+    commands = parse_commands((ROOT / "README.md").read_text(encoding="utf-8").partition("## Use it")[2])
     if "tutorial.md#start-over" in text:
         commands += parse_commands(
             (ROOT / "docs/tutorial.md").read_text(encoding="utf-8").partition("## Start over")[2]
         )
-    return commands + parse_commands(text)
+    commands += parse_commands(text)
+    return [command for command in commands if not command.text.startswith("export PATH=")]
 
 
 @pytest.fixture
@@ -90,8 +90,8 @@ def test_commands_on_a_page_print_the_documented_output(
             environ["CONFIGDB_SYNC_STATE"] = str(cli.state)
         elif match := re.fullmatch(r"configdb-sync serve configdb (.*)&", command.text):
             server_url, _ = servers.enter_context(run_configdb_server(*shlex.split(match[1]), environ=environ))
-        elif re.fullmatch(r"configdb-sync serve tenants --public \S+ &", command.text):
-            server_url = servers.enter_context(run_public_endpoint(environ))
+        elif match := re.fullmatch(r"configdb-sync serve tenants --(admin|public) \S+ &", command.text):
+            server_url = servers.enter_context(run_tenant_endpoint(match[1], environ))
         elif match := re.fullmatch(r"export (\w+)=(\S+)", command.text):
             environ[match[1]] = DOCUMENTED_SERVER_URL.sub(server_url, match[2])
         elif not command.text.startswith("configdb-sync ") or re.search(r"[|&;<>()$`]", command.text):

@@ -44,7 +44,7 @@ from tests.tenants.support import Reply
 ENVIRONMENTS = {"blue": 1, "scarlet": 2, "missing": 99}
 """Each tenant's environment. The last pair does not exist."""
 
-_OPEN_URLS = {"/healthz", "/openapi.json", "/application.wadl"}
+_OPEN_URLS = {"/", "/v1.0/", "/healthz", "/openapi.json", "/application.wadl"}
 _SIGN_IN_URLS = {"/status/sign-in", "/status/sign-out"}
 _VARYING_TEXT = re.compile(rb"req-[0-9a-f-]{36}|<time .*?</time>")
 _FAILING_REQUEST = re.compile(r"/(empty|recover|sign-in|sign-out)$|/keys/|values\?version")
@@ -215,7 +215,7 @@ def _build_configdb_body(method: str, url: str, operation: str) -> object:
 
 def _may_use_configdb(kind: str, probe: Probe) -> bool:
     is_for_puppet = re.fullmatch(r"/components|/environments/1/(.*/)?(etags|values\?effective)", probe.url)
-    return probe.url == "/healthz" or {
+    return probe.url in {"/", "/healthz"} or {
         "operator": True,
         "reader": probe.is_read,
         "monitor": probe.url == "/metrics",

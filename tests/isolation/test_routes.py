@@ -83,8 +83,8 @@ def test_nodes_of_an_environment_that_configdb_has_lost_are_not_found(state: Pat
     assert (reply.status, reply.json["error"]["message"]) == (404, "ConfigDB has no environment 7")
 
 
-def test_only_the_health_check_of_configdb_is_open() -> None:
-    assert {"/healthz"} == OPEN_PATHS
+def test_only_the_root_and_the_health_check_of_configdb_are_open() -> None:
+    assert {"/", "/healthz"} == OPEN_PATHS
 
 
 def test_node_sees_the_components_and_data_of_its_environment(state: Path) -> None:

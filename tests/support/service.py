@@ -38,13 +38,13 @@ def run_configdb_server(
 
 
 @contextlib.contextmanager
-def run_public_endpoint(environ: dict[str, str]) -> Iterator[str]:
-    """Start the tenant service on free loopback ports, and yield the URL of its public endpoint."""
+def run_tenant_endpoint(endpoint: str, environ: dict[str, str]) -> Iterator[str]:
+    """Start the tenant service on free loopback ports, and yield the URL of its "admin" or "public" endpoint."""
     command = [sys.executable, "-m", "configdb_sync", "serve", "tenants", "--admin=127.0.0.1:0", "--public=127.0.0.1:0"]
     process = subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env=environ)
     try:
         assert process.stdout is not None
-        announcement = next(line for line in process.stdout if line.startswith("the public endpoint listens on "))
+        announcement = next(line for line in process.stdout if re.search(f" {endpoint} .* listens on ", line))
         yield announcement.split()[-1]
     finally:
         process.terminate()

@@ -165,7 +165,7 @@ class TestIds:
 
     @pytest.mark.parametrize(
         "raw_id",
-        ["a%2Fb", "a%2faction%2fmove", "%2F", "", "a%00b", "%ff", "%zz", "%c0%af", "%ed%a0%80", "a" * 256, "a#b"],
+        ["a%2Fb", "a%2faction%2fmove", "%2F", "a%00b", "%ff", "%zz", "%c0%af", "%ed%a0%80", "a" * 256, "a#b"],
     )
     def test_invalid_id_is_rejected_and_changes_nothing(self, api: Api, raw_id: str) -> None:
         api.put("/v1.0/a")

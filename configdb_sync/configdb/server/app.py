@@ -164,7 +164,7 @@ def _decode_path(request: Request) -> str:
         raise http_error(400, "the path is not valid percent-encoded UTF-8") from None
     if "\0" in path:
         raise http_error(400, "the path must not contain NUL")
-    return remove_prefix(path) or "/"
+    return remove_prefix(path)
 
 
 def _get_current_time() -> datetime:

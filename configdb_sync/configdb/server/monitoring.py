@@ -1,13 +1,27 @@
-"""The health check and the metrics endpoint (U29)."""
+"""The root, the health check and the metrics endpoint (U29)."""
 
 from __future__ import annotations
 
 import sqlalchemy as sa
 
+from configdb_sync.basics.common.names import NAILGUN_CONFIGDB_PATH
 from configdb_sync.configdb.server.messages import ConfigDBRequest
 from configdb_sync.errors import StateError
 from configdb_sync.infrastructure.web.errors import http_error
 from configdb_sync.infrastructure.web.responses import METRICS_CONTENT_TYPE, ApiResponse, json_response
+
+
+def show_root(_request: ConfigDBRequest) -> ApiResponse:
+    """Say what this API is and where it is described. This needs no token, so it reads no data (F11)."""
+    names = ("environments", "components", "resource_definitions", "healthz")
+    return json_response(
+        {
+            "name": "ConfigDB API",
+            "description": "The API of OpenStack's tuning-box. Send your token in the X-Auth-Token header.",
+            "documentation": "See docs/reference/configdb-api.md and docs/how-to/other-tools.md in configdb-sync.",
+            "links": {name: f"{NAILGUN_CONFIGDB_PATH}/{name}" for name in names},
+        }
+    )
 
 
 def check_health(request: ConfigDBRequest) -> ApiResponse:

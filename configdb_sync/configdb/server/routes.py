@@ -57,6 +57,7 @@ _GET, _POST, _PUT, _DELETE = ("GET",), ("POST",), ("PUT",), ("DELETE",)
 _UPDATE = ("PATCH", "PUT")
 
 ROUTES = (
+    ConfigDBRoute(_GET, "/", monitoring.show_root, None),
     ConfigDBRoute(_GET, "/healthz", monitoring.check_health, None),
     ConfigDBRoute(_GET, METRICS_PATH, monitoring.show_metrics, ConfigDBRule.METRICS),
     ConfigDBRoute(_GET, "/components", components.list_components, ConfigDBRule.LIST_COMPONENTS, is_filtered=True),
@@ -169,6 +170,8 @@ _URL_MAP = Map(
 
 def remove_prefix(path: str) -> str:
     """Return a path without the prefix that ConfigDB has inside Nailgun. Every route is served with and without it."""
+    if path in {"", NAILGUN_CONFIGDB_PATH}:
+        return "/"
     return path.removeprefix(NAILGUN_CONFIGDB_PATH) if path.startswith(f"{NAILGUN_CONFIGDB_PATH}/") else path
 
 

@@ -72,7 +72,8 @@ def is_page_target(target: RequestTarget) -> bool:
 
 def redirect_from_root(environ: Environ, target: RequestTarget) -> None:
     """Raise ``HTTPError`` 303 to the first page if a browser asks for ``/``."""
-    if list(target.segments) == [""] and environ["REQUEST_METHOD"] in {"GET", "HEAD"}:
+    is_browser = "text/html" in environ.get("HTTP_ACCEPT", "")
+    if is_browser and list(target.segments) == [""] and environ["REQUEST_METHOD"] in {"GET", "HEAD"}:
         raise http_error(303, f"the status page is at {ROOT_URL}", ("Location", ROOT_URL))
 
 

@@ -58,7 +58,7 @@ def test_both_prefixes_have_the_same_data_and_access(server: Api, make_server: M
     assert api.put(f"{prefix}{ROOT}/values", {"a": 1}, headers=headers).status_code == 204
     assert server.request_ok("GET", f"{ROOT}/values") == {"a": 1}
     assert api.get(f"{prefix}/healthz").status_code == 200
-    for path in ("/api/v1/confighealthz", "/api/v1/config/api/v1/config/healthz", "/api/v1/config"):
+    for path in ("/api/v1/confighealthz", "/api/v1/config/api/v1/config/healthz", "/api/v1"):
         assert [api.get(path).status_code, api.get(path, headers=headers).status_code] == [401, 404]
 
 

@@ -21,10 +21,9 @@ JSON = "application/json"
 
 
 ERROR_CASES: list[tuple[str, str, dict[str, Any], int, str]] = [
-    ("GET", "/", {}, 404, "URL"),
     ("GET", "/nowhere", {}, 404, "URL"),
     ("GET", "/components/", {}, 404, "URL"),
-    ("GET", "//components", {}, 404, "URL"),
+    ("GET", "/components//1", {}, 404, "URL"),
     ("GET", "/components/abc", {}, 404, "URL"),
     ("GET", "/components/-1", {}, 404, "URL"),
     ("GET", "/environments/abc", {}, 404, "URL"),

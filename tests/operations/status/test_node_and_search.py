@@ -101,9 +101,9 @@ def read_page_text(site: StatusSite, path: str) -> str:
 
 @pytest.mark.slow
 def test_root_leads_to_the_page_only_on_the_admin_endpoint(site: StatusSite) -> None:
-    reply = site.admin.get("/")
+    reply = site.admin.get("/", "Accept: text/html,*/*;q=0.8")
     assert (reply.status, reply.headers["location"]) == (303, "/status")
-    assert site.public.get("/").status == 404
+    assert site.public.get("/", "Accept: text/html").status == 200
 
 
 @pytest.mark.slow
