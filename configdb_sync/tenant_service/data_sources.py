@@ -11,10 +11,11 @@ import msgspec
 from configdb_sync.api.service import ServiceApi
 from configdb_sync.basics.common.jsonvalues import Document, hash_document
 from configdb_sync.configdb.client.model import DocumentAddress
+from configdb_sync.core.overrides.literal_keys import describe_literal_keys
 from configdb_sync.errors import UnavailableError, UnknownNameError
 from configdb_sync.infrastructure.web.errors import http_error
 from configdb_sync.infrastructure.web.requests import compute_etag
-from configdb_sync.infrastructure.web.responses import ApiResponse
+from configdb_sync.infrastructure.web.responses import ApiResponse, report_warnings
 from configdb_sync.tenant_service.handlers import build_request_change_info, refresh_status
 from configdb_sync.tenant_service.messages import encode_body, read_json, respond, respond_conditionally
 from configdb_sync.tenant_service.parameters import LevelQuery
@@ -111,7 +112,9 @@ def put_overrides(request: Request[LevelQuery]) -> ApiResponse:
         build_request_change_info(request),
         lambda transaction: transaction.add_audit_entry(path.tenant, path.relative, "override", **audit_details),
     )
-    return ApiResponse(204)
+    response = ApiResponse(204)
+    report_warnings(response, address.env, describe_literal_keys(overrides))
+    return response
 
 
 def _compute_effective_etag(

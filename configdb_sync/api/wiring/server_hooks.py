@@ -12,11 +12,12 @@ from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.basics.common.names import LevelPath
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.connect import open_client
-from configdb_sync.configdb.client.model import ChangeAuthor, DocumentEdit
+from configdb_sync.configdb.client.model import OVERRIDES, ChangeAuthor, DocumentEdit
 from configdb_sync.configdb.server.document_paths import DocumentLocation, Kind
 from configdb_sync.configdb.server.errors import DataConflictError, MissingObjectError, RequestError, RetryLaterError
 from configdb_sync.configdb.server.messages import Authorship
 from configdb_sync.core.inventory.nodes import UnknownNodeError, is_node_id
+from configdb_sync.core.overrides.literal_keys import describe_literal_keys
 from configdb_sync.core.overrides.raw_documents import RawEditor, build_history_only_request
 from configdb_sync.core.overrides.validation import check_reason
 from configdb_sync.errors import BusyError, ConfigDBSyncError, StateError, UnavailableError
@@ -48,7 +49,7 @@ class SessionHooks:
             return inventory.resolve_levels(levels, allow_new=True)
 
     @contextmanager
-    def track_write(self, location: DocumentLocation, kind: Kind, authorship: Authorship) -> Iterator[None]:
+    def track_write(self, location: DocumentLocation, kind: Kind, authorship: Authorship) -> Iterator[list[str]]:
         """Lock the environment while the block writes a document, then do what ``config override`` does after a write.
 
         The lock keeps the write from failing a stage that is rendering the same node. Raises ``RequestError``.
@@ -64,9 +65,12 @@ class SessionHooks:
             editor.check_writable(address.data_source)
             editor.read_rules()
             before, _ = documents.read(address, kind)
-            yield
+            warnings: list[str] = []
+            yield warnings
             try:
                 after, _ = documents.read(address, kind)
+                if kind == OVERRIDES:
+                    warnings += describe_literal_keys(after)
                 edit = DocumentEdit(address, kind, before, after)
                 request = build_history_only_request(_ACTION, authorship.comment)
                 errors = documents.record_and_render([edit], request, {*before, *after}).errors

@@ -26,6 +26,7 @@ from configdb_sync.configdb.server.document_store import (
 from configdb_sync.configdb.server.messages import Authorship, ConfigDBRequest
 from configdb_sync.configdb.server.routes import ConfigDBRoute
 from configdb_sync.infrastructure.policy.rules import ConfigDBRule
+from configdb_sync.infrastructure.web.responses import report_warnings
 
 _DOCUMENTS = schema.documents
 _DEFINITIONS = schema.resource_definitions
@@ -49,8 +50,11 @@ class SyncHooks(Protocol):
 
     def track_write(
         self, location: DocumentLocation, kind: Kind, authorship: Authorship
-    ) -> AbstractContextManager[None]:
-        """Return a context in which to write a document. Leaving it records the change, and renders it."""
+    ) -> AbstractContextManager[list[str]]:
+        """Return a context in which to write a document. Leaving it records the change, and renders it.
+
+        By then, the context's list has the warnings for the client.
+        """
 
 
 def call_handler(
@@ -87,8 +91,10 @@ def call_handler(
     if is_write:
         location = request.query(lambda connection: locate_document(connection, environment_id, path))
         if not request.query(lambda connection: is_bookkeeping_document(connection, location)):
-            with hooks.track_write(location, path.kind, request.read_authorship()):
-                return route.handler(request, **arguments)
+            with hooks.track_write(location, path.kind, request.read_authorship()) as warnings:
+                response = route.handler(request, **arguments)
+            report_warnings(response, environment_id, warnings)
+            return response
     return route.handler(request, **arguments)
 
 

@@ -42,6 +42,7 @@ from configdb_sync.core.overrides.warnings import (
     OverrideWarning,
     WarningKind,
     find_interpolation_warnings,
+    find_literal_key_warnings,
     find_logging_warnings,
 )
 from configdb_sync.core.readers.model import ReaderMap
@@ -350,6 +351,8 @@ class OverrideEditor(OverrideView):
         # These warnings are about the overrides themselves, so their lists of nodes stay empty.
         warnings: dict[OverrideWarning, list[str]] = defaultdict(list)
         for warning in find_interpolation_warnings([*rules, *raw_overrides.values()]):
+            warnings[warning] = []
+        for warning in find_literal_key_warnings(raw_overrides.values()):
             warnings[warning] = []
         for warning in find_logging_warnings(rules, rule_set, value_changes.masker):
             warnings[warning] = []

@@ -66,7 +66,7 @@ def add_last_warnings(statuses: Sequence[OverrideStatus], cache_file: Path) -> l
     def add_warnings(status: OverrideStatus) -> OverrideStatus:
         names = [option_check.format_option(question) for _, question in _iter_questions([status])]
         messages = (problems.get(node_id, {}).get(name) for name in names for node_id in status.nodes)
-        return replace(status, warnings=tuple(dict.fromkeys(filter(None, messages))))
+        return replace(status, warnings=(*status.warnings, *dict.fromkeys(filter(None, messages))))
 
     return list(map(add_warnings, statuses))
 

@@ -81,7 +81,8 @@ class OverrideStatus:
         value: The value with secrets masked, or ``ABSENT`` for a rule that removes its key.
         nodes: The state by node ID. Empty if the rule has expired, or if the override applies to no known node.
         last_write: For a raw override in ``Overrides.list``, the newest version of its document, if one is recorded.
-        warnings: In ``Overrides.list``, why a service may ignore the option, as of the last check (U38).
+        warnings: In ``Overrides.list``, why a service may ignore the option, as of the last check (U38), or why
+            the key of a raw override looks mistaken (F11).
     """
 
     override: Rule | RawOverride | RemovedOverride

@@ -16,6 +16,7 @@ from configdb_sync.basics.hiera.layers import LayerBuilder
 from configdb_sync.core.inventory.keys import is_overlapping
 from configdb_sync.core.inventory.nodes import Inventory, Node
 from configdb_sync.core.overrides.effects import compute_state
+from configdb_sync.core.overrides.literal_keys import describe_literal_keys
 from configdb_sync.core.overrides.node_data import NodeData, RawAddress, RawOverride
 from configdb_sync.core.overrides.rendering import Rendering, is_left_out, render
 from configdb_sync.core.overrides.results import OverrideStatus, RemovedOverride
@@ -163,7 +164,8 @@ class OverrideView:
         statuses = [self._build_status(rule, share(node_states[rule]), masker) for rule in rules]
         for address, override in raw_overrides.items():
             value = masker.mask((address.key,), override.value)
-            statuses.append(OverrideStatus(override, value, share(node_states[address])))
+            warnings = tuple(describe_literal_keys({address.key: override.value}))
+            statuses.append(OverrideStatus(override, value, share(node_states[address]), warnings=warnings))
         for key, states in sorted(removed_states.items()):
             statuses.append(OverrideStatus(RemovedOverride(key), ABSENT, share(states)))
         return statuses

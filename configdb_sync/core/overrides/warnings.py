@@ -23,6 +23,7 @@ from configdb_sync.core.overrides.derived_values import (
 from configdb_sync.core.overrides.effects import compute_state, find_hidden_list_sources
 from configdb_sync.core.overrides.expiry import format_time
 from configdb_sync.core.overrides.ledger import ChangedList, CopiedValue, HeldBackValue, compute_digest
+from configdb_sync.core.overrides.literal_keys import describe_literal_keys
 from configdb_sync.core.overrides.node_data import Documents, NodeData, RawOverride
 from configdb_sync.core.overrides.option_values import find_blocking_entries, list_wanted_options
 from configdb_sync.core.overrides.rendering import Rendering, get_block_value, is_left_out
@@ -60,6 +61,7 @@ class WarningKind(StrEnum):
     ORPHANED = "orphaned"
     ROLE_MISMATCH = "role-mismatch"
     INTERPOLATED = "interpolated"
+    LITERAL_KEY = "literal-key"
     LOGGED_SECRET = "logged-secret"  # noqa: S105  # a name, not a secret
 
 
@@ -161,6 +163,16 @@ def find_interpolation_warnings(overrides: Iterable[Rule | RawOverride]) -> Iter
                 " with nothing; unless you intend that, choose another value"
             )
             yield OverrideWarning(WarningKind.INTERPOLATED, override.key, message)
+
+
+def find_literal_key_warnings(overrides: Iterable[RawOverride]) -> Iterator[OverrideWarning]:
+    """Yield a warning for each raw override whose key was probably meant as an option or as a nested key (F11)."""
+    # Several levels or data sources may have the same mistake, which needs only one warning.
+    yield from dict.fromkeys(
+        OverrideWarning(WarningKind.LITERAL_KEY, override.key, message)
+        for override in overrides
+        for message in describe_literal_keys({override.address.key: override.value})
+    )
 
 
 def find_notify_warnings(rendering: Rendering, rules: Iterable[Rule]) -> Iterator[OverrideWarning]:

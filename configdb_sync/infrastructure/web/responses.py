@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+import logging
+from collections.abc import Iterable, Sequence
 from typing import Any
 
 import msgspec
@@ -10,10 +11,16 @@ from werkzeug.datastructures import Headers
 from werkzeug.wrappers import Response
 
 from configdb_sync.basics.common import jsonvalues
+from configdb_sync.basics.common.hints import shorten_message
 
 HeaderLines = tuple[tuple[str, str], ...]
 METRICS_CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8"
 """The media type of metrics in Prometheus's text format."""
+WARNING_HEADER = "X-Configdb-Warning"
+_MAX_WARNINGS = 3
+"""By default, nginx turns a response with more than 4 KB of headers into an error."""
+
+log = logging.getLogger(__name__)
 
 
 class ApiResponse(Response):
@@ -49,3 +56,13 @@ def encode_json_body(value: object) -> bytes:
 def json_response(value: object, status: int = 200, headers: HeaderLines = ()) -> ApiResponse:
     """Return a JSON response."""
     return ApiResponse(status, encode_json_body(value), headers)
+
+
+def report_warnings(response: Response, environment_id: int, warnings: Sequence[str]) -> None:
+    """Log the warnings about a write, and add them to its response as headers, because a 204 has no body (F11)."""
+    lines = [shorten_message(warning) for warning in warnings[:_MAX_WARNINGS]]
+    if len(warnings) > len(lines):
+        lines.append(f"and {len(warnings) - len(lines)} more")
+    for line in lines:
+        log.warning("environment %d: %s", environment_id, line)
+        response.headers.add(WARNING_HEADER, line.encode("ascii", "replace").decode("ascii"))

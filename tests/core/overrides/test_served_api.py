@@ -139,3 +139,22 @@ def test_other_environments_keep_the_merge_of_tuning_box(api: Api) -> None:
     api.request_ok("PUT", f"{NODE}/values", {"debug": False})
     api.request_ok("PUT", f"{ROOT}/overrides", {"debug": True})
     assert api.request_ok("GET", f"{NODE}/values?effective") == {"debug": False}
+
+
+def test_every_kind_of_write_warns_about_a_literal_key(
+    cloud: Cloud, api: Api, caplog: pytest.LogCaptureFixture
+) -> None:
+    """F11: the status, the body and the stored document stay as in tuning-box."""
+    key = "nova.conf:DEFAULT/debug"
+    writes: tuple[tuple[str, str, object, bool], ...] = (
+        ("PUT", build_url(), {key: True}, True),
+        ("PUT", build_url(), {"workers": 3}, False),
+        ("PATCH", build_url(2, "overrides/keys/set"), [[key, True]], True),
+        ("POST", build_url(None, "overrides/history/1/revert"), ..., True),
+    )
+    for method, url, body, is_warned in writes:
+        response = api(method, url, body)
+        assert response.status_code == 204
+        assert ("nova_config" in response.headers.get("X-Configdb-Warning", "")) == is_warned
+    assert cloud.read_overrides(None) == {key: True}
+    assert "nova_config" in caplog.text

@@ -227,3 +227,13 @@ def test_deleted_tenant_is_reported_although_no_node_has_changed(cloud: Cloud) -
     result = cloud.cli("sync")
     assert result.code != 0
     assert "marked for deletion" in result.out
+
+
+@sqlite_only
+def test_put_warns_about_literal_keys_in_headers_of_limited_size(api: Api) -> None:
+    """F11: a key is the client's text, so it must be able neither to add a header nor to break the response."""
+    assert "nova_config" in api.put(NODE, json={"nova.conf:DEFAULT/debug": True}).headers["x-configdb-warning"]
+    name = "nova.conf:\r\nInjected: " + "\u20ac" * 700
+    reply = api.put(NODE, json={f"{name}{number}": 1 for number in range(10)})
+    assert (reply.status, "injected" in reply.headers) == (204, False)
+    assert reply.headers["x-configdb-warning"].endswith("and 7 more")

@@ -40,7 +40,7 @@ from configdb_sync.core.overrides.tracking.states import (
 )
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker, predict_sync
 from configdb_sync.core.overrides.view import OverrideView
-from configdb_sync.core.overrides.warnings import find_state_warnings
+from configdb_sync.core.overrides.warnings import find_literal_key_warnings, find_state_warnings
 from configdb_sync.core.readers.model import ReaderMap
 from configdb_sync.fuel.nailgun.client import NailgunClient
 
@@ -107,6 +107,7 @@ class ChangeFinder:
             secret_keys.update(
                 path for path in {key.path for key in keys} - secret_keys if _holds_secret(rendering, path, masker)
             )
+            warnings = (*find_state_warnings(rendering), *find_literal_key_warnings(rendering.data.raw))
             node_changes = replace(
                 changes[node.id],
                 keys=keys,
@@ -121,7 +122,7 @@ class ChangeFinder:
                 is_pending=bool(pending_keys)
                 or any(key.is_pending for key in keys)
                 or any(entry.repeats_fuel and synced_digests.get(entry.key) != entry.digest for entry in entries),
-                warnings=tuple(warning.message for warning in find_state_warnings(rendering)),
+                warnings=tuple(warning.message for warning in warnings),
                 changed_names=tuple(name for key in keys for name in _name_changes(rendering, key, masker)),
                 values=value_finder.find(rendering, keys, tracked.get(node.id, ())) if with_values else (),
             )

@@ -153,7 +153,10 @@ def _compare_resources(
 ) -> Iterator[PlannedValue]:
     """Yield each option under a key of ``configuration`` once, and each other parameter of a resource."""
     documents = (*(deployed or {}).values(), *wanted.values())
-    paths = {path for document in documents for path, _ in iter_option_leaves(key.path, get_value(document, key.path))}
+    leaves = [leaf for document in documents for leaf in iter_option_leaves(key.path, get_value(document, key.path))]
+    # Fuel writes `configuration: {}`. The tasks merge all files, so an empty mapping is no leaf if another fills it.
+    filled_paths = {path[:length] for path, _ in leaves for length in range(len(path))}
+    paths = {path for path, value in leaves if value != {} or path not in filled_paths}
     options = {option: option.resource_type for option in key.dropped_options if is_file_option(option)}
     if not paths and (own_option := parse_option(key.path)) and is_file_option(own_option):
         options[own_option] = key.path[1]

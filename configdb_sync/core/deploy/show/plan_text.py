@@ -14,6 +14,7 @@ from configdb_sync.basics.common.wording import format_count, format_node_ids, g
 from configdb_sync.basics.hiera.keys import KeyPath, format_key, format_option_key
 from configdb_sync.core.deploy.plan import Batch, ChangedKey, PlannedValue, RolloutPlan, ShownValue
 from configdb_sync.core.deploy.prepare.old_and_new_values import group_values
+from configdb_sync.core.overrides.literal_keys import is_path_like
 from configdb_sync.core.overrides.rules import Failure
 from configdb_sync.core.overrides.warnings import describe_failure
 
@@ -104,7 +105,10 @@ def _describe_changes(plan: RolloutPlan) -> Iterator[str]:
 def _describe_leaf(variants: _Variants, node_count: int, max_length: int) -> Iterator[str]:
     """Yield a line such as ``~ debug: false -> true (node 2)``, or one for each variant below the key."""
     signs = {_get_sign(leaf) for leaf, _ in variants}
-    label = f"{signs.pop() if len(signs) == 1 else '~'} {format_key(variants[0][0].key)}:"
+    key = variants[0][0].key
+    # Otherwise only its quotes would set such a key apart from a service option or a nested key.
+    name = f"literal Hiera key {format_key(key)}" if is_path_like(key[0]) else format_key(key)
+    label = f"{signs.pop() if len(signs) == 1 else '~'} {name}:"
     # The change that most nodes get must not be among those that are cut off.
     variants = sorted(variants, key=lambda variant: -len(variant[1]))
     lines = []

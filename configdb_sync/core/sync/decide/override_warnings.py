@@ -21,6 +21,7 @@ from configdb_sync.core.overrides.warnings import (
     find_gap_warnings,
     find_globals_input_warnings,
     find_interpolation_warnings,
+    find_literal_key_warnings,
     find_stale_value_warnings,
     find_state_warnings,
 )
@@ -43,9 +44,9 @@ def find_override_warnings(
     yield from dict.fromkeys(find_gap_warnings(rendering, [*rendering.rules, *rendering.data.raw]))
     yield from find_stale_value_warnings(rendering)
     # Our commands warn when an override is set. That of another tool is first seen here.
-    yield from find_interpolation_warnings(
-        override for override in rendering.data.raw if find_pending_sources(rendering, override.key)
-    )
+    pending_raw = [override for override in rendering.data.raw if find_pending_sources(rendering, override.key)]
+    yield from find_interpolation_warnings(pending_raw)
+    yield from find_literal_key_warnings(pending_raw)
     # In the pre stage, Fuel's globals task has not run yet.
     if GLOBALS in file_values and node.options.stage is not Stage.PRE:
         yield from find_globals_input_warnings(file_values, {name: item.target for name, item in decisions.items()})
