@@ -1,4 +1,4 @@
-"""Show an override from its rule to its rollout plan, on a temporary copy of some node directories."""
+"""Show an override, its rollout plan, a tenant and its status, on a temporary copy of some node directories."""
 
 from __future__ import annotations
 
@@ -8,17 +8,23 @@ import os
 import re
 import shlex
 import shutil
+import signal
 import stat
 import subprocess
 import sys
 import tempfile
 import textwrap
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from http import HTTPStatus
 from pathlib import Path
 
+import requests
 from rich.console import Console
 from rich.text import Text
 
+from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.hiera import hierarchy
 from configdb_sync.basics.hiera.data_source_config import DEFAULT_DATA_SOURCES
 from configdb_sync.basics.hiera.data_sources import map_data_sources_to_files
@@ -35,6 +41,8 @@ EXAMPLE_MANIFESTS = ROOT / "examples/modules"
 NODES = "nodes"
 HIERA_YAML = "hiera.yaml"
 WIDTH = 96
+TENANT = "blue"
+HTTP_TIMEOUT_SECONDS = 120
 PORT_KEY, TRANSPORT_KEY = "syslog.syslog_port", "syslog.syslog_transport"
 TRANSPORT_VALUE = re.compile(rb"""(syslog_transport: ['"]?)(tcp|udp)""")
 
@@ -56,10 +64,23 @@ Fuel installs OpenStack clouds. It writes the settings of each server ("node") t
 Puppet's tasks read them. configdb-sync stores these settings in ConfigDB, lets you override them, and has Fuel redeploy
 the nodes that this affects. This demo needs no Fuel: it works on a copy of {source}.
 """
+CONCLUSION = """
+Next, run `script/lab` as root. It starts a small cloud with a real RabbitMQ and MCollective, in which you can run
+Fuel's task upload_data_to_configdb and roll out a change.
+"""
 
 
 class DemoError(Exception):
     """The demo cannot continue."""
+
+
+@dataclass(frozen=True)
+class Caller:
+    """Someone who uses an endpoint of the tenant service."""
+
+    name: str
+    url: str
+    token: str = field(repr=False)
 
 
 class Session:
@@ -91,10 +112,18 @@ class Session:
         self._console.print()
         self._console.rule(Text(text, style="bold"), align="left", style="dim")
 
-    def run_command(self, *arguments: str, summary_only: bool = False, **variables: str) -> None:
-        """Print a command and its output, or only the first line of that. Raises ``DemoError`` if it fails."""
-        command = f"$ {shlex.join(arguments)}{' | head -1' if summary_only else ''}"
-        self._console.print(command, style="bold", markup=False, soft_wrap=True)
+    def print_command(self, text: str, prompt: str = "$") -> None:
+        self._console.print(f"{prompt} {text}", style="bold", markup=False, soft_wrap=True)
+
+    def print_output(self, text: str) -> None:
+        self._console.out(text)
+
+    def run_command(self, *arguments: str, summary_only: bool = False, exit_code: int = 0, **variables: str) -> None:
+        """Print a command and its output, or only the first line of that.
+
+        Raises ``DemoError`` unless the command exits with ``exit_code``.
+        """
+        self.print_command(f"{shlex.join(arguments)}{' | head -1' if summary_only else ''}")
         process = subprocess.run(
             arguments,
             cwd=self._directory,
@@ -103,10 +132,70 @@ class Session:
             stdout=subprocess.PIPE if summary_only else None,
             text=True,
         )
+        is_expected = process.returncode == exit_code
         if summary_only:
-            self._console.out(process.stdout if process.returncode else process.stdout.partition("\n")[0])
+            self.print_output(process.stdout.partition("\n")[0] if is_expected else process.stdout)
+        if not is_expected:
+            raise DemoError(f"the command ended with exit code {process.returncode} instead of {exit_code}")
+
+    def fetch_tenant_token(self) -> str:
+        """Return the tenant's token, and print only the command that gets it. Raises ``DemoError``."""
+        arguments = ("configdb-sync", "tenant", "token", TENANT)
+        self.print_command(f"token=$({shlex.join(arguments)})")
+        process = subprocess.run(arguments, env=self.environ, check=False, capture_output=True, text=True)
         if process.returncode:
-            raise DemoError(f"the command failed with exit code {process.returncode}")
+            raise DemoError(f"the command failed: {process.stderr.strip()}")
+        return process.stdout.strip()
+
+    @contextmanager
+    def serve_tenants(self) -> Iterator[tuple[Caller, str]]:
+        """Run the tenant service on free ports, and yield its operator and its public URL. Raises ``DemoError``."""
+        addresses = ("--admin", "127.0.0.1:0", "--public", "127.0.0.1:0")
+        # Without --max-age, the service would answer with a cached status for ten seconds.
+        arguments = ("configdb-sync", "serve", "tenants", *addresses, "--max-age", "0")
+        self.print_command(f"{shlex.join(arguments)} &")
+        log_path = self._directory / "tenants.log"
+        with (
+            log_path.open("wb") as log,
+            subprocess.Popen(arguments, env=self.environ, stdout=subprocess.PIPE, stderr=log, text=True) as process,
+        ):
+
+            def read_announcement(prefix: str) -> str:
+                for line in process.stdout or ():
+                    if line.startswith(prefix):
+                        return line.removeprefix(prefix).strip()
+                raise DemoError(f"the tenant service did not start: {log_path.read_text(encoding='utf-8').strip()}")
+
+            try:
+                admin_url = read_announcement("the tenant admin API listens on")
+                token_path = Path(read_announcement("the admin token is in"))
+                public_url = read_announcement("the public endpoint listens on")
+                yield Caller("operator", admin_url, token_path.read_text(encoding="utf-8").strip()), public_url
+            finally:
+                process.terminate()
+                process.wait()
+
+    def send_request(
+        self, caller: Caller, method: str, path: str, expected: HTTPStatus = HTTPStatus.OK
+    ) -> requests.Response:
+        """Print and send an HTTP request. Raises ``DemoError`` unless the response has the expected status.
+
+        The status is printed too, except for 200, where it is the body that matters.
+        """
+        url = f"{caller.url}/v1.0/{path}"
+        self.print_command(f"{method} {url}", prompt=f"{caller.name}>")
+        with requests.Session() as http:
+            # A proxy from the environment would see the token, and could not reach this machine's loopback address.
+            http.trust_env = False
+            response = http.request(
+                method, url, headers={"X-Auth-Token": caller.token}, allow_redirects=False, timeout=HTTP_TIMEOUT_SECONDS
+            )
+        if response.status_code != expected:
+            raise DemoError(f"the service answered {response.status_code} instead of {expected}: {response.text:.300}")
+        if expected != HTTPStatus.OK:
+            location = response.headers.get("Location")
+            self.print_output(f"{response.status_code} {response.reason}{f': {location}' if location else ''}")
+        return response
 
     def build_shell_commands(self) -> list[str]:
         """Return the shell commands that put a user into this session's directory and environment."""
@@ -207,6 +296,61 @@ def prepare_hiera(directory: Path, node: NodeSnapshot, facts: NodeFacts) -> None
     (directory / ALIASES_FILE).write_text(ALIASES_SOURCE, encoding="utf-8")
 
 
+@contextmanager
+def damage_file(session: Session, node: NodeSnapshot, name: str) -> Iterator[None]:
+    """Make one of a node's Hiera files invalid YAML until the block ends."""
+    root = session.nodes / f"node-{node.node_id}"
+    content = node.files[name].content
+    # The file is found by its content, because its name may be an absolute link, which leads to this machine's /etc.
+    paths = [root / path for path, candidate in read_files(root).items() if candidate == content]
+    try:
+        for path in paths:
+            path.write_bytes(content + b"\ndebug: true: false\n")
+        yield
+    finally:
+        for path in paths:
+            path.write_bytes(content)
+
+
+def show_status(session: Session, tenant: Caller, path: str, expected: str) -> None:
+    """Show the status of a resource as its tenant sees it. Raises ``DemoError`` unless it is the expected one."""
+    resource = session.send_request(tenant, "GET", path).json()
+    status, details = resource["status"], resource["status_details"]
+    session.print_paragraph(f"status: {status}; {details}" if details else f"status: {status}")
+    if status != expected:
+        raise DemoError(f"the status of {path} is {status} instead of {expected}")
+
+
+def show_tenant(session: Session, node_id: str, environment: str) -> None:
+    """Hand the environment to a new tenant, which reads its data and follows its status. Raises ``DemoError``."""
+    node = read_node(session, node_id)
+    base_file = detect_layout(node.files).base_files[-1]
+    old_path, new_path = f"admin/environments/{environment}", f"{TENANT}/environments/{environment}"
+    data_source_path = f"{new_path}/resources/{Path(base_file).stem}"
+
+    session.print_heading("6. Hand the environment to a tenant over HTTP")
+    with session.serve_tenants() as (operator, public_url):
+        session.print_paragraph("An operator creates a tenant, and moves the environment's data sources to it:")
+        session.send_request(operator, "PUT", TENANT, HTTPStatus.CREATED)
+        session.send_request(operator, "POST", f"{old_path}/action/move?dest={TENANT}", HTTPStatus.SEE_OTHER)
+        session.print_paragraph("With its own token, the tenant can read its data, but not that of another tenant:")
+        tenant = Caller(TENANT, public_url, session.fetch_tenant_token())
+        values = session.send_request(tenant, "GET", f"{data_source_path}?level=nodes={node_id}").json()["effective"]
+        excerpt = {key: values[key] for key in ("debug", "deployment_id") if key in values}
+        session.print_output(f"{json.dumps(excerpt)} and {len(values) - len(excerpt)} more keys")
+        session.send_request(tenant, "GET", "admin/environments", HTTPStatus.UNAUTHORIZED)
+
+        session.print_heading("7. Follow the status of the tenant's data source")
+        show_status(session, tenant, data_source_path, "ACTIVE")
+        session.print_paragraph(f"Someone leaves a syntax error in {base_file} on node {node_id}:")
+        with damage_file(session, node, base_file):
+            session.run_command("configdb-sync", "sync", summary_only=True, exit_code=ExitCode.PARTIAL)
+            show_status(session, tenant, data_source_path, "ERROR")
+        session.print_paragraph("They repair the file:")
+        session.run_command("configdb-sync", "sync", summary_only=True)
+        show_status(session, tenant, data_source_path, "ACTIVE")
+
+
 def run_demo(session: Session, source: Path) -> None:
     """Copy the nodes in ``source``, then run and narrate the steps of the demo. Raises ``DemoError``."""
     facts_by_id = {
@@ -235,9 +379,7 @@ def run_demo(session: Session, source: Path) -> None:
 
     session.print_heading(f"4. Write the files, and read them as Puppet does on node {node_id}")
     session.run_command("configdb-sync", "sync", summary_only=True)
-    show_values(session, node_id, "debug", PORT_KEY, TRANSPORT_KEY)
-
-    session.print_heading("5. Fuel changes a neighboring key")
+    show_values(session, node_id, "debug", TRANSPORT_KEY)
     session.print_paragraph(
         f"Someone switches {TRANSPORT_KEY} in the Fuel UI, and Fuel rewrites the files without the overrides."
         " After the next sync, the block has both Fuel's change and ours:"
@@ -247,12 +389,14 @@ def run_demo(session: Session, source: Path) -> None:
     session.run_command("configdb-sync", "sync", summary_only=True)
     show_values(session, node_id, PORT_KEY, TRANSPORT_KEY)
 
-    session.print_heading("6. Remove the overrides early")
+    session.print_heading("5. Remove the overrides early")
     session.run_command("configdb-sync", "override", "unset", "debug", PORT_KEY, "--role", role, summary_only=True)
     session.run_command("configdb-sync", "sync", summary_only=True)
     if changed_names := {name for name, _ in read_files(session.nodes).items() ^ fuel_files.items()}:
         raise DemoError(f"these files differ from what Fuel wrote: {', '.join(sorted(changed_names))}")
     session.print_paragraph("All files are byte for byte as Fuel last wrote them.")
+
+    show_tenant(session, node_id, environment)
 
 
 def main() -> int:
@@ -266,14 +410,23 @@ def main() -> int:
     source = arguments.directory.resolve()
     manifests = arguments.manifests or (EXAMPLE_MANIFESTS if source == EXAMPLE else None)
     console = Console(highlight=False, width=None if sys.stdout.isatty() else WIDTH)
+    for number in (signal.SIGTERM, signal.SIGHUP):
+        # These must stop the service and remove the copy, as Ctrl-C does. Under nohup, a hangup stays ignored.
+        if signal.getsignal(number) != signal.SIG_IGN:
+            signal.signal(number, signal.default_int_handler)
     temporary_dir = Path(tempfile.mkdtemp(prefix="configdb-sync-demo-"))
     try:
         session = Session(temporary_dir, console, manifests and manifests.resolve())
         run_demo(session, source)
+        console.print()
         if arguments.keep:
             session.print_paragraph("The copy was kept. To continue with it, run:")
             for line in session.build_shell_commands():
                 console.print(f"  {line}", markup=False, soft_wrap=True)
+        session.print_paragraph(CONCLUSION)
+    except KeyboardInterrupt:
+        console.print("demo: interrupted", style="red")
+        return 128 + signal.SIGINT
     except (DemoError, ConfigDBSyncError, OSError) as error:
         console.print(f"demo: {error}", style="red", markup=False, soft_wrap=True)
         return 1

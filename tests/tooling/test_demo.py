@@ -2,21 +2,25 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import re
 import shutil
+import signal
 import subprocess
 import sys
 from pathlib import Path
 
+import demo
 import pytest
+from rich.console import Console
 
 from tests.hiera_backend.backend import require_programs
 from tests.support import fixtures
 
 ROOT = Path(__file__).resolve().parents[2]
 TIMEOUT_SECONDS = 180
-MAX_LINES = 80
+MAX_LINES = 105
 
 
 def run_demo(*arguments: str | Path, **variables: str) -> subprocess.CompletedProcess[str]:
@@ -38,6 +42,16 @@ def read_tree(root: Path) -> dict[str, bytes | str]:
     }
 
 
+def list_demo_processes(temp_dir: Path) -> list[str]:
+    """Return the command lines of the processes that have inherited this ``TMPDIR``."""
+    commands = []
+    for directory in Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError):
+            if f"TMPDIR={temp_dir}\0".encode() in (directory / "environ").read_bytes():
+                commands.append((directory / "cmdline").read_text().replace("\0", " "))
+    return commands
+
+
 def assert_demo_is_accurate(source: Path, temp_dir: Path, *options: str | Path) -> str:
     """Run the demo, compare what it claims with Hiera's output, and return what it printed."""
     require_programs("ruby", "hiera")
@@ -47,6 +61,7 @@ def assert_demo_is_accurate(source: Path, temp_dir: Path, *options: str | Path) 
     assert (result.returncode, result.stderr) == (0, ""), result.stdout + result.stderr
     assert read_tree(source) == original_files
     assert list(temp_dir.iterdir()) == []
+    assert list_demo_processes(temp_dir) == []
 
     def find_lines(pattern: str) -> list[str]:
         return re.findall(f"^{pattern}$", result.stdout, flags=re.MULTILINE)
@@ -57,9 +72,13 @@ def assert_demo_is_accurate(source: Path, temp_dir: Path, *options: str | Path) 
     node_count = len(list(source.glob("node-*")))
     first, *later = find_lines(rf"Synced environment .*: {node_count} nodes, .* (\d+) files? written in .*")
     assert first == "0"
-    assert later == [later[0]] * 3 != ["0"] * 3
+    assert later[:3] == [later[0]] * 3 != ["0"] * 3
+    assert later[3:] == ["0", "0"]
+    assert find_lines(r"status: (\w+).*") == ["ACTIVE", "ERROR", "ACTIVE"]
+    assert find_lines(r"status: ERROR; .*file \w+\.yaml: line .*")
+    assert find_lines(r'{"debug": \w+.*} and \d+ more keys')
     assert find_values("debug") == ["true"]
-    assert find_values("syslog.syslog_port") == ["1514", "1514"]
+    assert find_values("syslog.syslog_port") == ["1514"]
     assert sorted(find_values("syslog.syslog_transport")) == ["tcp", "udp"]
     assert find_lines(r"  1\. redeploy nodes? .*")
     assert "byte for byte as Fuel last wrote them" in result.stdout
@@ -75,7 +94,7 @@ def assert_demo_is_accurate(source: Path, temp_dir: Path, *options: str | Path) 
     ],
 )
 def test_demo_works_on_real_environments(name: str, tmp_path: Path) -> None:
-    """U25: on the files as they are stored, with YAML aliases, and with links that may have become text files."""
+    """U25, F11: on the files as they are stored, with YAML aliases, and with links that may have become text files."""
     assert_demo_is_accurate(fixtures.require_data() / name, tmp_path / "scratch")
 
 
@@ -100,7 +119,9 @@ def test_demo_plans_without_manifests(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_demo_runs_without_hiera_fits_its_limit_and_keeps_a_usable_copy(tmp_path: Path) -> None:
-    process = run_demo("--keep", TMPDIR=str(tmp_path), PATH=str(tmp_path))
+    """F11: the demo also needs no curl, bypasses a proxy, and prints no token."""
+    proxy = {"http_proxy": "http://127.0.0.1:9", "no_proxy": "", "NO_PROXY": ""}
+    process = run_demo("--keep", TMPDIR=str(tmp_path), PATH=str(tmp_path), **proxy)
     assert process.returncode == 0, process.stdout + process.stderr
     assert "may be read by globals, logging, top-role-compute" in process.stdout
     assert "Rollout plan" in process.stdout
@@ -108,11 +129,54 @@ def test_demo_runs_without_hiera_fits_its_limit_and_keeps_a_usable_copy(tmp_path
     assert process.stdout.count("\n") <= MAX_LINES
     (copy,) = tmp_path.iterdir()
     assert copy.stat().st_mode & 0o077 == 0
-    setup_commands = [line.strip() for line in process.stdout.splitlines()[-2:]]  # The demo prints them last.
-    script = "\n".join([*setup_commands, "configdb-sync plan --env 1 --from nodes"])
+    assert "`script/lab`" in process.stdout.splitlines()[-2]
+    setup_commands = re.findall(r"^  ((?:cd|export) .*)$", process.stdout, flags=re.MULTILINE)
+    script = "\n".join([*setup_commands, "configdb-sync plan --env 1 --from nodes", "configdb-sync tenant token blue"])
     plan = subprocess.run(["bash", "-ec", script], capture_output=True, text=True, check=False, timeout=TIMEOUT_SECONDS)
     assert plan.returncode == 0, plan.stderr
     assert "0 documents to upload, 0 files to write" in plan.stdout
+    for token in (plan.stdout.splitlines()[-1], (copy / "state/tenants.token").read_text().strip()):
+        assert token not in process.stdout + process.stderr
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "number",
+    [signal.SIGTERM, *(pytest.param(number, marks=pytest.mark.long) for number in (signal.SIGINT, signal.SIGHUP))],
+)
+def test_interrupted_demo_leaves_nothing_behind(tmp_path: Path, number: signal.Signals) -> None:
+    """F11: the signal reaches only the demo, so the service does not stop unless the demo stops it."""
+    # The tests may run in the background or under nohup, where the demo would inherit ignored signals.
+    command = ["env", "--default-signal", f"TMPDIR={tmp_path}", sys.executable, demo.__file__]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
+        assert process.stdout is not None
+        assert any(line.startswith("201 Created") for line in process.stdout)
+        assert any("serve tenants" in line for line in list_demo_processes(tmp_path))
+        process.send_signal(number)
+        output, _ = process.communicate(timeout=TIMEOUT_SECONDS)
+    assert (process.returncode, output.splitlines()[-1]) == (130, "demo: interrupted")
+    assert list_demo_processes(tmp_path) == []
+    assert list(tmp_path.iterdir()) == []
+
+
+@pytest.mark.slow
+def test_unexpected_answer_of_the_service_stops_the_demo(tmp_path: Path) -> None:
+    """F11: the demo checks the HTTP status and the resource status that it narrates."""
+    session = demo.Session(tmp_path, Console(), None)
+    with session.serve_tenants() as (operator, _):
+        with pytest.raises(demo.DemoError, match="201 instead of 200"):
+            session.send_request(operator, "PUT", "blue")
+        with pytest.raises(demo.DemoError, match="instead of ERROR"):
+            demo.show_status(session, operator, "blue", "ERROR")
+
+
+@pytest.mark.slow
+def test_service_that_cannot_start_is_reported_with_its_reason(tmp_path: Path) -> None:
+    """F11: the demo must not wait for an address that never comes."""
+    session = demo.Session(tmp_path, Console(), None)
+    (tmp_path / "settings.yaml").write_text("{")
+    with pytest.raises(demo.DemoError, match=r"(?s)did not start: .*settings\.yaml"), session.serve_tenants():
+        pass
 
 
 @pytest.mark.slow
