@@ -1,3 +1,14 @@
+# fuel-plugin-builder pastes this file into its spec file, which is the only way for a plugin to configure rpmbuild. The
+# following definitions take effect during the build, and are not part of the installed script.
+# Newer versions of rpmbuild may compress with zstd, which CentOS 7 cannot read.
+%global _binary_payload w6.gzdio
+# Stripping and byte-compiling would change files after the builder has recorded their checksums.
+%global __os_install_post %{nil}
+# The bundled libraries are private. If the package declared libz.so.1, yum could take it for the system's copy.
+%global _use_internal_dependency_generator 0
+%global __find_provides %{nil}
+%global __find_requires %{nil}
+
 # Run by rpm before it installs the files. An upgrade replaces files that a rollout or a sync may still be reading, so
 # wait up to five minutes in total for their locks. Rollouts come first, because they start syncs.
 state=/var/lib/configdb-sync

@@ -20,7 +20,7 @@ import peers
 import plugin_runtime
 
 ROOT = Path(__file__).resolve().parents[2]
-PROGRAMS = ("rpm", "rpmbuild", "createrepo_c", "dpkg-scanpackages")
+PROGRAMS = ("rpm", "rpmbuild", "dpkg-scanpackages")
 DIRECTORIES = ("configdb_sync", "deployment_scripts", "services", "repositories", "docs")
 FILES = (
     *("metadata.yaml", "environment_config.yaml", "deployment_tasks.yaml"),
@@ -30,7 +30,7 @@ FILES = (
 # The files that pre_build_hook needs.
 SUPPORT = Path("script/support")
 SUPPORT_FILES = (
-    *("plugin_runtime.py", "elf_versions.py", "pip_directory.py", "build_tools.py", "build_tools.txt"),
+    *("plugin_runtime.py", "elf_versions.py", "pip_directory.py", "build_tools.py", "build_tools.txt", "man_page.py"),
     *("cpython.py", "cpython.json", "conda_packages.py", "rattler_worker.py", "rattler.txt"),
     *("bill.py", "natives.json", "licenses"),
 )
@@ -67,7 +67,6 @@ def stage_plugin_files(destination: Path) -> None:
     support.mkdir(parents=True)
     for name in SUPPORT_FILES:
         (shutil.copytree if (ROOT / SUPPORT / name).is_dir() else shutil.copy2)(ROOT / SUPPORT / name, support / name)
-    man_page.write(destination / "share")
     for path in (destination, *destination.rglob("*")):
         if not path.is_symlink():
             # The modes must not depend on the checkout's umask.
@@ -98,7 +97,7 @@ def build(output_dir: Path) -> Path:
     """Write the checked RPM and its checksum to ``output_dir``, and return the RPM's path. Raises ``PackageError``."""
     missing_programs = [program for program in PROGRAMS if shutil.which(program) is None]
     if missing_programs:
-        raise PackageError(f"cannot find {', '.join(missing_programs)}; install rpm, createrepo-c and dpkg-dev")
+        raise PackageError(f"cannot find {', '.join(missing_programs)}; install rpm and dpkg-dev")
     with tempfile.TemporaryDirectory(prefix="configdb-sync-plugin-") as temporary_dir:
         # The files that the hook creates must be world-readable too.
         os.umask(0o022)

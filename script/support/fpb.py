@@ -8,7 +8,6 @@ from __future__ import annotations
 import builtins
 import logging
 import os
-import shutil
 import sys
 from collections.abc import Callable, Iterable
 from pathlib import Path
@@ -17,41 +16,13 @@ from typing import Any
 import pip_directory
 
 PINS = Path(__file__).with_name("fpb.txt")
-# Debian only has createrepo_c. By default its rpmbuild may compress with zstd, which CentOS 7 cannot read; it also
-# strips binaries and declares the bundled libraries as provided by the package.
-COMMANDS = {
-    "createrepo": ("createrepo_c",),
-    "rpmbuild": (
-        "rpmbuild",
-        *("--define", "_binary_payload w6.gzdio"),
-        *("--define", "__os_install_post %{nil}"),
-        *("--define", "_use_internal_dependency_generator 0"),
-        *("--define", "__find_provides %{nil}"),
-        *("--define", "__find_requires %{nil}"),
-    ),
-}
 
 
-def wrap_commands(directory: Path) -> Path:
-    """Write wrappers for ``COMMANDS`` into a directory, and return it."""
-    directory.mkdir(parents=True, exist_ok=True)
-    for name, (program, *arguments) in COMMANDS.items():
-        executable = _find_unwrapped_program(program, directory)
-        wrapper = directory / name
-        wrapper.unlink(missing_ok=True)
-        if executable is not None:
-            quoted_arguments = " ".join(f"'{argument}'" for argument in arguments)
-            wrapper.write_text(f"#!/bin/sh\nexec '{executable}' {quoted_arguments} \"$@\"\n")
-            wrapper.chmod(0o755)
-    return directory
+def drop_createrepo_requirement() -> None:
+    """Let the builder run without ``createrepo``, which Debian lacks, and which only plugins for CentOS nodes use."""
+    from fuel_plugin_builder.actions import build
 
-
-def _find_unwrapped_program(program: str, wrapper_dir: Path) -> str | None:
-    """Return the path of a program, ignoring the wrappers in ``wrapper_dir``."""
-    search_dirs = [
-        entry for entry in os.environ.get("PATH", os.defpath).split(os.pathsep) if Path(entry) != wrapper_dir
-    ]
-    return shutil.which(program, path=os.pathsep.join(search_dirs))
+    build.BuildPluginV2.requires.remove("createrepo")
 
 
 def patch_builtins() -> None:
@@ -97,10 +68,10 @@ def main() -> None:
         directory = pip_directory.install(PINS, cache / "fpb", "--no-build-isolation")
     except pip_directory.PipError as error:
         sys.exit(f"fpb: {error}")
-    os.environ["PATH"] = f"{wrap_commands(cache / 'fpb-bin')}{os.pathsep}{os.environ.get('PATH', os.defpath)}"
     sys.path.append(str(directory))
     patch_builtins()
     patch_filter()
+    drop_createrepo_requirement()
     logging.getLogger("fuel_plugin_builder.utils").addFilter(decode_message)
     from fuel_plugin_builder import cli
 

@@ -108,7 +108,6 @@ PEERS: dict[str, tuple[Program, ...]] = {
     "rpm": (
         Program("rpm", "rpm"),
         Program("rpmbuild", "rpm"),
-        Program("createrepo_c", "createrepo-c"),
         Program("dpkg-scanpackages", "dpkg-dev"),
         Program("readelf", "binutils"),
     ),

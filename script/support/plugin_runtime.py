@@ -2,7 +2,7 @@
 
 A Fuel master has Python 2.7 and may have no internet access. ``cpython.json`` pins the bundled Python, and the
 libraries are the manylinux2014 wheels of ``requirements.txt`` for that version. ``bom.cdx.json`` lists everything, and
-``licenses/`` holds the license texts.
+``licenses/`` holds the license texts. ``share/`` gets the man page and the bash completion.
 """
 
 from __future__ import annotations
@@ -50,6 +50,18 @@ def bundle_runtime_and_libraries(root: Path, cache: Path) -> None:
         bill.write(root, runtime_packages)
     except (bill.BillError, conda_packages.CondaError, cpython.RuntimeBuildError, pip_directory.PipError) as error:
         raise BuildError(str(error)) from None
+
+
+def write_man_page_and_completion(root: Path) -> None:
+    """Write ``share/`` below ``root``, which must have its runtime already (F11). Raises ``BuildError``."""
+    # The generator imports the commands, whose libraries the Python that runs this hook need not have.
+    generator = Path(__file__).with_name("man_page.py")
+    command = [str(root / "runtime/bin/python3"), "-B", "-s", str(generator), str(root / "share")]
+    environ = {"PYTHONPATH": f"{root}{os.pathsep}{root / 'vendor'}", "PYTHONUTF8": "1"}
+    process = subprocess.run(command, env=environ, check=False, capture_output=True, text=True)
+    if process.returncode:
+        reason = (process.stderr.strip() or f"exit code {process.returncode}").splitlines()[-1]
+        raise BuildError(f"the bundled Python cannot generate the man page: {reason}; check that script/man works")
 
 
 def remove_bytecode(root: Path) -> None:
@@ -162,6 +174,7 @@ def main() -> int:
     cache = Path(os.environ.get("CONFIGDB_SYNC_CACHE", ROOT / ".cache"))
     try:
         bundle_runtime_and_libraries(ROOT, cache)
+        write_man_page_and_completion(ROOT)
         remove_bytecode(ROOT)
     except (BuildError, OSError) as error:
         print(f"{ERROR_PREFIX}{error}", file=sys.stderr)

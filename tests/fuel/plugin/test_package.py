@@ -14,6 +14,7 @@ from pathlib import Path
 import build_plugin
 import build_tools
 import cpython
+import man_page
 import pytest
 import yaml
 
@@ -21,6 +22,7 @@ from tests.fuel.plugin import jail as jails
 from tests.fuel.plugin.conftest import ROOT
 from tests.fuel.plugin.jail import Jail
 from tests.fuel.plugin.tasks import DIRECTORY, enable_plugin, run_stage
+from tests.peers.stock_builder import install_stock_builder
 from tests.support.command_line import snapshot_contents
 from tests.support.fixtures import require_data
 from tests.support.trees import create_node_trees
@@ -229,27 +231,53 @@ def test_unsafe_change_can_be_approved_on_the_master(master: Jail) -> None:
     assert process.stdout.splitlines()[-1].startswith("ok:"), process.stdout
 
 
-@pytest.mark.long
-@pytest.mark.needs("rpm")
-def test_plain_fpb_build_works(tmp_path: Path) -> None:
-    """``fpb --build .`` packages everything that is not hidden, including the tests."""
-    directory = tmp_path / "project"
-    hidden = shutil.ignore_patterns(".*", "*.egg-info", "dist", "build", "runtime", "vendor")
-    shutil.copytree(ROOT, directory, symlinks=True, ignore=hidden)
-    (directory / "configdb_sync/__pycache__").mkdir(exist_ok=True)
+@pytest.fixture(scope="module")
+def stock_rpm(needs_rpm: None, needs_node_python: None, tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """The RPM that the unmodified builder makes of a checkout on Python 2.7. The hook reuses the cached runtime."""
+    directory = tmp_path_factory.mktemp("stock") / "project"
+    generated = {"dist", "build", "runtime", "vendor", "share"}
+
+    def list_ignored_names(parent: str, names: list[str]) -> list[str]:
+        if Path(parent) != ROOT:
+            return ["__pycache__"]
+        return [name for name in names if name.startswith(".") or name in generated]
+
+    shutil.copytree(ROOT, directory, symlinks=True, ignore=list_ignored_names)
+    (directory / "configdb_sync/__pycache__").mkdir()
     (directory / "configdb_sync/__pycache__/x.pyc").touch()
-    (directory / "repositories/ubuntu").mkdir(parents=True, exist_ok=True)
-    variables = {"PYTHON": sys.executable, "CONFIGDB_SYNC_CACHE": str(ROOT / ".cache")}
-    command = [sys.executable, str(ROOT / "script/support/fpb.py"), "--build", "."]
-    process = subprocess.run(
-        command, cwd=directory, env=os.environ | variables, capture_output=True, text=True, check=False
-    )
-    assert process.returncode == 0, process.stdout + process.stderr
+    # Unlike script/plugin, the builder keeps the modes of the checkout, which depend on its owner's umask.
+    subprocess.run(["chmod", "-R", "a+rX", directory], check=True)
+    environ = install_stock_builder(tmp_path_factory.mktemp("builder"))
+    environ |= {"PYTHON": sys.executable, "CONFIGDB_SYNC_CACHE": str(ROOT / ".cache")}
+    subprocess.run(["fpb", "--build", "."], cwd=directory, env=environ, umask=0o022, check=True)
     (rpm,) = directory.glob("configdb-sync-*.noarch.rpm")
-    listing = subprocess.run(["rpm", "-qpl", rpm], capture_output=True, text=True, check=True).stdout
-    for name in ("tests/fuel/plugin/test_package.py", "vendor/click/__init__.py", "deployment_scripts/configdb-sync"):
-        assert f"/{DIRECTORY}/{name}\n" in listing
-    assert "__pycache__" not in listing
+    return rpm
+
+
+def test_stock_builder_only_adds_files_to_the_package(stock_rpm: Path, rpm: Path) -> None:
+    """F11: ``fpb --build .`` packages everything that is not hidden, and otherwise agrees with ``script/plugin``."""
+    assert [problem for problem in build_plugin.check_rpm(stock_rpm) if not problem.startswith("tests")] == []
+    for query in ("--provides", "--requires", "--scripts"):
+        assert build_plugin.query_rpm(stock_rpm, query) == build_plugin.query_rpm(rpm, query)
+    assert set(build_plugin.query_rpm(stock_rpm, "--list")) > set(build_plugin.query_rpm(rpm, "--list"))
+    # Debian's default is gzip too, so only the level shows that the plugin's own setting was used.
+    assert build_plugin.query_rpm(stock_rpm, "--queryformat", "%{PAYLOADCOMPRESSOR} %{PAYLOADFLAGS}") == ["gzip 6"]
+
+
+def test_package_of_the_stock_builder_is_installed_and_removed_cleanly(stock_rpm: Path, tmp_path: Path) -> None:
+    """F11: the definitions for rpmbuild in ``pre_install.sh`` must not reach the shell."""
+    jail = jails.create_jail(tmp_path)
+    assert "%global" not in "".join(build_plugin.query_rpm(stock_rpm, "--scripts"))
+    process = jail.rpm("--install", "--nodeps", "--nosignature", stock_rpm)
+    assert process.returncode == 0, process.stderr
+    assert jail.run("configdb-sync --version").returncode == 0
+    subprocess.run(["sha1sum", "--check", "--quiet", "checksums.sha1"], cwd=tmp_path / DIRECTORY, check=True)
+    links = [tmp_path / "usr/share" / path for path in (man_page.MAN_PAGE_PATH, man_page.COMPLETION_PATH)]
+    page, completion = ((tmp_path / link.readlink().relative_to("/")).read_text() for link in links)
+    assert page == man_page.render_page()
+    assert "complete " in completion
+    assert jail.rpm("--erase", "--nodeps", "configdb-sync-0.1").returncode == 0
+    assert [path for path in (*links, tmp_path / DIRECTORY) if os.path.lexists(path)] == []
 
 
 def test_invalid_setting_is_reported_with_its_source(master: Jail) -> None:
