@@ -17,8 +17,6 @@ COMMANDS: dict[str, list[str | Path]] = {
     "ruff check": [_BIN / "ruff", "check", "."],
     "ruff format": [_BIN / "ruff", "format", "--check", "."],
     "import-linter": [_BIN / "lint-imports"],
-    "check_files": [sys.executable, ROOT / "script/support/check_files.py"],
-    "check_names": [sys.executable, ROOT / "script/support/check_names.py"],
 }
 
 

@@ -32,7 +32,7 @@ def main(arguments: Sequence[str]) -> int:
     pytest_arguments = [f"--suite={suite}", *(argument for argument in arguments if argument != "--integration")]
     is_whole_suite = set(arguments) <= {"--integration", "--long"}
     if is_whole_suite:
-        # One call of apt is faster than one for each tool, and a linter needs git before any test asks for it.
+        # One call of apt is faster than one for each tool.
         peers.install(peers.TOOLS)
     running_linters = linters.start(linters.COMMANDS) if set(arguments) <= {"--long"} else []
     peers.install(list_required_peers(pytest_arguments))

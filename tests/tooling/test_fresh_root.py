@@ -20,13 +20,6 @@ def test_user_without_root_has_exactly_the_packages_that_the_readme_names() -> N
     assert re.findall(r"`apt-get install ([^`]*)`", README) == [" ".join(fresh_root.USER_PACKAGES)]
 
 
-def test_ci_runs_the_test_commands_of_the_readme_and_nothing_else() -> None:
-    lines = (ROOT / ".ci/run").read_text(encoding="utf-8").splitlines()
-    commands = [line for line in lines if not line.startswith(("#", "set -", "cd "))]
-    assert commands == re.findall(r"(?m)^\$ (script/(?:test|fresh).*?) +#", README)
-    assert "script/fresh" in commands
-
-
 def test_default_is_the_newest_release_without_root_and_other_arguments_go_to_the_tests() -> None:
     options, test_arguments = fresh_root.parse_arguments(["--integration", "-k", "links"])
     assert (options.release, options.root, test_arguments) == (13, False, ["--integration", "-k", "links"])

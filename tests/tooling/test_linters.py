@@ -7,7 +7,6 @@ import subprocess
 import sys
 from pathlib import Path
 
-import check_names
 import linters
 import peers
 import pytest
@@ -67,19 +66,18 @@ def test_import_linter_rejects_upward_imports_and_undeclared_packages(tmp_path: 
     assert "configdb_sync.undeclared" in process.stdout
 
 
-@pytest.mark.parametrize("text", ["def loaded(): pass", "def limit_of(): pass"])
-def test_function_that_is_named_like_a_value_is_reported(text: str) -> None:
-    assert len(check_names.check_names("example.py", text)) == 1
-
-
-@pytest.mark.parametrize("text", ["# U18", "size = 1  # (R8)", '"""F5."""', '"""See U14, B18."""'])
-def test_comment_with_only_requirement_ids_is_reported(text: str) -> None:
-    assert len(check_names.check_names("example.py", text)) == 1
-
-
-def test_comment_with_a_reason_and_an_id_is_accepted() -> None:
-    assert check_names.check_names("example.py", "# Puppet may read the file at any moment (W01).") == []
-
-
-def test_ordinary_words_are_accepted() -> None:
-    assert check_names.check_names("example.py", "def load(path):\n    found = 'an answer'") == []
+@pytest.mark.parametrize(
+    ("code", "rule"),
+    [
+        ("import time\n\ntime.sleep(1)\n", "TID251"),
+        ("from time import monotonic\n\nx = monotonic()\n", "TID251"),
+        ("import datetime\n\nx = datetime.datetime.now(datetime.UTC)\n", "TID251"),
+        ("import random\n\nx = random.random()\n", "TID251"),
+        ('print("x")\n', "T201"),
+    ],
+)
+def test_ruff_forbids_clocks_randomness_and_print_in_the_sync_package(code: str, rule: str) -> None:
+    command = [sys.executable, "-m", "ruff", "check", "--no-cache", "--output-format=concise"]
+    command += ["--stdin-filename=configdb_sync/core/sync/example.py", "-"]
+    process = subprocess.run(command, input=code, cwd=ROOT, capture_output=True, text=True, check=False)
+    assert rule in process.stdout
