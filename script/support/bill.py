@@ -16,7 +16,7 @@ import conda_packages
 SUPPORT = Path(__file__).parent
 # The libraries that wheels bundle as native code: their file names, and how to find their versions.
 NATIVE_LIBRARIES: list[dict[str, Any]] = json.loads((SUPPORT / "natives.json").read_text(encoding="utf-8"))
-NATIVE_TEXTS = SUPPORT / "licenses"
+NATIVE_TEXTS = SUPPORT.parents[1] / "third_party/licenses"
 BILL = "bom.cdx.json"
 LICENSE_DIRECTORY = "licenses"
 # The conda package of SQLite has no license text, and that of libuuid has the GPL of the rest of util-linux.

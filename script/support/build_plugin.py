@@ -21,7 +21,7 @@ import plugin_runtime
 
 ROOT = Path(__file__).resolve().parents[2]
 PROGRAMS = ("rpm", "rpmbuild", "dpkg-scanpackages")
-DIRECTORIES = ("configdb_sync", "deployment_scripts", "services", "repositories", "docs")
+DIRECTORIES = ("configdb_sync", "deployment_scripts", "services", "repositories", "docs", "third_party")
 FILES = (
     *("metadata.yaml", "environment_config.yaml", "deployment_tasks.yaml"),
     *("pre_build_hook", "pre_install.sh", "post_install.sh", "uninstall.sh"),
@@ -32,7 +32,7 @@ SUPPORT = Path("script/support")
 SUPPORT_FILES = (
     *("plugin_runtime.py", "elf_versions.py", "pip_directory.py", "build_tools.py", "build_tools.txt", "man_page.py"),
     *("cpython.py", "cpython.json", "conda_packages.py", "rattler_worker.py", "rattler.txt"),
-    *("bill.py", "natives.json", "licenses"),
+    *("bill.py", "natives.json"),
 )
 IGNORED = shutil.ignore_patterns("__pycache__", "*.pyc", "*.egg-info")
 # The features that CentOS 7's rpm 4.11 supports.
@@ -66,7 +66,7 @@ def stage_plugin_files(destination: Path) -> None:
     support = destination / SUPPORT
     support.mkdir(parents=True)
     for name in SUPPORT_FILES:
-        (shutil.copytree if (ROOT / SUPPORT / name).is_dir() else shutil.copy2)(ROOT / SUPPORT / name, support / name)
+        shutil.copy2(ROOT / SUPPORT / name, support / name)
     for path in (destination, *destination.rglob("*")):
         if not path.is_symlink():
             # The modes must not depend on the checkout's umask.

@@ -35,7 +35,7 @@ def test_rpm_contains_the_plugin_and_no_development_files(rpm: Path) -> None:
     assert top_level == {
         *("metadata.yaml", "environment_config.yaml", "deployment_tasks.yaml", "deployment_scripts", "repositories"),
         *("pre_build_hook", "pre_install.sh", "post_install.sh", "uninstall.sh", "services", "configdb_sync"),
-        *("runtime", "vendor", "docs", "share", "script", "licenses", "bom.cdx.json"),
+        *("runtime", "vendor", "docs", "share", "script", "third_party", "licenses", "bom.cdx.json"),
         *(
             "LICENSE",
             "README.md",
