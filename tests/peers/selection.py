@@ -11,6 +11,9 @@ The ``integration`` marker, the programs to install and the skip for a missing p
 A test that uses a peer without declaring it fails, even if the peer is installed.
 
 A test that is marked ``slow`` is an integration test too, so that the default suite stays quick.
+
+A test that is marked ``long`` runs only with ``--long``. So do the cases of a parametrized test that its ``sample``
+marker leaves out.
 """
 
 from __future__ import annotations
@@ -18,6 +21,7 @@ from __future__ import annotations
 import os
 import subprocess
 from collections.abc import Generator, Iterable, Iterator
+from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Any
 
@@ -88,6 +92,31 @@ def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "integration: added automatically to every test that needs a peer or is slow")
     config.addinivalue_line("markers", "slow: takes more than a quarter of a second of CPU time, with its fixtures")
     config.addinivalue_line("markers", "long: takes minutes, and runs only with --long or -m long")
+    config.addinivalue_line("markers", "sample(*patterns): the cases whose ID matches no glob pattern are long")
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_pycollect_makeitem() -> Generator[None, object, object]:
+    # This hook sees all cases of a function, even if the command line selects only one of them.
+    cases = yield
+    if isinstance(cases, list) and cases and (marker := cases[0].get_closest_marker("sample")):
+        _mark_unsampled_cases(cases, marker.args)
+    return cases
+
+
+def _mark_unsampled_cases(cases: list[pytest.Function], patterns: Iterable[str]) -> None:
+    """Mark the cases that match no pattern as long. Every pattern must match, so that no sample shrinks unnoticed."""
+    case_ids = [case.callspec.id for case in cases]
+    sampled_ids = set()
+    for pattern in patterns:
+        matching_ids = [case_id for case_id in case_ids if fnmatchcase(case_id, pattern)]
+        if not matching_ids:
+            message = f"{cases[0].originalname} has no case {pattern!r}; choose its sample from {case_ids}"
+            pytest.fail(message, pytrace=False)
+        sampled_ids.update(matching_ids)
+    for case in cases:
+        if case.callspec.id not in sampled_ids:
+            case.add_marker("long")
 
 
 @pytest.hookimpl(tryfirst=True)
