@@ -149,3 +149,15 @@ def test_no_key_from_before_fuel_9_is_used() -> None:
     obsolete = re.compile(rf"(?:{blocks})_hash\b")
     lines = read_lines(*USER_TEXTS, "examples/**/*.yaml", "tests/**/*.py", "tests/**/*.rb", "benchmarks/*.py")
     assert [location for location, line in lines if "_hash" in line and obsolete.search(line)] == []
+
+
+def test_readme_names_an_existing_directory_and_script_for_each_part() -> None:
+    """F11. The site's build checks the links in that table."""
+    section = (ROOT / "README.md").read_text(encoding="utf-8").split("\n## The parts\n")[1].partition("\n## ")[0]
+    _header, _rule, *rows = (line for line in section.splitlines() if line.startswith("|"))
+    assert len(rows) == 7
+    for row in rows:
+        directories, scripts = re.findall(r"`([\w/]+/)`", row), re.findall(r"`(script/\w+)", row)
+        assert directories, row
+        assert scripts, row
+        assert [path for path in directories + scripts if not (ROOT / path).exists()] == []

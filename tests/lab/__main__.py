@@ -32,6 +32,7 @@ Open a second terminal, become root, and try these commands:
 
   . {activate_script}
   mco ping                                 # MCollective's own client finds the nodes
+  configdb-sync doctor                     # so does ours, and it tests their agents
   upload_data_to_configdb --env 1          # the task that Fuel runs in a deployment
   configdb-sync status
   configdb-sync override set nova.conf:DEFAULT/cpu_allocation_ratio=4 --all
