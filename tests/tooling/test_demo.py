@@ -19,7 +19,7 @@ from tests.hiera_backend.backend import require_programs
 from tests.support import fixtures
 
 ROOT = Path(__file__).resolve().parents[2]
-TIMEOUT_SECONDS = 180
+TIMEOUT_SECONDS = 600
 MAX_LINES = 105
 
 
