@@ -33,13 +33,13 @@ def is_system_python(python: str) -> bool:
 
 
 def install(packages: Sequence[str]) -> bool:
-    """Install packages as root without starting their services. Return whether it succeeded.
+    """Install packages as root without starting or enabling their services. Return whether it succeeded.
 
     If the first attempt fails, the package lists are updated for a second one.
     """
     arguments = ["install", "-y", "--no-install-recommends", *packages]
     print(f"installing Debian packages: {' '.join(packages)}", file=sys.stderr, flush=True)
-    with policy.prevent_service_starts() as environ:
+    with policy.prevent_service_starts() as environ, policy.prevent_starts_at_boot():
         if _run_apt(arguments, environ=environ):
             return True
         _update_package_lists([])

@@ -1,4 +1,4 @@
-"""Prevent Debian packages from starting their services during installation. Standard library only."""
+"""Prevent Debian packages from starting their services, during installation or at boot. Standard library only."""
 
 from __future__ import annotations
 
@@ -10,6 +10,12 @@ from collections.abc import Iterator
 from pathlib import Path
 
 FILE = Path("/usr/sbin/policy-rc.d")
+SYSTEMD_DIRECTORY = Path("/etc/systemd/system")
+# The lab and the tests run private instances of these. Other new units, such as systemd's own, are not ours to disable.
+_PEER_SERVICES = {
+    *("apache2", "corosync", "epmd", "haproxy", "logd", "mcollective", "nginx", "pacemaker"),
+    *("postgresql", "prometheus", "puppet", "rabbitmq-server"),
+}
 _VARIABLE = "TESTS_DENY_SERVICE_STARTS"
 _BACKUP_SUFFIX = ".before-tests"
 # Other processes get the machine's own answer. So the file does no harm to an upgrade that runs at the same time, or
@@ -37,6 +43,22 @@ def prevent_service_starts(file: Path = FILE) -> Iterator[dict[str, str]]:
                 backup.rename(file)
             else:
                 file.unlink(missing_ok=True)
+
+
+@contextlib.contextmanager
+def prevent_starts_at_boot(directory: Path = SYSTEMD_DIRECTORY) -> Iterator[None]:
+    """On exit, disable the peers' services that were enabled within the block (F11).
+
+    A package enables its service whatever the policy says, so RabbitMQ would listen on every address after the next
+    boot. This removes the links as ``systemctl disable`` would, because that program may not be installed.
+    """
+    old_links = set(directory.glob("*.wants/*"))
+    try:
+        yield
+    finally:
+        for link in set(directory.glob("*.wants/*")) - old_links:
+            if link.stem in _PEER_SERVICES:
+                link.unlink()
 
 
 @contextlib.contextmanager

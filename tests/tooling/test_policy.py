@@ -7,8 +7,10 @@ import signal
 import stat
 import subprocess
 import sys
+from functools import partial
 from pathlib import Path
 
+import debian
 import policy
 import pytest
 
@@ -68,3 +70,25 @@ def test_second_installation_waits_for_the_first(policy_file: Path) -> None:
     second.communicate(timeout=processes.TIMEOUT_SECONDS)
     assert first_line.startswith("waiting for another installation")
     assert (second.returncode, read_directory(policy_file)) == (0, files)
+
+
+def test_installation_leaves_no_new_peer_enabled(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """F11: the machine's own services stay enabled, even if a peer has the same name."""
+
+    def enable(*names: str) -> None:
+        for name in names:
+            (tmp_path / name).parent.mkdir(exist_ok=True)
+            (tmp_path / name).symlink_to("/lib/systemd/system/unit")
+
+    def run_apt_until_interrupted(*_: object, **__: object) -> None:
+        enable("multi-user.target.wants/rabbitmq-server.service", "sockets.target.wants/epmd.socket")
+        enable("timers.target.wants/logrotate.timer")
+        raise KeyboardInterrupt
+
+    enable("multi-user.target.wants/postgresql.service")
+    monkeypatch.setattr(debian, "_run_apt", run_apt_until_interrupted)
+    monkeypatch.setattr(policy, "prevent_service_starts", partial(policy.prevent_service_starts, tmp_path / "policy"))
+    monkeypatch.setattr(policy, "prevent_starts_at_boot", partial(policy.prevent_starts_at_boot, tmp_path))
+    with pytest.raises(KeyboardInterrupt):
+        debian.install(["rabbitmq-server"])
+    assert {link.name for link in tmp_path.glob("*.wants/*")} == {"postgresql.service", "logrotate.timer"}
