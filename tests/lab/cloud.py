@@ -160,7 +160,8 @@ def _join_bus(node: Container, lab: Laboratory, broker_socket: Path, log_level: 
     directory = lab.directory / "nodes" / node.node_id
     daemon = configure_daemon(directory, node.node_id, lab.bus_config, log_level)
     node.run(f"ln -s {directory}/mcollective.log /var/log")
-    start_job(node, "mcollective", f"{shlex.join(daemon)} >&2")
+    # The nodes share the host's /tmp, where a command that is interrupted would leave its temporary files.
+    start_job(node, "mcollective", f"env TMPDIR=/dev/shm {shlex.join(daemon)} >&2")
 
 
 def _create_fuel(cloud: Cloud) -> Nailgun:
