@@ -33,6 +33,21 @@ pytest_plugins = (
 WORKERS_PER_CORE = 1.5
 """More than one worker per core, because tests spend part of their time waiting for processes and timeouts."""
 
+WORKER_GROUPS = {
+    "plugin": ("tests/fuel/plugin/",),
+    "laboratory": (
+        "tests/lab/",
+        "tests/cli/test_doctor_bus.py",
+        "tests/fuel/nodes/test_hiera_backend.py",
+        "tests/fuel/nodes/test_services.py",
+        "tests/tooling/test_acceptance.py",
+    ),
+}
+"""The paths that share a worker, so that the RPM is built once and the shared laboratory starts once.
+
+xdist begins with the groups that have the most tests, so this also keeps their slowest tests from running last.
+"""
+
 # Deadlines would measure the load of the machine rather than the code.
 hypothesis.settings.register_profile("untimed", deadline=None, suppress_health_check=[hypothesis.HealthCheck.too_slow])
 hypothesis.settings.load_profile("untimed")
@@ -48,11 +63,11 @@ def pytest_configure(config: pytest.Config) -> None:
 
 
 class Scheduler(LoadFileScheduling):  # type: ignore[misc]  # xdist has no types
-    """Sends each file to one worker, and all of ``tests/fuel/plugin`` to the same one so that the RPM is built once."""
+    """Sends each file to one worker, and all files of one of the ``WORKER_GROUPS`` to the same one."""
 
     def _split_scope(self, nodeid: str) -> str:
         file: str = super()._split_scope(nodeid)
-        return "tests/fuel/plugin" if file.startswith("tests/fuel/plugin/") else file
+        return next((group for group, paths in WORKER_GROUPS.items() if file.startswith(paths)), file)
 
 
 @pytest.hookimpl(optionalhook=True)

@@ -32,7 +32,8 @@ def ensure_virtualenv(name: str) -> Path:
         if not stamp.exists() or stamp.read_text() != lock_file.read_text():
             # Debian's Python may lack ensurepip, so use the pip of the current environment.
             run([sys.executable, "-m", "venv", "--clear", "--without-pip", directory])
-            options = ["-q", "--require-hashes", "--no-deps", f"--requirement={lock_file}"]
+            # Compiling every module takes longer than the installation, and a peer imports only a fraction of them.
+            options = ["-q", "--no-compile", "--require-hashes", "--no-deps", f"--requirement={lock_file}"]
             # Some old packages have no wheel, and their build needs setuptools.
             options.append(f"--build-constraint={ROOT / 'requirements-dev.txt'}")
             run([sys.executable, "-m", "pip", "--python", python, "install", *options])
