@@ -212,6 +212,17 @@ CHANGES: dict[str, Callable[[FuelCloud], object]] = {
 }
 
 
+@pytest.mark.sample(
+    "a former rule*",
+    "a raw override-*",
+    "another tool's value-*",
+    "a killed sync-*",
+    "Fuel's value under*",
+    "an edit-*",
+    "the watch-*",
+    "an offline node-*",
+    "expiry-*",
+)
 @pytest.mark.slow
 @pytest.mark.parametrize("node_count", [4])
 @pytest.mark.parametrize("change", CHANGES)

@@ -47,6 +47,7 @@ def go_back(fuel: FuelCloud, output: str, exit_code: ExitCode = ExitCode.OK) -> 
     assert fuel.cloud.cli(*deploy, "--yes").code == exit_code
 
 
+@pytest.mark.sample("*-nova-scheduler", "*-apache:*", "*-rabbitmq:*")
 @pytest.mark.parametrize(("key", "value", "item"), BAD_VALUES)
 def test_bad_value_stops_at_the_first_controller(fuel: FuelCloud, key: str, value: str, item: str) -> None:
     fuel.env.overrides.set(key, value, role="controller")
@@ -60,6 +61,7 @@ def test_bad_value_stops_at_the_first_controller(fuel: FuelCloud, key: str, valu
     assert (list_serving(fuel), set(fuel.list_batches()), list_outages(fuel, "--last")) == ([1, 2, 3], {"1"}, [])
 
 
+@pytest.mark.sample("*max_header_line*")
 @pytest.mark.parametrize(("key", "value"), [row[:2] for row in BAD_VALUES])
 def test_corrected_value_repairs_the_controller_and_goes_on(fuel: FuelCloud, key: str, value: str) -> None:
     fuel.env.overrides.set(key, value, role="controller")
@@ -119,6 +121,7 @@ def test_way_back_reverts_all_begun_keys_and_never_brings_one_back(fuel: FuelClo
     assert (list_serving(fuel), len(fuel.env.overrides.list())) == ([1, 2, 3], 1)
 
 
+@pytest.mark.sample("per node", "replaced twice", "unset")
 @pytest.mark.parametrize("change", ["replaced", "temporary", "per node", "replaced twice", "unset"])
 def test_way_back_keeps_a_deployed_value_and_touches_no_other_node(fuel: FuelCloud, change: str) -> None:
     overrides = fuel.env.overrides
@@ -160,6 +163,7 @@ def test_accepted_stop_counts_only_once_the_node_is_deployed(fuel: FuelCloud) ->
 
 
 class TestWeakCluster:
+    @pytest.mark.sample("offline", "unreachable", "keystone-main")
     @pytest.mark.parametrize("fault", ["offline", "unreachable", "keystone-main", "nova-scheduler"])
     def test_is_refused_before_anything_changes(self, fuel: FuelCloud, fault: str) -> None:
         set_online(fuel, 3, is_online=fault != "offline")
@@ -194,6 +198,7 @@ class TestWeakCluster:
         go_back(fuel, result.out)
         assert list_serving(fuel) == [1, 2, 3]
 
+    @pytest.mark.sample("sync", "deploy --yes --noop")
     @pytest.mark.parametrize("command", ["status", "sync", "watch --apply", "deploy --yes --noop"])
     def test_second_attempt_does_not_give_the_value_to_a_peer_that_it_has_harmed(
         self, fuel: FuelCloud, command: str

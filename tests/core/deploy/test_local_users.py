@@ -73,6 +73,7 @@ def deploy(fuel: FuelCloud, key: str, value: object) -> Result:
     return fuel.cloud.cli("deploy", "--yes")
 
 
+@pytest.mark.sample("nobody", "nova")
 @pytest.mark.parametrize("user", ["nobody", "nova", "root"])
 def test_processes_without_a_supervisor_are_ignored(fuel: FuelCloud, node: Container, user: str) -> None:
     start_impostor(node, user, f"nova-manage --config-file {NOVA_CONF} db archive_deleted_rows")

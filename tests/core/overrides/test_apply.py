@@ -45,6 +45,7 @@ def sync_and_read_workers(cloud: Cloud) -> list[int]:
     return cloud.read_key("workers")
 
 
+@pytest.mark.sample("sqlite", "tuning-box")
 @pytest.mark.slow
 def test_an_entry_that_moved_to_another_file_is_not_pruned(cloud: Cloud) -> None:
     cloud.env.overrides.apply(write_overrides_file(cloud, WORKERS))
@@ -58,6 +59,7 @@ def test_an_entry_that_moved_to_another_file_is_not_pruned(cloud: Cloud) -> None
     assert sync_and_read_workers(cloud) == [4, 4]
 
 
+@pytest.mark.sample("sqlite", "tuning-box")
 @pytest.mark.slow
 def test_an_entry_that_is_deleted_from_an_export_is_pruned(cloud: Cloud, tmp_path: Path) -> None:
     overrides, path = cloud.env.overrides, tmp_path / "export.yaml"

@@ -21,6 +21,7 @@ def list_states(cloud: Cloud, node_id: int = 1) -> list[State]:
     return [status.nodes[str(node_id)].state for status in cloud.env.overrides.list()]
 
 
+@pytest.mark.sample("sqlite-*", "postgresql-unset", "tuning-box-expiry")
 @pytest.mark.slow
 @pytest.mark.parametrize("removal", ["unset", "expiry"])
 def test_other_keys_of_an_overridden_block_still_get_fuels_changes(cloud: Cloud, removal: str) -> None:

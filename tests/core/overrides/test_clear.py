@@ -14,6 +14,7 @@ from tests.support.command_line import snapshot_contents
 sqlite_only = pytest.mark.parametrize("server", ["sqlite"])
 
 
+@pytest.mark.sample("sqlite", "tuning-box")
 @pytest.mark.slow
 def test_clear_removes_rules_and_raw_overrides_in_one_change(cloud: Cloud) -> None:
     original_files = snapshot_contents(cloud.root)

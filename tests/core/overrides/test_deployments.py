@@ -76,6 +76,7 @@ class TestEndedOverrides:
         assert fuel.look_up_all("manage_volumes") == {True}
         assert fuel.list_findings() == []
 
+    @pytest.mark.sample("pre", "post")
     @pytest.mark.parametrize("stage", STAGES)
     def test_task_replaces_what_it_computed_from_an_override(self, fuel: Fuel, stage: str) -> None:
         fuel.plugins[run_computing_plugin] = stage
@@ -120,6 +121,7 @@ class TestEndedOverrides:
         assert fuel.run_stage("pre").out.splitlines()[-1].startswith("ok:")
         assert fuel.look_up_all("endpoint") == {value}
 
+    @pytest.mark.sample("another node*-ours-Secret", "this node*-third-Secret")
     @pytest.mark.parametrize("fuel_password", ["ours-Secret", "third-Secret"])
     @pytest.mark.parametrize("node_id", [1, 2], ids=["another node is deployed", "this node is deployed"])
     def test_retired_password_returns_to_no_file(self, fuel: Fuel, fuel_password: str, node_id: int) -> None:
@@ -183,6 +185,7 @@ class TestShrinkingFiles:
 
 
 class TestCopies:
+    @pytest.mark.sample("pre", "post")
     @pytest.mark.parametrize("stage", STAGES)
     def test_copied_block_on_a_new_node_ends_with_the_rule(self, fuel: Fuel, stage: str) -> None:
         fuel.plugins[run_copying_plugin] = stage
@@ -238,6 +241,7 @@ class TestCopies:
         fuel.deploy()
         assert (fuel.look_up(1, "workers"), fuel.look_up(2, "workers"), fuel.list_findings()) == (8, workers, [])
 
+    @pytest.mark.sample("False-node-big-override/common", "True-configdb-small-override/node")
     @pytest.mark.parametrize("source", ["override/common", "override/node"])
     @pytest.mark.parametrize(("side", "size"), [("node", "big"), ("configdb", "small")])
     @pytest.mark.parametrize("has_marker", [False, True])
@@ -468,6 +472,14 @@ class TestChangesThatNoSyncHasSeen:
         assert fuel.cloud.read(2, "override/node") == {"nova": {"db_password": "second-Secret", "port": 8}}
 
 
+@pytest.mark.sample(
+    "upload-False-file-plugins/*",
+    "upload-True-block-override/*",
+    "upload-True-inner mapping-plugins/*",
+    "keep-True-file-override/*",
+    "keep-False-block-plugins/*",
+    "keep-False-inner mapping-override/*",
+)
 @pytest.mark.parametrize("source", [COPIED, "override/node"])
 @pytest.mark.parametrize("removed", ["file", "block", "inner mapping"])
 @pytest.mark.parametrize("is_rule_written", [False, True])
@@ -497,6 +509,13 @@ def test_rule_brings_back_no_deleted_key_beside_its_own(
     assert cloud.read(2, source) == ({} if removed == "file" else remaining)
 
 
+@pytest.mark.sample(
+    "False-None-plugins/*",
+    "True-replacement1-override/*",
+    "True-False-plugins/*",
+    "False-off-override/*",
+    "True-replacement4-plugins/*",
+)
 @pytest.mark.parametrize("source", [COPIED, "override/node"])
 @pytest.mark.parametrize("replacement", [None, {}, False, "off", []])
 @pytest.mark.parametrize("is_inner", [False, True])

@@ -45,6 +45,7 @@ def build_network_scheme(address: str, gateway: str = "10.0.0.1") -> dict[str, A
     return {"endpoints": {"br-ex": {"IP": [address], "gateway": gateway}}}
 
 
+@pytest.mark.sample("sqlite", "tuning-box")
 @pytest.mark.slow
 def test_replacement_node_gets_the_old_nodes_rules_and_keeps_its_own_addresses(cloud: Cloud) -> None:
     cloud.rewrite(2, network_scheme=build_network_scheme("10.0.0.2/24"))
@@ -116,6 +117,7 @@ def test_replace_reports_raw_overrides_and_rules_from_files(cloud: Cloud, tmp_pa
         cloud.env.nodes.replace(2, 1)
 
 
+@pytest.mark.sample("sqlite", "tuning-box")
 @pytest.mark.slow
 def test_all_commands_work_with_a_role_level(empty_cloud: Cloud) -> None:
     cloud = empty_cloud
@@ -188,6 +190,7 @@ def test_forget_keeps_a_node_that_reappears_while_waiting_for_the_lease(
     assert cloud.env.nodes.forget(remove=True).forgotten_ids == ()
 
 
+@pytest.mark.sample("sqlite-*", "tuning-box-True")
 @pytest.mark.slow
 @pytest.mark.parametrize("is_new_master", [False, True])
 def test_sync_removes_obsolete_overrides_from_a_forgotten_node_that_returns(

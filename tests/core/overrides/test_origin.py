@@ -122,6 +122,7 @@ def test_globals_waits_for_the_decision_about_its_base_file(
     assert read_password(cloud) == read_password(cloud, "globals") == password
 
 
+@pytest.mark.sample("unset-old-*", "expiry-new-secret-*")
 @pytest.mark.parametrize("fuel_password", ["old", "new-secret"])
 @pytest.mark.parametrize("ending", ["unset", "expiry"])
 def test_node_that_fuel_has_not_redeployed_keeps_a_password_that_fuel_took_over(
@@ -691,6 +692,14 @@ def test_old_copy_of_a_file_does_not_bring_its_override_back(cloud: Cloud) -> No
     assert read_password(cloud) == "old"
 
 
+@pytest.mark.sample(
+    "workers-workers-as created-same*",
+    "nova.port-nova.port-edited-changed*",
+    "nova.port-nova.new-as created-changed*",
+    "added-added-edited-same*",
+    "added.port-added.port-as created-changed*",
+    "added.port-added.new-edited-same*",
+)
 @pytest.mark.parametrize("next_value", [6, 7], ids=["same rule", "changed rule"])
 @pytest.mark.parametrize("is_edited", [False, True], ids=["as created", "edited"])
 @pytest.mark.parametrize(

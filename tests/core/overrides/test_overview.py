@@ -46,6 +46,7 @@ def count_nodes_of_last_run(cloud: Cloud) -> int:
     return int(cloud.cli("status", "-f", "json").json["environments"][0]["last_run"]["node_count"])
 
 
+@pytest.mark.sample("globals-watch", "astute-sync")
 @pytest.mark.parametrize("finder", ["watch", "sync"])
 @pytest.mark.parametrize("source", ["globals", "astute"])
 def test_failure_outlasts_runs_on_other_nodes(cloud: Cloud, tmp_path: Path, finder: str, source: str) -> None:
@@ -147,6 +148,7 @@ def test_fuels_own_change_is_no_uploaded_edit(cloud: Cloud) -> None:
     assert assert_overview_is_sum_of_nodes(cloud)["2"].uploaded_edits == []
 
 
+@pytest.mark.sample("sync --role *", "override set *", "sync-*")
 @pytest.mark.parametrize(
     ("command", "failed_ids"),
     [

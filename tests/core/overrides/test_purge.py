@@ -88,6 +88,7 @@ def test_every_connection_overwrites_what_it_deletes(empty_cloud: Cloud) -> None
         assert connection.exec_driver_sql("PRAGMA secure_delete").scalar() == 1
 
 
+@pytest.mark.sample("sqlite-*", "postgresql-stage0", "tuning-box-stage1")
 @pytest.mark.parametrize("stage", [(), ("--stage", "pre")])
 def test_next_sync_removes_all_overrides_except_those_of_fuels_secrets(cloud: Cloud, stage: tuple[str, ...]) -> None:
     delete_and_purge_tenant(cloud, "admin")

@@ -80,6 +80,7 @@ def interleave(
     return next(positions) > position
 
 
+@pytest.mark.sample("renew-set-sqlite-state", "unset-renew-postgresql-state", "*-tuning-box-database")
 @pytest.mark.parametrize(
     ("server", "shared_resource"), [("sqlite", "state"), ("postgresql", "state"), ("tuning-box", "database")]
 )
@@ -108,28 +109,22 @@ def test_lock_or_lease_is_held_at_every_request(
 
 
 def iter_race_parameters() -> Iterator[Any]:
-    """Yield every pair on every server.
-
-    Each request costs two syncs, so the default suite has three races, the integration suite has the other pairs, and
-    the remaining combinations need ``--long``.
-    """
-    default_pairs = [("renew", "set"), ("unset", "sync"), ("sync", "renew")]
-    quick_races = [
-        *(
-            ("sqlite" if operation_names in default_pairs else "postgresql", operation_names, "PUT")
-            for operation_names in PAIRS
-        ),
-        ("postgresql", ("renew", "sync"), "GET"),
-        ("postgresql", ("sync", "set"), "GET"),
-    ]
+    """Yield every pair on every server."""
     for race in product(("sqlite", "postgresql", "tuning-box"), PAIRS, ("GET", "PUT")):
         server, operation_names, method = race
         # tuning-box cannot notice a change between a read and the write that follows it. Only the lease prevents that.
         if (server, method) != ("tuning-box", "PUT"):
-            marks = () if race in quick_races else pytest.mark.long
-            yield pytest.param(*race, id="-".join([server, *operation_names, method]), marks=marks)
+            yield pytest.param(*race, id="-".join([server, *operation_names, method]))
 
 
+# Each request costs two syncs. In the sample, every operation is paused, and every operation interrupts another.
+@pytest.mark.sample(
+    "sqlite-renew-set-PUT",
+    "sqlite-unset-sync-PUT",
+    "sqlite-sync-unset-PUT",
+    "postgresql-set-renew-PUT",
+    "postgresql-renew-sync-GET",
+)
 @pytest.mark.parametrize(("server", "operation_names", "method"), list(iter_race_parameters()))
 def test_concurrent_operations_of_masters_without_a_shared_lock_both_take_effect(
     cloud: Cloud, operation_names: tuple[str, str], method: str

@@ -33,6 +33,7 @@ def list_open_findings(cloud: Cloud) -> list[str]:
     return [f"{item['node']} {item['data_source']} {item['kind']}" for item in environment["findings"]]
 
 
+@pytest.mark.sample("sqlite-2-sync", "sqlite-9-watch", "postgresql-2-watch", "tuning-box-9-sync")
 @pytest.mark.parametrize("command", ["sync", "watch"])
 @pytest.mark.parametrize("workers_in_fuel", [2, 9])
 def test_nailguns_data_changes_no_state_and_closes_no_finding(cloud: Cloud, command: str, workers_in_fuel: int) -> None:
@@ -49,6 +50,7 @@ def test_nailguns_data_changes_no_state_and_closes_no_finding(cloud: Cloud, comm
     assert list_states(cloud) == ["2 workers pending"]
 
 
+@pytest.mark.sample("sqlite", "tuning-box")
 def test_pre_stage_settles_only_the_files_that_it_handles(cloud: Cloud) -> None:
     cloud.env.overrides.set_many({"motto": "hi", "workers": 9}, node=2, new_key=True)
     assert list_states(cloud) == ["2 motto pending", "2 workers pending"]
@@ -66,6 +68,7 @@ def test_clock_does_not_decide_what_is_pending(cloud: Cloud) -> None:
     assert (status.code, status.json["environments"][0]["overridden_keys"]["pending"]) == (ExitCode.DRIFT, 1)
 
 
+@pytest.mark.sample("sqlite", "tuning-box")
 def test_file_can_be_both_pending_and_drifted(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 9, all_nodes=True)
     cloud.path(2).write_text(cloud.path(2).read_text().replace("port: 1", "port: 5"))
@@ -75,6 +78,7 @@ def test_file_can_be_both_pending_and_drifted(cloud: Cloud) -> None:
     assert (page["1", "astute"], page["2", "astute"]) == (("pending",), ("pending", "drifted"))
 
 
+@pytest.mark.sample("sqlite", "tuning-box")
 def test_override_that_fuel_has_wiped_is_pending_once_the_watch_has_seen_that(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 9, node=2)
     cloud.sync()
@@ -85,6 +89,7 @@ def test_override_that_fuel_has_wiped_is_pending_once_the_watch_has_seen_that(cl
     assert list_open_findings(cloud) == []
 
 
+@pytest.mark.sample("sqlite", "tuning-box")
 def test_removal_that_could_not_be_written_stays_pending(cloud: Cloud, monkeypatch: pytest.MonkeyPatch) -> None:
     def fail(*_: Any) -> None:
         raise NodeFileError("the disk is full")
@@ -99,6 +104,7 @@ def test_removal_that_could_not_be_written_stays_pending(cloud: Cloud, monkeypat
     assert list_states(cloud) == ["2 nova pending"]
 
 
+@pytest.mark.sample("sqlite-command0", "postgresql-command1", "tuning-box-command2")
 @pytest.mark.parametrize("command", [("watch",), ("sync",), ("sync", "--node", 1)])
 def test_node_that_nailgun_no_longer_lists_counts_for_no_rule(cloud: Cloud, command: tuple[str]) -> None:
     cloud.env.overrides.set("nova.port", 7, node=2)
@@ -112,6 +118,7 @@ def test_node_that_nailgun_no_longer_lists_counts_for_no_rule(cloud: Cloud, comm
     assert list_states(cloud) == ["1 workers pending"]
 
 
+@pytest.mark.sample("sqlite", "tuning-box")
 def test_metrics_count_a_key_whose_sync_was_killed_before_it_was_tracked(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 9, node=1)
     cloud.sync()
@@ -124,6 +131,7 @@ def test_metrics_count_a_key_whose_sync_was_killed_before_it_was_tracked(cloud: 
     assert list_states(cloud) == ["1 workers synced"]
 
 
+@pytest.mark.sample("sqlite", "tuning-box")
 @pytest.mark.slow
 def test_gauges_follow_a_change_without_waiting_for_the_watch(cloud: Cloud) -> None:
     outputs, overrides = Outputs(cloud), cloud.env.overrides

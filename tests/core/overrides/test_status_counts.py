@@ -21,6 +21,7 @@ def assert_status_reads_no_node(cloud: Cloud) -> None:
     assert cloud.is_tuning_box or not any("/nodes/" in request.path for request in cloud.command_line.requests)
 
 
+@pytest.mark.sample("sqlite", "tuning-box")
 def test_own_commands_keep_the_counts_current(cloud: Cloud) -> None:
     steps: list[Callable[[], object]] = [
         lambda: cloud.env.overrides.set("workers", 7, all_nodes=True, duration="1h"),
@@ -53,6 +54,7 @@ UNSEEN_CHANGES: dict[str, Callable[[Cloud], object]] = {
 }
 
 
+@pytest.mark.sample("sqlite-*", "postgresql-another master", "tuning-box-another tool")
 @pytest.mark.parametrize("change", UNSEEN_CHANGES)
 def test_other_changes_show_at_once_and_are_read_only_once(cloud: Cloud, change: str) -> None:
     cloud.env.overrides.set("workers", 7, node=2, duration="1h")

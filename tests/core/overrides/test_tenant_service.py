@@ -66,6 +66,7 @@ def read_rule_versions(cloud: Cloud) -> str:
         return str([client.get_version(*address, "overrides", version.number) for version in versions])
 
 
+@pytest.mark.sample("sqlite", "tuning-box")
 def test_put_resolves_node_names_and_records_the_caller(cloud: Cloud, api: Api) -> None:
     for workers, name in enumerate(("node-2", "Server%202", "node-2.example.com"), 5):
         assert api.put(f"{ASTUTE}?level=nodes={name}", json={"workers": workers}).status == 204
@@ -109,6 +110,7 @@ def test_move_action_changes_with_every_change_of_the_data(cloud: Cloud, api: Ap
         assert api.post(url, f"If-Match: {etag}").status == 303, "a sync that finds nothing new is no change"
 
 
+@pytest.mark.sample("sqlite", "tuning-box")
 def test_put_keeps_rendered_blocks(cloud: Cloud, api: Api) -> None:
     cloud.env.overrides.set("nova.db_password", "CANARY", node=2)
     response = api.get(NODE)

@@ -96,6 +96,7 @@ def fqdn_scenario(cli: CommandLine, nodes_dir: Path) -> Scenario:
     return scenario
 
 
+@pytest.mark.sample("nodes=%{::fqdn}-*", "nodes=n-%{uid}-*", "region=*")
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("scenario", "format_name"),

@@ -27,6 +27,16 @@ def override_workers(cli: CommandLine, workers: int | None) -> None:
         set_override(cli, "globals", "1", "glance.workers", workers)
 
 
+@pytest.mark.sample(
+    "added-False-after-record-fuel",
+    "added-True-after-confirm-person",
+    "changed-False-after-confirm-person",
+    "changed-True-after-record-fuel",
+    "ended-False-after-confirm-fuel",
+    "ended-True-after-record-person",
+    "kept-True-after-record-person",
+    "kept-True-after-confirm-fuel",
+)
 @pytest.mark.parametrize("next_author", ["fuel", "person"])
 @pytest.mark.parametrize("interruption", ["after-record", "after-confirm"])
 @pytest.mark.parametrize(
@@ -63,6 +73,12 @@ def test_next_change_on_the_node_is_uploaded(
     assert yaml.safe_load(path.read_text())["glance"]["workers"] == (new_workers or own_workers)
 
 
+@pytest.mark.sample(
+    "added-before-write-workers",
+    "added-after-write-glance.workers",
+    "ended-before-write-glance.workers",
+    "ended-after-write-workers",
+)
 @pytest.mark.parametrize("key", ["workers", "glance.workers"])
 @pytest.mark.parametrize("interruption", ["before-write", "after-write"])
 @pytest.mark.parametrize("change", ["added", "ended"])

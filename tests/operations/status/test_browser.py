@@ -145,6 +145,10 @@ PAGES_WITH_COLOR_SCHEMES = [
 ]
 
 
+# The test for phones runs the same audit on the other pages.
+@pytest.mark.sample(
+    "/status/sign-in-light", "/status/tenants-light", "*/99-light", "*/7-*", "*/overrides-dark", "*=history-light"
+)
 @pytest.mark.parametrize(("page", "scheme"), PAGES_WITH_COLOR_SCHEMES)
 def test_pages_have_no_accessibility_violations(
     signed_in_browser: Chrome, base_url: str, axe_script: str, page: str, scheme: str
