@@ -155,6 +155,7 @@ def test_failed_write_leaves_the_tree_unchanged(lab: Laboratory, fault: str, tex
         assert dict(simulation.trees["1"].iter_entries()) == original_entries
 
 
+@pytest.mark.long
 def test_silent_nodes_are_reported_in_a_large_environment(lab: Laboratory) -> None:
     silent_ids = [str(number) for number in range(7, 300, 60)]
     node_ids = [str(number) for number in range(1, 301)]
