@@ -10,7 +10,7 @@ from configdb_sync.basics.common.jsonvalues import ABSENT, Json, JsonOrAbsent, f
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.lookup import deep_merge
-from configdb_sync.core.inventory.keys import get_value, is_overlapping, is_prefix
+from configdb_sync.core.inventory.keys import get_value, is_overlapping, is_prefix, iter_leaves
 from configdb_sync.core.overrides.node_data import NodeData, RawAddress, RawOverride
 from configdb_sync.core.overrides.rendering import (
     Blocks,
@@ -171,7 +171,11 @@ def _get_raw_shadowed_state(rendering: Rendering, override: RawOverride) -> Node
         if rule.key == override.key and rule.data_source in {None, source}:
             return NodeState(State.SHADOWED, str(rule), rule)
     blocks = get_blocks(rendering.effective, top_key)
-    keys = find_changed_paths(data.values[source].get(top_key, {}), override.value, (top_key,))
+    keys = []
+    for path in find_changed_paths(data.values[source].get(top_key, {}), override.value, (top_key,)):
+        # A new mapping is judged by its leaves, because a merge may add other files' keys to it without hiding any.
+        value = get_block_value(override.value, path)
+        keys += [path] if value is ABSENT else [leaf_path for leaf_path, _ in iter_leaves(value, path)]
     hiding_sources = [_find_hiding_sources(data, blocks, source, key) for key in keys]
     # A raw override counts as shadowed only if neither kind of lookup sees any part of it.
     if hiding_sources and all(

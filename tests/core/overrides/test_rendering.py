@@ -121,6 +121,18 @@ def test_rule_with_a_data_source_reports_what_shadows_it(rule: Rule, cause: str 
     assert compute_state(render_rules(DATA_IN_TWO_SOURCES, [rule]), rule).cause == cause
 
 
+@pytest.mark.parametrize(
+    ("mapping", "cause"),
+    [({"b": 2}, None), ({"a": {"y": 2}}, None), ({"a": {"x": 2}, "b": 2}, None), ({"a": {"x": 2}}, "globals")],
+)
+def test_raw_mapping_is_shadowed_only_if_a_merge_hides_all_of_it(mapping: dict[str, object], cause: str | None) -> None:
+    """F11: service options that were set over HTTP take effect next to those in other files."""
+    raw = RawOverride(RawAddress("astute", (), "nova"), NOVA | {"options": mapping})
+    values = {**DATA_IN_TWO_SOURCES.values, "globals": {"nova": {"options": {"a": {"x": 1}}}}}
+    rendering = render_rules(replace(DATA_IN_TWO_SOURCES, values=values, raw=(raw,)), [])
+    assert compute_state(rendering, raw).cause == cause
+
+
 def test_rules_on_the_same_block_have_separate_sync_states() -> None:
     port_rule, hosts_rule = build_rule("nova.port", 2), build_rule("nova.hosts", [])
     rendering = render_rules(DATA, [port_rule])
