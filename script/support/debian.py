@@ -170,4 +170,13 @@ def _update_package_lists(apt_options: Sequence[str]) -> None:
 
 def _run_apt(arguments: Sequence[str], directory: Path | None = None, environ: Mapping[str, str] | None = None) -> bool:
     """Run apt-get and return whether it succeeded. On failure, print the end of its error output."""
-    return has_apt() and subprocess.run([APT_GET, *arguments], cwd=directory, env=environ, check=False).returncode == 0
+    if not has_apt():
+        return False
+    with subprocess.Popen([APT_GET, *arguments], cwd=directory, env=environ) as process:
+        try:
+            return process.wait() == 0
+        except KeyboardInterrupt:
+            # If apt outlived this call, it would start and enable services after our policy has been removed.
+            process.terminate()
+            process.wait()
+            raise

@@ -4,13 +4,17 @@ from __future__ import annotations
 
 import fcntl
 import hashlib
+import os
+import signal
 import subprocess
+import sys
 from pathlib import Path
 
 import debian
 import pytest
 
 from tests.support.manifests import write_files
+from tests.support.waiting import wait_until
 
 TIMEOUT_SECONDS = 120
 PACKAGES = "Package: example\nVersion: 1\nArchitecture: all\n"
@@ -71,3 +75,17 @@ def test_mirror_is_the_source_that_serves_debian_whatever_its_name(
     write_files(tmp_path, {"etc/apt/sources.list": sources})
     monkeypatch.setattr(debian, "read_codename", lambda: "trixie")
     assert debian.find_mirror().startswith(f"file:{tmp_path}/proxy" if has_mirror else debian.MIRROR)
+
+
+def test_ctrl_c_waits_for_an_installation_that_goes_on(tmp_path: Path) -> None:
+    """F11. This apt-get is a stand-in that ignores the signal, as the real one does while dpkg runs."""
+    script = "#!/bin/sh\ntrap '' INT\ntouch started\nuntil [ -e interrupted ]; do sleep 0.1; done\nsleep 1\ntouch ended"
+    (tmp_path / "apt-get").write_text(script)
+    (tmp_path / "apt-get").chmod(0o755)
+    environ = {"PATH": f"{tmp_path}:{os.environ['PATH']}", "PYTHONPATH": str(debian.APT_GET.parent)}
+    program = "import debian, signal; signal.signal(signal.SIGINT, signal.default_int_handler); debian._run_apt([])"
+    with subprocess.Popen([sys.executable, "-c", program], cwd=tmp_path, env=environ, start_new_session=True) as caller:
+        wait_until((tmp_path / "started").exists)
+        os.killpg(caller.pid, signal.SIGINT)
+        (tmp_path / "interrupted").touch()
+    assert (tmp_path / "ended").exists()
