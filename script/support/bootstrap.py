@@ -5,6 +5,7 @@ Usage: ``bootstrap.py [dev]``. Stamp files in ``.venv`` make later calls return 
 
 from __future__ import annotations
 
+import atexit
 import errno
 import fcntl
 import hashlib
@@ -228,6 +229,16 @@ def bootstrap(venv_kind: str) -> None:
     replace_venv()
 
 
+def restore_ownership() -> None:
+    """If the project's owner has run a script with sudo, give them the files that root has created there (F11).
+
+    Otherwise they could neither update nor delete ``.venv`` and ``.cache``. Symbolic links are not followed.
+    """
+    owner_id = ROOT.stat().st_uid
+    if os.geteuid() == 0 and owner_id != 0 and os.environ.get("SUDO_UID") == str(owner_id):
+        try_command(["chown", "--recursive", "--no-dereference", "--from=0", f"--reference={ROOT}", ROOT])
+
+
 def main() -> int:
     venv_kind = sys.argv[1] if len(sys.argv) > 1 else "run"
     if venv_kind not in LOCKS:
@@ -249,4 +260,5 @@ def main() -> int:
 
 
 if __name__ == "__main__":
+    atexit.register(restore_ownership)
     sys.exit(main())

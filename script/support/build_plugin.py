@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import atexit
 import hashlib
 import os
 import shutil
@@ -13,6 +14,7 @@ import tempfile
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
+import bootstrap
 import conda_packages
 import cpython
 import man_page
@@ -182,4 +184,5 @@ def main() -> int:
 
 
 if __name__ == "__main__":
+    atexit.register(bootstrap.restore_ownership)
     sys.exit(main())

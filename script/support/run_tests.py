@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import atexit
 import os
 import subprocess
 import sys
 import tempfile
 from collections.abc import Sequence
 
+import bootstrap
 import linters
 import peers
 
@@ -41,4 +43,5 @@ def main(arguments: Sequence[str]) -> int:
 
 
 if __name__ == "__main__":
+    atexit.register(bootstrap.restore_ownership)
     sys.exit(main(sys.argv[1:]))

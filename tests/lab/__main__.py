@@ -5,6 +5,7 @@ The options are described in ``script/lab`` itself, so that ``--help`` works bef
 
 from __future__ import annotations
 
+import atexit
 import contextlib
 import logging
 import os
@@ -13,6 +14,7 @@ import sys
 import threading
 from pathlib import Path
 
+import bootstrap
 import click
 import peers
 import pytest
@@ -38,9 +40,11 @@ Open a second terminal, become root, and try these commands:
   configdb-sync override set nova.conf:DEFAULT/cpu_allocation_ratio=4 --all
   configdb-sync deploy
   on-node 2 cat /etc/nova/nova.conf        # "on-node 2" alone opens a shell there
+  on-node 2 initctl list                   # the node's daemons
   on-node 2 cat /run/nova-compute.json     # the values that the daemon has read
   on-node 2 cat /var/log/console           # why a daemon has crashed
 
+A node has its own /etc, /run, /var/lib and /var/log. All other directories are this machine's.
 Press Ctrl-C here to stop the cloud and delete its data."""
 
 
@@ -125,4 +129,5 @@ def main() -> None:
 
 
 if __name__ == "__main__":
+    atexit.register(bootstrap.restore_ownership)
     main()

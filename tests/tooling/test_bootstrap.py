@@ -265,3 +265,18 @@ def test_existing_environment_works_in_a_read_only_checkout(
     code, stderr = wait_for_result(start_bootstrap(project, environ, "dev"))
     assert code == 1
     assert "cannot create" in stderr
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+@pytest.mark.parametrize(("sudo_uid", "expected_uid"), [("4711", 4711), ("4712", 0), ("", 0)])
+def test_only_the_owner_who_used_sudo_gets_roots_files(tmp_path: Path, sudo_uid: str, expected_uid: int) -> None:
+    """F11: ``sudo script/lab`` must leave the checkout usable, even if the script fails."""
+    project, outside = tmp_path / "project", tmp_path / "outside"
+    shutil.copytree(ROOT / "script", project / "script")
+    outside.touch()
+    (project / "link").symlink_to(outside)
+    os.chown(project, 4711, 4711)
+    environ = {"PATH": os.defpath, "PYTHON": sys.executable, "SUDO_UID": sudo_uid}
+    assert wait_for_result(start_bootstrap(project, environ, "unknown")).code == 2
+    assert {path.lstat().st_uid for path in project.rglob("*")} == {expected_uid}
+    assert outside.stat().st_uid == 0
