@@ -30,7 +30,7 @@ def run_tour(cloud: Cloud) -> None:
     _run(cloud, "configdb-sync deploy --yes")
     _show_running_values(cloud, RATIO, expected=[4.0, 4.0, 4.0])
 
-    _print_heading("3. Misspell an option: the nodes' oslo.config knows the real names")
+    _print_heading("3. Misspell an option: the nodes' oslo.config knows the real names, so you get a warning")
     _run(cloud, f"configdb-sync override set {MISSPELLED_RATIO}=6 --all --dry-run")
 
     _print_heading("4. Deploy a value that crashes Nova: the first node is rolled back, and the rollout stops")
