@@ -52,7 +52,6 @@ def test_suggested_commands_make_the_flag_name_the_owner(cloud: Cloud, caplog: p
     assert "tenant move" not in caplog.text
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("options", ["", *(f"--stage {stage} --tenant acme" for stage in ("pre", "main", "post"))])
 def test_settings_file_and_stages_only_warn(cloud: Cloud, options: str, caplog: pytest.LogCaptureFixture) -> None:
     cloud.rewrite(1, workers=3)
