@@ -67,7 +67,12 @@ def _render_lines() -> Iterator[str]:
             yield from _render_definition(name, text)
     yield ".SH OPTIONS OF ALL COMMANDS"
     yield from _render_options(
-        cli, [parameter for parameter in cli.get_params(click.Context(cli)) if isinstance(parameter, click.Option)]
+        cli,
+        [
+            parameter
+            for parameter in cli.get_params(click.Context(cli, **cli.context_settings))
+            if isinstance(parameter, click.Option)
+        ],
     )
     yield ".SH COMMANDS"
     for name, command in cli.load_commands().items():
