@@ -63,6 +63,7 @@ def test_options_go_live_one_controller_at_a_time_and_outlast_a_redeployment(fue
 
 
 @pytest.mark.parametrize(("key", "value", "item"), BAD_VALUES)
+@pytest.mark.sample("*-nova-scheduler", "*-apache:*", "*-rabbitmq:*")
 def test_bad_value_is_rolled_back_without_help(fuel: FuelCloud, key: str, value: str, item: str) -> None:
     fuel.env.overrides.set(key, value, role="controller")
     result = fuel.cloud.cli("deploy", "--yes")

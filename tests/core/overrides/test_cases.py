@@ -54,6 +54,7 @@ def test_rule_for_all_nodes_can_be_changed_and_removed(cloud: Cloud) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.sample("sqlite")
 def test_temporary_rule_wins_over_a_permanent_one_until_it_expires(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 4, node=1)
     cloud.sync()

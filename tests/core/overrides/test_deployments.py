@@ -422,6 +422,7 @@ class TestChangesThatNoSyncHasSeen:
 
     @pytest.mark.parametrize("source", [COPIED, "override/common", "override/node", "globals"])
     @pytest.mark.parametrize("is_known_file", [False, True])
+    @pytest.mark.sample("False-plugins/*", "True-override/common", "False-override/node", "True-globals")
     def test_rule_is_written_to_a_new_key(self, cloud: Cloud, source: str, is_known_file: bool) -> None:
         enable_data_source(cloud, source)
         cloud.path(2, source).unlink(missing_ok=True)

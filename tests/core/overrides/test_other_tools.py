@@ -22,6 +22,7 @@ def list_states(cloud: Cloud) -> dict[tuple[str, str], list[str]]:
     }
 
 
+@pytest.mark.sample("sqlite", "tuning-box")
 def test_environment_override_reaches_all_nodes_and_later_ones_until_it_is_removed(cloud: Cloud) -> None:
     cloud.sync()  # From now on, fingerprints or inferred digests let a sync skip the nodes.
     cloud.call_api("PUT", ENVIRONMENT, "overrides", {"nova": {"port": 9}})

@@ -123,7 +123,6 @@ def iter_race_parameters() -> Iterator[Any]:
     "sqlite-unset-sync-PUT",
     "sqlite-sync-unset-PUT",
     "postgresql-set-renew-PUT",
-    "postgresql-renew-sync-GET",
 )
 @pytest.mark.parametrize(("server", "operation_names", "method"), list(iter_race_parameters()))
 def test_concurrent_operations_of_masters_without_a_shared_lock_both_take_effect(

@@ -21,7 +21,7 @@ def assert_status_reads_no_node(cloud: Cloud) -> None:
     assert cloud.is_tuning_box or not any("/nodes/" in request.path for request in cloud.command_line.requests)
 
 
-@pytest.mark.sample("sqlite", "tuning-box")
+@pytest.mark.sample("sqlite")
 def test_own_commands_keep_the_counts_current(cloud: Cloud) -> None:
     steps: list[Callable[[], object]] = [
         lambda: cloud.env.overrides.set("workers", 7, all_nodes=True, duration="1h"),
