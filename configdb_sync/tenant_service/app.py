@@ -43,6 +43,7 @@ from configdb_sync.tenant_service.routing import OPENAPI_PATH, VERSION_PATH, Mat
 from configdb_sync.tenant_service.status_page import pages
 from configdb_sync.tenants import usage
 from configdb_sync.tenants.errors import ResourceMovedError
+from configdb_sync.tenants.paths import validate_tenant_id
 from configdb_sync.tenants.representations import format_microseconds
 from configdb_sync.tenants.rows import MICROSECONDS_PER_SECOND, read_microseconds
 
@@ -187,6 +188,9 @@ class TenantsApplication:
         if "GET" in routes:
             routes["HEAD"] = routes["GET"]
         if method not in routes:
+            if match.template == f"{VERSION_PATH}/":
+                # Only a read asks for the root. Any other request was meant for a tenant, whose ID is missing (T1).
+                validate_tenant_id("")
             error = build_method_error(method, routes)
             if self.public:
                 raise http_error(405, f"{error.message}; tenants are read-only, so ask an operator", *error.headers)

@@ -33,7 +33,7 @@ def test_roots_of_the_tenant_service_lead_to_openapi(state: Path, endpoint: str,
         assert (error["code"], links["openapi"] in error["message"]) == (list_status, True)
         assert fetch(f"{url}/status").links["service-desc"]["url"] == links["openapi"]
         # A script whose variable for the tenant's ID is empty must not see a success.
-        assert [fetch(f"{url}/v1.0/", method).status_code for method in ("PUT", "DELETE")] == [405, 405]
+        assert [fetch(f"{url}/v1.0/", method).status_code for method in ("PUT", "DELETE")] == [400, 400]
 
 
 def test_roots_of_configdb_name_its_documentation(state: Path) -> None:

@@ -145,7 +145,8 @@ def test_raw_targets_pass_through_unchanged(api: Api, raw_id: str) -> None:
 )
 def test_invalid_id_is_rejected_and_changes_nothing(api: Api, registry: Registry, raw_id: str) -> None:
     assert api.put("/v1.0/a").status in (201, 409)
-    for method in ("GET", "PUT", "DELETE", "POST"):
+    # Without an ID, a GET asks for the root of the API.
+    for method in ("PUT", "DELETE", "POST", *(["GET"] if raw_id else [])):
         response = api(method, f"/v1.0/{raw_id}")
         assert response.status == 400
         is_rejected_by_proxy = raw_id in {"%00", "%zz", "a#b", "\xe9"}

@@ -22,6 +22,11 @@ _SETTINGS = f"""
 include-path-regex = "(/action/move|/lookup|/[{{]dataSource[}}])$"
 checks.positive_data_acceptance.expected-statuses = ["2xx", "3xx", "400", {_REJECTION_STATUSES}]
 
+# Any other method than GET is a request for a tenant with an empty ID, which gets 400.
+[[operations]]
+include-path = "/v1.0/"
+checks.unsupported_method.enabled = false
+
 [checks.negative_data_rejection]
 expected-statuses = ["4xx", "501", "503"]
 
