@@ -75,7 +75,7 @@ class DemoError(Exception):
 
 
 @dataclass(frozen=True)
-class Caller:
+class ApiUser:
     """Someone who uses an endpoint of the tenant service."""
 
     name: str
@@ -148,7 +148,7 @@ class Session:
         return process.stdout.strip()
 
     @contextmanager
-    def serve_tenants(self) -> Iterator[tuple[Caller, str]]:
+    def serve_tenants(self) -> Iterator[tuple[ApiUser, str]]:
         """Run the tenant service on free ports, and yield its operator and its public URL. Raises ``DemoError``."""
         addresses = ("--admin", "127.0.0.1:0", "--public", "127.0.0.1:0")
         # Without --max-age, the service would answer with a cached status for ten seconds.
@@ -170,13 +170,13 @@ class Session:
                 admin_url = read_announcement("the tenant admin API listens on")
                 token_path = Path(read_announcement("the admin token is in"))
                 public_url = read_announcement("the public endpoint listens on")
-                yield Caller("operator", admin_url, token_path.read_text(encoding="utf-8").strip()), public_url
+                yield ApiUser("operator", admin_url, token_path.read_text(encoding="utf-8").strip()), public_url
             finally:
                 process.terminate()
                 process.wait()
 
     def send_request(
-        self, caller: Caller, method: str, path: str, expected: HTTPStatus = HTTPStatus.OK
+        self, caller: ApiUser, method: str, path: str, expected: HTTPStatus = HTTPStatus.OK
     ) -> requests.Response:
         """Print and send an HTTP request. Raises ``DemoError`` unless the response has the expected status.
 
@@ -312,7 +312,7 @@ def damage_file(session: Session, node: NodeSnapshot, name: str) -> Iterator[Non
             path.write_bytes(content)
 
 
-def show_status(session: Session, tenant: Caller, path: str, expected: str) -> None:
+def show_status(session: Session, tenant: ApiUser, path: str, expected: str) -> None:
     """Show the status of a resource as its tenant sees it. Raises ``DemoError`` unless it is the expected one."""
     resource = session.send_request(tenant, "GET", path).json()
     status, details = resource["status"], resource["status_details"]
@@ -334,7 +334,7 @@ def show_tenant(session: Session, node_id: str, environment: str) -> None:
         session.send_request(operator, "PUT", TENANT, HTTPStatus.CREATED)
         session.send_request(operator, "POST", f"{old_path}/action/move?dest={TENANT}", HTTPStatus.SEE_OTHER)
         session.print_paragraph("With its own token, the tenant can read its data, but not that of another tenant:")
-        tenant = Caller(TENANT, public_url, session.fetch_tenant_token())
+        tenant = ApiUser(TENANT, public_url, session.fetch_tenant_token())
         values = session.send_request(tenant, "GET", f"{data_source_path}?level=nodes={node_id}").json()["effective"]
         excerpt = {key: values[key] for key in ("debug", "deployment_id") if key in values}
         session.print_output(f"{json.dumps(excerpt)} and {len(values) - len(excerpt)} more keys")

@@ -60,7 +60,7 @@ exec $enter /run/bin/enter "${{@:-bash}}"
 
 
 @dataclass(frozen=True)
-class Cloud:
+class LabCloud:
     """The running nodes by ID, and the ``directory`` that has the master's settings, state and commands."""
 
     directory: Path
@@ -116,7 +116,7 @@ class Cloud:
 
 
 @contextmanager
-def run_cloud(log_level: str = "info") -> Iterator[Cloud]:
+def run_cloud(log_level: str = "info") -> Iterator[LabCloud]:
     """Run the cloud, and delete it on exit. It is deployed, but ConfigDB does not know it yet."""
     with ExitStack() as stack:
         lab = stack.enter_context(run_laboratory([]))
@@ -133,7 +133,7 @@ def run_cloud(log_level: str = "info") -> Iterator[Cloud]:
             _join_bus(container, lab, broker_socket, log_level)
         lab.wait_for_nodes(list(nodes))
 
-        cloud = Cloud(master_directory, nodes)
+        cloud = LabCloud(master_directory, nodes)
         nailgun = _create_fuel(cloud)
         stack.enter_context(serve_nailgun(nailgun))
         cloud.configure_master(lab, nailgun)
@@ -164,7 +164,7 @@ def _join_bus(node: Container, lab: Laboratory, broker_socket: Path, log_level: 
     start_job(node, "mcollective", f"env TMPDIR=/dev/shm {shlex.join(daemon)} >&2")
 
 
-def _create_fuel(cloud: Cloud) -> Nailgun:
+def _create_fuel(cloud: LabCloud) -> Nailgun:
     """Return the tests' Nailgun, with the example's tasks and the plugin's real stages."""
     roles = {int(node_id): [node.role] for node_id, node in cloud.nodes.items()}
     nailgun = create_nailgun("9.2", ENVIRONMENT_ID, roles)

@@ -9,14 +9,14 @@ import click
 
 from configdb_sync.api import ExitCode
 from tests.fuel.nodes.small_services import NOVA_CONF, read_running_options
-from tests.lab.cloud import Cloud
+from tests.lab.cloud import LabCloud
 
 RATIO = "nova.conf:DEFAULT/cpu_allocation_ratio"
 MISSPELLED_RATIO = "nova.conf:DEFAULT/cpu_alocation_ratio"
 DRIVER = "nova.conf:DEFAULT/compute_driver"
 
 
-def run_tour(cloud: Cloud) -> None:
+def run_tour(cloud: LabCloud) -> None:
     """Run and narrate the tour. Raises ``click.ClickException`` if a step does not have the expected outcome."""
     original_files = _hash_nova_files(cloud)
 
@@ -53,7 +53,7 @@ def _print_heading(text: str) -> None:
     click.secho(f"\n{text}", fg="cyan", bold=True)
 
 
-def _run(cloud: Cloud, command: str, expected_code: ExitCode = ExitCode.OK) -> None:
+def _run(cloud: LabCloud, command: str, expected_code: ExitCode = ExitCode.OK) -> None:
     """Print a command, and run it on the master with this process's output."""
     click.secho(f"$ {command}", bold=True)
     # After Ctrl-C, `deploy` would first finish its batch. That is pointless in a cloud that is being deleted, so the
@@ -64,7 +64,7 @@ def _run(cloud: Cloud, command: str, expected_code: ExitCode = ExitCode.OK) -> N
         raise click.ClickException(f"`{command}` exited with {process.returncode} instead of {expected_code.value}")
 
 
-def _show_running_values(cloud: Cloud, key: str, *, expected: Sequence[object]) -> None:
+def _show_running_values(cloud: LabCloud, key: str, *, expected: Sequence[object]) -> None:
     """Print the value that each node's daemon has read, which is found without asking configdb-sync."""
     option = key.rpartition("/")[2]
     values = [read_running_options(node.container, node.daemon)[option] for node in cloud.nodes.values()]
@@ -74,5 +74,5 @@ def _show_running_values(cloud: Cloud, key: str, *, expected: Sequence[object]) 
         click.secho(f"On node {node_id}, {node.daemon} is running with {option} = {value}", fg="green")
 
 
-def _hash_nova_files(cloud: Cloud) -> list[str]:
+def _hash_nova_files(cloud: LabCloud) -> list[str]:
     return [node.container.run(f"sha256sum {NOVA_CONF}") for node in cloud.nodes.values()]
