@@ -184,12 +184,16 @@ class Environment:
         # This follows the run, because a new state learns the owner only then, from ConfigDB.
         warn_about_other_tenant(session, self.id)
         job.report_missed_stages()
+        job.report_untried_changes(report, source)
         report = replace(report, deployment=job.summarize_deployment(report))
         job.update_dashboard_link()
         return report
 
     def finish_new_nodes(self) -> list[str]:
-        """Have the nodes that Fuel has just installed read their service options, and return those that have (U38).
+        """Check the nodes after a deployment by Fuel, and return their IDs (U38, U42).
+
+        The nodes that Fuel has just installed are made to read their service options. Deployed nodes that got a change
+        without a rollout are only observed. If a daemon is down, the change is blocked.
 
         The plugin starts this after the stage ``post``. It restarts no controller, and does nothing while a rollout
         runs or has left a batch open.
@@ -219,7 +223,7 @@ class Environment:
         Args:
             node, role: Deploy only these nodes. The default is all.
             redeploy: Run all tasks even on a node that only gets service options, and so needs none (U38).
-            retry: Also deploy the values that have failed a check. Otherwise no further node gets them (U39).
+            retry: Also deploy the changes that have failed and are uncorrected. Otherwise they stay blocked (U39).
             batch: How many nodes to deploy at once after the clusters and the canaries: ``5`` or ``"20%"``.
             together: The clusters, such as ``"controller"``, whose members go at once instead of one at a time (U37).
             noop: Run Puppet in noop mode, which changes nothing and deploys nothing.

@@ -50,7 +50,7 @@ from configdb_sync.core.deploy.show.report_text import (
 )
 from configdb_sync.core.deploy.verify.health import HealthWait
 from configdb_sync.core.deploy.verify.stability import SETTLE_SECONDS
-from configdb_sync.core.overrides.rules import Failure
+from configdb_sync.core.overrides.rules import FailedValue
 from configdb_sync.core.sync.report.outcome import Report
 from configdb_sync.core.sync.report.outputs import ProblemOutput
 from configdb_sync.errors import SettingsError
@@ -107,7 +107,7 @@ class FailedValueOutput(KeyedOutput, frozen=True):
     time: datetime
 
     @classmethod
-    def from_failure(cls, failure: Failure) -> Self:
+    def from_failure(cls, failure: FailedValue) -> Self:
         """Convert a record."""
         return cls(list(failure.key), failure.label, list(failure.node_ids), failure.reason, failure.time)
 
@@ -167,7 +167,7 @@ class RolloutReportOutput(Struct, frozen=True):
     """What ``deploy`` did. ``syncs`` are run IDs.
 
     Each planned node is ``deployed``, ``rolled_back``, ``not_started``, or has keys that are ``undeployed`` although
-    its batch began.
+    its batch began. The changes of the ``unfinished_keys`` have not failed, but are blocked until a rollout succeeds.
     """
 
     exit_code: int
@@ -180,6 +180,7 @@ class RolloutReportOutput(Struct, frozen=True):
     rolled_back: list[str]
     not_started: list[str]
     failed_values: list[FailedValueOutput]
+    unfinished_keys: list[list[str]]
     notes: list[str]
     checked: list[str]
     not_checked: list[str]
@@ -201,6 +202,7 @@ class RolloutReportOutput(Struct, frozen=True):
             rolled_back=list(report.rolled_back_ids),
             not_started=report.unstarted_ids,
             failed_values=list(map(FailedValueOutput.from_failure, report.stopped_values)),
+            unfinished_keys=list(map(list, report.unfinished_keys)),
             notes=list(report.notes),
             problems=list(map(ProblemOutput.from_error, report.problems)),
             checked=list(report.checked),
@@ -320,7 +322,7 @@ class _SignalHandler:
 @with_environment(*PLAN_SETTINGS, "wait", "keep_runs", "manifests", source=True)
 @selection_options
 @click.option("--redeploy", is_flag=True, help="Run all tasks, even to set a service option.")
-@click.option("--retry", is_flag=True, help="Try the values again that have failed a check.")
+@click.option("--retry", is_flag=True, help="Try a failed change again, although it is unchanged.")
 @click.option(
     "--batch",
     metavar="SIZE",
@@ -371,7 +373,7 @@ def deploy(
 
     Shows the plan and asks. Then deploys one controller at a time, a canary of each other role, and the rest in
     batches. Service options need no task of Fuel. Services may restart. Stops if a task or a health check
-    fails. A value that has failed a check reaches no further node, even through Fuel, until a --retry passes.
+    fails. Until the rollout succeeds, only the nodes of a started batch get the change, even through Fuel.
 
     Ctrl-C rolls back or finishes the present batch. Exits with 3 if a key stays undeployed.
     """

@@ -58,8 +58,8 @@ from configdb_sync.cli.override_output import (
 )
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.core.inventory.keys import parse_assignment
+from configdb_sync.core.overrides.blocking import FAILURE_HINT, UNFINISHED_CAUSE, UNFINISHED_HINT
 from configdb_sync.core.overrides.results import ChangeResult, OverrideOutput
-from configdb_sync.core.overrides.stopping import FAILURE_HINT
 from configdb_sync.core.overrides.validation import Secret
 from configdb_sync.core.overrides.warnings import CHANGED_LIST_HINT
 from configdb_sync.errors import SettingsError
@@ -105,9 +105,10 @@ def _format_state_notes(rows: Sequence[OverrideOutput]) -> Iterator[str]:
         yield f"Fuel has changed a list that a rule replaces: {format_names(sorted(keys))}; {CHANGED_LIST_HINT}."
     for row in rows:
         for group in row.states:
-            if group.failed:
-                subject = f"{format_key(row.key)} = {_format_value_cell(row)}"
-                yield f"{subject} is blocked on {format_node_ids(group.nodes)} by {group.cause}; {FAILURE_HINT}."
+            if group.failed or group.cause == UNFINISHED_CAUSE:
+                key, hint = format_key(row.key), FAILURE_HINT if group.failed else UNFINISHED_HINT
+                subject = f"The removal of {key}" if row.kind == "removed" else f"{key} = {_format_value_cell(row)}"
+                yield f"{subject} is blocked on {format_node_ids(group.nodes)} by {group.cause}; {hint}."
     yield from dict.fromkeys(f"Warning: {warning}" for row in rows for warning in row.warnings)
 
 

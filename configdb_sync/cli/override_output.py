@@ -31,6 +31,7 @@ _MAX_VALUE_CHANGES = 20
 _WARNINGS_OF_SYNC = (
     WarningKind.BLOCKED,
     WarningKind.FAILED,
+    WarningKind.UNFINISHED,
     WarningKind.SHADOWED,
     WarningKind.MAYBE_SHADOWED,
     WarningKind.GLOBALS_INPUT,
@@ -67,6 +68,13 @@ def sync_changed_nodes(env: Environment, result: ChangeResult) -> ExitCode:
         return execution.sync(env, writer, node_changes="keep", within=result.concerned_ids) or exit_code
     finally:
         show_escaped_lines(_format_warnings(result, _WARNINGS_OF_SYNC))
+        _warn_about_fuel(result)
+
+
+def _warn_about_fuel(result: ChangeResult) -> None:
+    """Say that a change does not wait for its rollout (U42). A blocked change has no ``value_changes``."""
+    if result.can_deploy and result.value_changes:
+        show_escaped_lines([Note("Fuel's next deployment will apply this change without checks.")])
 
 
 def show_raw_documents(result: RawResult, verb: str, *, dry_run: bool) -> None:
@@ -109,6 +117,7 @@ def show_errors_or_next_step(result: ChangeResult, *, dry_run: bool = False) -> 
     elif not result.value_changes and not is_pending:
         show_message("No effective value changes." if result.change else "Nothing changed.")
     elif result.can_deploy:
+        _warn_about_fuel(result)
         show_escaped_lines([Note("Run `configdb-sync deploy` to update the nodes and their services.")])
     else:
         show_escaped_lines([Note("Run `configdb-sync sync` to update the nodes.")])

@@ -19,7 +19,7 @@ from configdb_sync.cli.help import command
 from configdb_sync.cli.options import CONNECTION_SETTINGS, READER_SETTINGS, env_option, file_option, with_session
 from configdb_sync.cli.output import SHORT_RUN_ID_LENGTH, show_note, show_notes, write_output_file
 from configdb_sync.cli.tables import Table, TableOutput, table_options
-from configdb_sync.core.overrides.stopping import FAILURE_HINT
+from configdb_sync.core.overrides.blocking import FAILURE_HINT
 from configdb_sync.operations.findings.model import FindingKind, describe_drift_choices
 from configdb_sync.operations.status.export import StatusExport
 from configdb_sync.operations.status.representations import EnvironmentStatus, EnvironmentSummary
@@ -128,7 +128,7 @@ def _explain_findings(export: StatusExport) -> Iterator[str]:
         if finding.kind is FindingKind.VALUE_FAILED:
             note = f"Environment {finding.environment}: {finding.text}. No further node gets it; {FAILURE_HINT}."
             yield add_environment(note, finding.environment)
-        elif finding.kind is FindingKind.STAGE_MISSED:
+        elif finding.kind in {FindingKind.ROLLOUT_UNFINISHED, FindingKind.STAGE_MISSED}:
             yield f"Environment {finding.environment}: {finding.text}."
 
 

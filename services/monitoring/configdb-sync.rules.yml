@@ -116,7 +116,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: A rollout has left services down in environment {{ $labels.environment }}
+          summary: A deployment has left services down in environment {{ $labels.environment }}
           description: Run `configdb-sync watch --last` to see the nodes and the services.
       - alert: ConfigDBSyncRolloutInterrupted
         expr: max by (environment, tenant) (configdb_sync_findings{kind="rollout-interrupted"}) > 0

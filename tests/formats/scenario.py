@@ -9,7 +9,7 @@ import shlex
 import shutil
 import socket
 from contextlib import closing
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import msgspec
@@ -21,11 +21,18 @@ from configdb_sync.api.wiring.override_access import open_editor
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.core.deploy.journal import JournalEntry, OpenBatch, RolloutJournal
 from configdb_sync.core.deploy.plan import Batch, ChangedKey
-from configdb_sync.core.overrides.editor import ChangeRequest
-from configdb_sync.core.overrides.failures import FAILURE_ACTION
-from configdb_sync.core.overrides.rules import ALL_NODES, Failure, Rule
+from configdb_sync.core.overrides.editor import AttemptRequest
+from configdb_sync.core.overrides.rules import (
+    ALL_NODES,
+    Attempt,
+    Failure,
+    Rule,
+    Scope,
+    StableOverrides,
+    TriedLeaf,
+    TriedValue,
+)
 from configdb_sync.core.overrides.service_options import ServiceOption
-from configdb_sync.core.overrides.stopping import digest_leaf
 from configdb_sync.infrastructure.http.transport import HttpResponse
 from configdb_sync.infrastructure.store.bootstrap import open_store
 from configdb_sync.tenants.usage import UsageEntry
@@ -124,21 +131,18 @@ def _add_failed_value(run: Master) -> None:
     """Store the record directly, because ``deploy`` needs a Nailgun."""
     key, now = ("workers_max",), run.clock.now()
     fallback = Rule(scope=ALL_NODES, key=key, value=4, author="olga", created_at=now)
-    failure = Failure(
-        key=key,
-        leaves=(digest_leaf(key, 999),),
-        label="workers_max = 999",
-        node_ids=("2",),
-        reason="down: nova-compute",
-        time=now,
-        allowed_ids=("1",),
-        fallbacks=(fallback,),
+    values = (
+        TriedValue(key, "workers_max = 999", (TriedLeaf.build(key, 999),), None),
+        TriedValue(key, "the removal of workers_max", (), Scope("node", "9")),
     )
-    request = ChangeRequest(
-        FAILURE_ACTION, lambda current: current.rules, edit_failures=lambda _: (failure,), failed_keys=frozenset(key)
+    failure = Failure(node_ids=("2",), reason="down: nova-compute", time=now)
+    attempts = (Attempt(values=values, rollout_id="rollout", started_ids=("1",), failure=failure),)
+    stable = (StableOverrides(key=key, node_ids=("2",), rules=(fallback,), raw_digests=("0" * 16,)),)
+    request = AttemptRequest(
+        lambda editor: replace(editor.after, attempts=attempts, stable=stable), frozenset(key), failure_reason="failed"
     )
     with Workspace(run.cli.state, clock=run.clock) as workspace, open_editor(workspace.session, 1) as editor:
-        editor.change(request)
+        editor.change_attempts(request)
 
 
 def _add_tenants(run: Master) -> None:

@@ -13,8 +13,10 @@ from configdb_sync.api.wiring.rollout_findings import find_interrupted_batch
 from configdb_sync.api.wiring.session import Session, open_service_session
 from configdb_sync.api.workspace import Workspace
 from configdb_sync.basics.common.hints import add_environment
-from configdb_sync.basics.common.wording import format_node_ids
+from configdb_sync.basics.common.wording import describe_outage, format_node_ids, group_by_line
 from configdb_sync.core.deploy.interruption import RolloutInterruptedError
+from configdb_sync.core.deploy.journal import RolloutJournal
+from configdb_sync.core.deploy.report import ServiceStoppedError
 from configdb_sync.core.inventory.selection import Names
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.fuel.nailgun.roster import get_skip_reason
@@ -84,7 +86,7 @@ def _check_database(session: Session) -> str:
 
 
 def _check_rollouts(session: Session, environment_id: int | None) -> str:
-    """Raise ``RolloutInterruptedError`` for an open batch without a rollout, in one or all environments (U39)."""
+    """Raise for an open batch without a rollout, or a service that a deployment has left down (U39, U42)."""
     with closing(session.open_database()) as database:
         synced_ids = RunStore(database, session.clock).list_environments()
         deleted_ids = FindingStore(database, session.clock).list_deleted()
@@ -96,6 +98,12 @@ def _check_rollouts(session: Session, environment_id: int | None) -> str:
                     f"a rollout of environment {synced_id} was interrupted on"
                     f" {format_node_ids(request.batch.node_ids)}: {request.describe()}",
                     hint=add_environment("to finish it, run `configdb-sync deploy`", synced_id),
+                )
+            if outages := RolloutJournal(database, synced_id).load().stopped_services:
+                lines = group_by_line((node_id, describe_outage(items)) for node_id, items in outages.items())
+                raise ServiceStoppedError(
+                    f"in environment {synced_id}, {'; '.join(lines)}",
+                    hint=add_environment("see `configdb-sync status`, then run `configdb-sync deploy`", synced_id),
                 )
     return "none was interrupted"
 

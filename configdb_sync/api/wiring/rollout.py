@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-import logging
 import socket
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator
 from contextlib import AbstractContextManager, closing, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
@@ -20,6 +19,7 @@ from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.sources import get_provider
 from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.basics.common.masking import Masker
+from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE
 from configdb_sync.basics.common.times import parse_duration
 from configdb_sync.core.deploy.clusters import parse_clusters
 from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
@@ -38,8 +38,8 @@ from configdb_sync.core.deploy.verify.health import MAX_WAIT_SECONDS, HealthMoni
 from configdb_sync.core.deploy.verify.probe import CommandProbe
 from configdb_sync.core.inventory.nodes import select_nodes
 from configdb_sync.core.inventory.selection import Names, Selection, parse_names
-from configdb_sync.core.overrides.editor import ChangeRequest
-from configdb_sync.core.overrides.rules import Failure
+from configdb_sync.core.overrides.blocking import NOTHING_BLOCKED, BlockedChanges
+from configdb_sync.core.overrides.editor import AttemptRequest
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.sync.report.outcome import Report
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
@@ -52,8 +52,6 @@ from configdb_sync.operations.findings.store import FindingStore
 
 SyncNodes = Callable[[Collection[str]], Report]
 """Syncs the nodes with these IDs."""
-
-_LOG = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True)
@@ -191,12 +189,13 @@ def finish_new_nodes(session: Session, environment_id: int, source: str | Path) 
     with closing(session.open_database()) as database:
         tracker, journal = DeploymentTracker(database, environment_id), RolloutJournal(database, environment_id)
         node_ids = set(tracker.pop_new_nodes())
+        untried = {node_id: change for node_id, change in tracker.list_untried().items() if not change.is_checked}
         # Under this job's lock, an interrupted batch would look attended, and its repair would be refused.
-        has_work = node_ids and journal.load().open_batch is None
+        has_work = (node_ids or untried) and journal.load().open_batch is None
         services = get_provider(source).get_services(session) if has_work else None
         if services is None:
             return []
-        if nailgun := session.connect_nailgun():
+        if node_ids and (nailgun := session.connect_nailgun()):
             with nailgun:
                 node_ids -= {node.uid for node in nailgun.list_nodes(environment_id) if node.status in FAILED_STATUSES}
         finisher = NewNodeFinisher(
@@ -204,13 +203,15 @@ def finish_new_nodes(session: Session, environment_id: int, source: str | Path) 
             journal,
             ServiceSupervisor(services),
             HealthMonitor(services, session.clock),
-            partial(_change_failures, session, environment_id),
+            partial(_change_attempts, session, environment_id),
         )
         try:
             with _lock_rollout(session, database, environment_id):
+                # A change that has broken the deployed nodes must not be activated on the new ones.
+                checked_ids = finisher.check_untried(untried, node_ids)
                 with open_view(session, environment_id) as view:
                     nodes = ChangeFinder(tracker, None, None).find(view, dict.fromkeys(node_ids, NodeCondition()))
-                return finisher.finish({changes.node.id: changes for changes in nodes})
+                return [*checked_ids, *finisher.finish({changes.node.id: changes for changes in nodes})]
         finally:
             record_outages(FindingStore(database, session.clock), journal)
             notify_fuel(session, environment_id)
@@ -253,7 +254,7 @@ def _open_target(
             transactions,
             option_check,
             open_view=partial(open_view, session, environment_id),
-            change_failures=partial(_change_failures, session, environment_id),
+            change_attempts=partial(_change_attempts, session, environment_id),
             refresh=partial(_refresh, session, finder, journal),
         )
 
@@ -266,12 +267,14 @@ def _refresh(session: Session, finder: ChangeFinder, journal: RolloutJournal) ->
     record_deployments(store, journal.environment_id, finder.tracker.summarize())
 
 
-def _change_failures(session: Session, environment_id: int, request: ChangeRequest) -> Sequence[Failure]:
+def _change_attempts(session: Session, environment_id: int, request: AttemptRequest) -> BlockedChanges:
+    with open_view(session, environment_id) as view:
+        # An environment that cannot hold rules has only raw overrides, which nothing can block there.
+        can_record = BOOKKEEPING_DATA_SOURCE in view.storage.definitions
+        if not can_record or not (request.keys or view.read_rules().attempts):
+            return NOTHING_BLOCKED
     with open_editor(session, environment_id) as editor:
-        result = editor.change(request)
-    for error in result.errors:
-        _LOG.warning("the effective data in ConfigDB is outdated until the next sync: %s", error)
-    return result.failures
+        return editor.change_attempts(request)
 
 
 def _load_masker(session: Session, environment_id: int) -> Masker:

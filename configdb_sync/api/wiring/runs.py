@@ -236,6 +236,19 @@ class SyncJob:
             if check_stages(self._session, environment_id):
                 notify_fuel(self._session, environment_id)
 
+    def report_untried_changes(self, report: Report, source: str | Path) -> None:
+        """Before Fuel's tasks run, announce the changes that no rollout has tried (U42). Failures are only logged."""
+        if self._options.stage is not Stage.MAIN or self.deadline.remaining_seconds < _REFRESH_SECONDS:
+            return
+        # A node that could not be read may be silent, and the stage must not wait for it a second time.
+        node_ids = {node.plan.node for node in report.nodes if node.plan.examined_sources}
+        with log_tracking_errors(), open_tracker(self._session, self._options.environment) as tracker:
+            if any(entry.is_untried for keys in tracker.list_keys().values() for entry in keys):
+                # Most stages have nothing to announce, and should not wait for the code of the health checks.
+                from configdb_sync.api.wiring.untried_changes import announce_untried_changes
+
+                announce_untried_changes(self._session, tracker, source, node_ids)
+
     def update_dashboard_link(self) -> None:
         """During a deployment, make the link in the Fuel UI lead to the status page. Failures are only logged.
 

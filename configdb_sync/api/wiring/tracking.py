@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
 
 from configdb_sync.api.wiring.deleted_environments import update_status_after_removals
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.core.deploy.journal import RolloutJournal
+from configdb_sync.core.overrides.blocking import BlockedChanges
 from configdb_sync.core.overrides.editor import WriteAccess
-from configdb_sync.core.overrides.rules import Failure
 from configdb_sync.core.overrides.storage import OverrideStorage
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary
 from configdb_sync.core.overrides.tracking.recorders import ChangeTracker, log_tracking_errors
@@ -18,7 +18,7 @@ from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.fuel.nailgun.transactions import find_running_id
 from configdb_sync.fuel.plugin.fuel_settings import build_no_nailgun_error
-from configdb_sync.operations.findings.lifecycle import record_deployments, record_failed_values
+from configdb_sync.operations.findings.lifecycle import record_blocked_changes, record_deployments
 from configdb_sync.operations.findings.store import FindingStore
 
 _LOG = logging.getLogger(__name__)
@@ -66,14 +66,14 @@ def track_changes(
 ) -> Iterator[WriteAccess]:
     """Yield write access whose changes show in the counts and the findings at once. The caller holds the lock."""
 
-    def record_failures(failures: Sequence[Failure], keys: Collection[str]) -> None:
+    def record_blocked(blocked: BlockedChanges) -> None:
         with log_tracking_errors():
-            record_failed_values(FindingStore(tracker.database, session.clock), tracker.environment_id, failures, keys)
+            record_blocked_changes(FindingStore(tracker.database, session.clock), tracker.environment_id, blocked)
 
     with open_tracker(session, storage.environment_id) as tracker:
         changes = ChangeTracker(tracker)
         with changes.vouch_for_writes(storage.client, session.run_id):
-            yield WriteAccess(check_writable, changes.record, record_failures)
+            yield WriteAccess(check_writable, changes.record, record_blocked)
 
 
 def refresh_deployments(session: Session, environment_id: int) -> DeploymentSummary:

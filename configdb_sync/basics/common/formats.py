@@ -52,7 +52,7 @@ class StoredFormat:
 ENVIRONMENT_BOOKKEEPING = StoredFormat("the environment's bookkeeping document in ConfigDB", 1)
 # The other keys are data sources, whose names cannot start with a slash.
 NODE_BOOKKEEPING = StoredFormat("the node's bookkeeping document in ConfigDB", 2, key="/version")
-RULES = StoredFormat("the rules document in ConfigDB", 2)
+RULES = StoredFormat("the rules document in ConfigDB", 3)
 LEDGER = StoredFormat("the node's ledger in ConfigDB", 2)
 
 STATE_DIRECTORY = StoredFormat("the state directory", 1)

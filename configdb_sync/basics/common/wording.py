@@ -62,4 +62,4 @@ def _format_cause(problems: Sequence[ConfigDBSyncError]) -> str:
 
 def describe_outage(items: Collection[str]) -> str:
     """Return the sentence with which plans and findings name the health items that are down on a node."""
-    return f"down since a rollout: {format_names(sorted(items))}"
+    return f"down since a deployment: {format_names(sorted(items))}"

@@ -1,4 +1,4 @@
-"""``configdb-sync admin finish-nodes`` (U38, F10)."""
+"""``configdb-sync admin finish-nodes`` (U38, U42, F10)."""
 
 from __future__ import annotations
 
@@ -13,10 +13,11 @@ from configdb_sync.core.overrides.expiry import format_time
 @command("finish-nodes", example="configdb-sync admin finish-nodes --env 1")
 @with_environment(*PLAN_SETTINGS, "wait", source=True)
 def finish_nodes(env: Environment) -> None:
-    """Have newly installed nodes read their service options.
+    """Check the nodes after a deployment by Fuel.
 
     The plugin starts this in the background at the end of each deployment. It restarts and checks the services of the
-    nodes that Fuel has just installed, except controllers. Otherwise it does nothing.
+    nodes that Fuel has just installed, except controllers. It also checks the other nodes if they got a change that no
+    rollout has tried, and blocks that change if a daemon is down.
     """
     if node_ids := env.finish_new_nodes():
         time = format_time(env.session.clock.now())

@@ -6,6 +6,7 @@ import math
 import re
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
+from enum import Enum, auto
 from typing import TYPE_CHECKING, Literal, NamedTuple, TypeAlias
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent, is_json_equal
@@ -14,7 +15,7 @@ from configdb_sync.basics.common.truth import NoTruthValue
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.option_values import WantedOption
-from configdb_sync.core.overrides.rules import Failure
+from configdb_sync.core.overrides.rules import FailedValue
 from configdb_sync.core.overrides.service_options import OptionTexts, ServiceOption, is_file_option, is_known_option
 from configdb_sync.errors import SettingsError
 
@@ -43,6 +44,15 @@ class BatchSize(NamedTuple):
         return max(1, math.ceil(node_count * self.number / 100)) if self.is_percentage else self.number
 
 
+class Admission(Enum):
+    """Which of the blocked changes a plan includes (U39)."""
+
+    NONE = auto()
+    UNFINISHED = auto()
+    """Those that have not failed, or have been corrected since."""
+    ALL = auto()
+
+
 @dataclass(frozen=True)
 class PlanOptions:
     """How to deploy. See ``Environment.plan_rollout``."""
@@ -52,6 +62,13 @@ class PlanOptions:
     together: frozenset[ClusterKind] = frozenset()
     is_redeployment: bool = False
     is_retry: bool = False
+
+    @property
+    def admission(self) -> Admission:
+        """The blocked changes to deploy. A noop run checks nothing, so it must not bring any of them to a node."""
+        if self.is_noop:
+            return Admission.NONE
+        return Admission.ALL if self.is_retry else Admission.UNFINISHED
 
     @property
     def allows_direct(self) -> bool:
@@ -209,7 +226,7 @@ class NodeChanges:
     direct_obstacle: str | None = None
     data_obstacle: str | None = None
     unread_types: frozenset[str] = frozenset()
-    failures: tuple[Failure, ...] = ()
+    failures: tuple[FailedValue, ...] = ()
     has_failed_value_in_files: bool = False
     values: tuple[PlannedValue, ...] = ()
     missing_types: frozenset[str] = frozenset()
@@ -230,13 +247,11 @@ class Batch:
         keys: The changed keys by node ID.
         is_control_plane: The nodes are controllers, or have one of their tags.
         is_direct: It runs no task. Its options are written to the services' files directly (U38).
-        is_retry: Its nodes were allowed to have failed values, for a retry (U39).
     """
 
     keys: Mapping[str, tuple[ChangedKey, ...]]
     is_control_plane: bool = False
     is_direct: bool = False
-    is_retry: bool = False
 
     def select(self, node_ids: Collection[str]) -> Batch:
         """Return the batch with only those of its nodes that are in ``node_ids``."""
@@ -296,7 +311,7 @@ class RolloutPlan(NoTruthValue):
     errors: tuple[str, ...] = ()
     task_reasons: Mapping[str, str] = field(default_factory=dict)
     listed_options: Mapping[ServiceOption, str] = field(default_factory=dict)
-    failures: tuple[Failure, ...] = ()
+    failures: tuple[FailedValue, ...] = ()
     is_retry: bool = False
     repair_ids: frozenset[str] = frozenset()
     restarts: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
@@ -314,6 +329,11 @@ class RolloutPlan(NoTruthValue):
         """The changed keys of the nodes in the batches, by node ID in natural order."""
         keys = {node_id: node_keys for batch in self.batches for node_id, node_keys in batch.keys.items()}
         return {node_id: keys[node_id] for node_id in sorted(keys, key=natural_sort_key)}
+
+    @property
+    def first_ids(self) -> set[str]:
+        """The nodes that are synced first: those of the first batch, and those that need nothing but a sync."""
+        return {*(self.batches[0].keys if self.batches else ()), *(self.pending_ids - self.keys.keys())}
 
     def exceeds(self, confirmed: RolloutPlan) -> bool:
         """Return whether this plan has a change, a kind of batch or a caveat that a confirmed one lacks."""

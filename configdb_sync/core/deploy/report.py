@@ -16,8 +16,9 @@ from configdb_sync.basics.common.wording import format_count, format_node_ids
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.deploy.noop_changes import PropertyChange, extract_changes
 from configdb_sync.core.deploy.plan import Batch, RolloutPlan
+from configdb_sync.core.overrides.blocking import FAILURE_HINT
 from configdb_sync.core.overrides.derived_values import GLOBALS_TASK
-from configdb_sync.core.overrides.rules import Failure
+from configdb_sync.core.overrides.rules import FailedValue
 from configdb_sync.core.sync.report.outcome import Report
 from configdb_sync.errors import ConfigDBSyncError, NodeError, UnsafeError
 from configdb_sync.fuel.nailgun.model import MASTER_UID
@@ -109,6 +110,16 @@ class TransactionResult:
                 node_ids_by_task[result.task].append(result.node)
         return dict(node_ids_by_task)
 
+    def find_failed_tasks(self, offline_ids: Collection[str] = ()) -> dict[str, str]:
+        """Return, by node ID, a failed task that counts against the change (U39).
+
+        A stop in Fuel, a node that has gone offline and a failure on the master say nothing about the change.
+        """
+        if self.is_stopped or self.is_noop:
+            return {}
+        failed = (result for result in self.tasks if result.status is TaskStatus.ERROR)
+        return {result.node: result.task for result in failed if result.node not in {MASTER_UID, *offline_ids}}
+
     def find_failures(self, offline_ids: Collection[str] = ()) -> Iterator[RolloutFailedError]:
         """Yield why the finished transaction did not do its work, even if Nailgun calls it ``ready``.
 
@@ -119,10 +130,11 @@ class TransactionResult:
             yield RolloutFailedError(f"transaction {self.id} was stopped in Fuel", hint=f"to go on, {RETRY_HINT}")
             return
         failed_tasks = self.group_nodes(TaskStatus.ERROR)
+        next_step = FAILURE_HINT if self.find_failed_tasks(offline_ids) else RETRY_HINT
         for task, node_ids in failed_tasks.items():
             yield RolloutFailedError(
                 f"the task {task} failed on {_format_location(node_ids)} in transaction {self.id}",
-                hint=f"see {_PUPPET_LOG} there, then {RETRY_HINT}",
+                hint=f"see {_PUPPET_LOG} there, then {next_step}",
             )
         if failed_tasks:
             return
@@ -215,7 +227,8 @@ class RolloutReport(NoTruthValue):
         rolled_back_ids: The nodes of a failed direct batch that have their old lines, and are healthy again (U38).
         still_open: The batch that it leaves unfinished, and what it or an earlier one has left down (U39).
         has_started: It has worked on some nodes, if only to finish an earlier rollout.
-        failures: The failed values that it has stopped, or has retried without success (U39).
+        failures: The failed values of this rollout, and those that it has retried without success (U39).
+        unfinished_keys: The keys whose change has not failed, but stays blocked until a rollout succeeds (U39).
     """
 
     _truth_hint = "`exit_code` against ExitCode.OK"
@@ -235,7 +248,8 @@ class RolloutReport(NoTruthValue):
     rolled_back_ids: tuple[str, ...] = ()
     has_started: bool = False
     still_open: tuple[str, ...] = ()
-    failures: tuple[Failure, ...] = ()
+    failures: tuple[FailedValue, ...] = ()
+    unfinished_keys: tuple[KeyPath, ...] = ()
 
     @property
     def problems(self) -> tuple[ConfigDBSyncError, ...]:
@@ -243,10 +257,10 @@ class RolloutReport(NoTruthValue):
         return (*{str(problem): problem for sync in self.syncs for problem in sync.failures}.values(), *self.errors)
 
     @property
-    def stopped_values(self) -> list[Failure]:
+    def stopped_values(self) -> list[FailedValue]:
         """The failed values that are kept from some node now, including those of earlier rollouts."""
         earlier = () if self.plan.is_retry else self.plan.failures
-        return list({failure.leaves: failure for failure in (*earlier, *self.failures)}.values())
+        return list(dict.fromkeys([*earlier, *self.failures]))
 
     @property
     def unstarted_ids(self) -> list[str]:

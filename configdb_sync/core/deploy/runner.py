@@ -2,7 +2,8 @@
 
 A batch is either a transaction in Fuel (``task_batches``), or only writes service options (``direct_batches``).
 
-Only the open batch is recorded. What remains to be done after an interruption follows from a new plan.
+The change is blocked before the first batch, and each batch is admitted in its turn (``admission``). The journal has
+only the open batch. What remains to be done after an interruption follows from a new plan.
 """
 
 from __future__ import annotations
@@ -17,8 +18,14 @@ from configdb_sync.basics.common.wording import describe_outage, format_node_ids
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.option_files import OPTION_FILES
 from configdb_sync.core.deploy.clusters import CLUSTERS, CONTROL_PLANE, list_peers
+from configdb_sync.core.deploy.execute.admission import (
+    admit_batch,
+    begin_attempt,
+    check_retry,
+    end_attempt,
+    remove_from_files,
+)
 from configdb_sync.core.deploy.execute.direct_batches import finish_direct, restore_leftovers, resume_direct
-from configdb_sync.core.deploy.execute.failed_values import begin_retry, check_retry, ending_retry, remove_from_files
 from configdb_sync.core.deploy.execute.rollout import Rollout
 from configdb_sync.core.deploy.execute.saved_changes import SavedChanges
 from configdb_sync.core.deploy.execute.shared_steps import take_baseline
@@ -30,6 +37,7 @@ from configdb_sync.core.deploy.show.report_text import format_still_open
 from configdb_sync.core.deploy.show.way_back import describe_way_back
 from configdb_sync.core.deploy.verify.health import MAX_WAIT_SECONDS
 from configdb_sync.core.deploy.verify.probe import MISSING_PROBE_HINT, PROBE_ITEM, describe_missing_probe
+from configdb_sync.core.deploy.verify.untried_changes import UntriedChecker
 from configdb_sync.core.overrides.rules import Change
 from configdb_sync.core.overrides.tracking.states import OriginalLines
 from configdb_sync.errors import ConfigDBSyncError, PlanChangedError, RunOutcomeUnknownError, UnsafeError
@@ -49,6 +57,8 @@ def run_rollout(rollout: Rollout) -> RolloutReport:
                 error.add_note(format_still_open(line))
             raise
         rollout.add_errors(error.detach())
+    if not rollout.report.plan.is_noop and (rollout.has_started or not rollout.report.is_declined):
+        end_attempt(rollout)
     unchecked = [*rollout.health.unchecked, *rollout.services.unchecked]
     return replace(
         rollout.report,
@@ -82,13 +92,17 @@ def _deploy(rollout: Rollout) -> None:
     rollout.services.check_lists(plan.listed_options)
     if not _ask(rollout, plan, saved_warnings):
         return
+    begin_attempt(rollout, plan)
     # The later batches are synced in their turn, so that a failure leaves their files as they are.
-    first_ids = {*(plan.batches[0].keys if plan.batches else ()), *(plan.pending_ids - plan.keys.keys())}
+    first_ids = plan.first_ids
     unsynced_ids = rollout.sync_nodes(sorted(first_ids, key=natural_sort_key))
     # The sync may have found changes that ConfigDB did not know of, such as a file that Fuel has rewritten.
     plan = rollout.target.plan()
-    if plan.exceeds(rollout.report.plan) and not _ask(rollout, plan, saved_warnings):
+    has_grown = plan.exceeds(rollout.report.plan)
+    if has_grown and not _ask(rollout, plan, saved_warnings):
         return
+    if has_grown or not plan.first_ids <= first_ids:
+        begin_attempt(rollout, plan)
     left_out = {node_id: "the node could not be synced" for node_id in unsynced_ids if node_id not in plan.keys}
     rollout.report = replace(rollout.report, plan=replace(plan, left_out={**plan.left_out, **left_out}))
     _record_settled_keys(rollout, first_ids.difference(unsynced_ids))
@@ -107,36 +121,42 @@ def _record_settled_keys(rollout: Rollout, synced_ids: Collection[str]) -> None:
 
 
 def _finish_earlier_rollout(rollout: Rollout) -> None:
-    """Finish an interrupted batch, and forget the outages that have ended, so that the plan starts from the truth."""
+    """Finish an interrupted batch, and update the record of outages, so that the plan starts from the truth."""
     entry = rollout.transactions.journal.load()
     if entry.open_batch is not None:
-        with ending_retry(rollout, entry.open_batch.batch):
-            _finish(rollout, entry.open_batch, is_resumed=True)
+        _finish(rollout, entry.open_batch, is_resumed=True)
+        end_attempt(rollout, is_final=False)
     if entry.stopped_services:
         is_online = {node_id: node.is_online for node_id, node in rollout.transactions.find_conditions().items()}
         rollout.health.recheck_outages(rollout.transactions.journal, is_online)
         rollout.target.refresh()
+    if untried := rollout.tracker.list_untried():
+        # A daemon may have died of Fuel's change after the background job, or that job may never have run.
+        conditions = rollout.transactions.find_conditions()
+        idle_ids = [node_id for node_id, condition in conditions.items() if not condition.obstacle]
+        checker = UntriedChecker(rollout.tracker, rollout.transactions.journal, rollout.health)
+        if checker.record_outages({node_id: untried[node_id] for node_id in idle_ids if node_id in untried}):
+            rollout.target.refresh()
 
 
 def _run_batches(rollout: Rollout, first_ids: set[str], unsynced_ids: Collection[str]) -> None:
     """Run the confirmed batches until one fails. The first sync covered ``first_ids``, except ``unsynced_ids``."""
     plan = rollout.report.plan
-    for number, planned_batch in enumerate(plan.batches, start=1):
+    for number, batch in enumerate(plan.batches, start=1):
         rollout.interruption.check()
-        _check_safe(rollout, plan, [planned_batch])
+        _check_safe(rollout, plan, [batch])
         rollout.interruption.check()
-        rollout.listener.on_batch_start(planned_batch, number, len(plan.batches))
-        batch = begin_retry(rollout, planned_batch)
-        with ending_retry(rollout, batch):
-            if number > 1 or batch.is_retry or not first_ids.issuperset(batch.keys):
-                unsynced_ids = rollout.sync_nodes(batch.node_ids)
-            if failed_ids := [node_id for node_id in unsynced_ids if node_id in batch.keys]:
-                raise RolloutFailedError(
-                    f"{format_node_ids(failed_ids)} could not be synced, so the batch was not started",
-                    hint="see `configdb-sync plan` for the cause, or leave the nodes out with `node`",
-                )
-            _record_settled_keys(rollout, batch.node_ids)
-            _finish(rollout, _start(rollout, batch, noop=plan.is_noop), is_resumed=False)
+        rollout.listener.on_batch_start(batch, number, len(plan.batches))
+        if number > 1 or not first_ids.issuperset(batch.keys):
+            admit_batch(rollout, batch)
+            unsynced_ids = rollout.sync_nodes(batch.node_ids)
+        if failed_ids := [node_id for node_id in unsynced_ids if node_id in batch.keys]:
+            raise RolloutFailedError(
+                f"{format_node_ids(failed_ids)} could not be synced, so the batch was not started",
+                hint="see `configdb-sync plan` for the cause, or leave the nodes out with `node`",
+            )
+        _record_settled_keys(rollout, batch.node_ids)
+        _finish(rollout, _start(rollout, batch, noop=plan.is_noop), is_resumed=False)
         if rollout.report.errors or _is_trial_unfinished(rollout, batch, plan.batches[number:]):
             return
         if _is_canary(batch, plan.batches[number:]):
@@ -329,7 +349,7 @@ def _describe_way_back(rollout: Rollout) -> str:
         entry.stopped_services or report.undeployed or report.deployed_ids
     )
     arguments = list(_iter_way_back_arguments(rollout, entry))
-    return describe_way_back(causes, arguments, is_rolled_back=is_rolled_back, is_stopped=bool(report.failures))
+    return describe_way_back(causes, arguments, is_rolled_back=is_rolled_back, has_failed=bool(report.failures))
 
 
 def _list_suspect_keys(rollout: Rollout) -> list[tuple[str, KeyPath]]:

@@ -2,21 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, replace
 from functools import partial
 
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
-from configdb_sync.core.deploy.plan import NodeChanges, NodeCondition, PlanOptions, RolloutPlan
+from configdb_sync.core.deploy.plan import Admission, NodeChanges, NodeCondition, PlanOptions, RolloutPlan
 from configdb_sync.core.deploy.prepare.batching import build_plan
 from configdb_sync.core.deploy.prepare.changed_keys import ChangeFinder
 from configdb_sync.core.deploy.prepare.option_questions import PlanOptionCheck
 from configdb_sync.core.deploy.prepare.service_starts import announce_starts
 from configdb_sync.core.deploy.show.way_back import find_causes
-from configdb_sync.core.overrides.editor import ChangeRequest
-from configdb_sync.core.overrides.rules import Change, Failure
+from configdb_sync.core.overrides.blocking import BlockedChanges
+from configdb_sync.core.overrides.editor import AttemptRequest
+from configdb_sync.core.overrides.rules import Change
 from configdb_sync.core.overrides.view import OverrideView
 
 
@@ -30,7 +31,7 @@ class RolloutSelection:
     transactions: FuelTransactions | None
     option_check: PlanOptionCheck
     open_view: Callable[[], AbstractContextManager[OverrideView]]
-    change_failures: Callable[[ChangeRequest], Sequence[Failure]]
+    change_attempts: Callable[[AttemptRequest], BlockedChanges]
     refresh: Callable[[], None]
 
     def preview(self) -> RolloutPlan:
@@ -42,20 +43,20 @@ class RolloutSelection:
 
     def plan(self, *, with_stand_ins: bool = False) -> RolloutPlan:
         """Return what is left to deploy."""
-        nodes = self._find_changes(
-            None, is_retry=self.options.is_retry, with_values=True, with_stand_ins=with_stand_ins
-        )
+        nodes = self._find_changes(None, self.options.admission, with_values=True, with_stand_ins=with_stand_ins)
         environment_id = self.finder.tracker.environment_id
         build = partial(build_plan, environment_id, selected_ids=self.node_ids, options=self.options)
         plan = self.option_check.plan(list(nodes.values()), build, self.options)
         return announce_starts(plan, nodes, self.option_check.services)
 
     def find_changes(self, node_ids: Collection[str]) -> Mapping[str, NodeChanges]:
-        """Return what is left to deploy on some nodes, by node ID."""
-        nodes = self._find_changes(node_ids)
+        """Return what is left to deploy on some nodes, by node ID. A failed change counts only where it is admitted."""
+        nodes = self._find_changes(node_ids, replace(self.options, is_retry=False).admission)
         return {node_id: self.option_check.hide_skipped_keys(changes) for node_id, changes in nodes.items()}
 
-    def _find_changes(self, node_ids: Collection[str] | None, **options: bool) -> Mapping[str, NodeChanges]:
+    def _find_changes(
+        self, node_ids: Collection[str] | None, admission: Admission, **options: bool
+    ) -> Mapping[str, NodeChanges]:
         with self.open_view() as view:
             if self.transactions is None:
                 inventory = view.inventory
@@ -65,7 +66,7 @@ class RolloutSelection:
                 conditions = self.transactions.find_conditions()
             if node_ids is not None:
                 conditions = {node_id: conditions[node_id] for node_id in node_ids if node_id in conditions}
-            nodes = self.finder.find(view, conditions, **options)
+            nodes = self.finder.find(view, conditions, admission=admission, **options)
             return {changes.node.id: changes for changes in nodes}
 
     def find_causes(self, keys: Collection[tuple[str, KeyPath]]) -> list[Change]:

@@ -12,9 +12,9 @@ from configdb_sync.configdb.client.changes import iter_version_contents
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.model import DocumentAddress
 from configdb_sync.core.inventory.keys import replace_value
+from configdb_sync.core.overrides.attempts import ROLLOUT_ACTIONS
 from configdb_sync.core.overrides.editor import ChangeRequest
 from configdb_sync.core.overrides.expiry import format_time
-from configdb_sync.core.overrides.failures import ROLLOUT_ACTIONS
 from configdb_sync.core.overrides.ledger import compute_digest
 from configdb_sync.core.overrides.raw_documents import RawDocuments, RawEdit, RawEditor, RawResult
 from configdb_sync.core.overrides.rules import BlockChange, Change, Rule, RuleSet

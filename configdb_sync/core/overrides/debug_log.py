@@ -9,6 +9,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Mapping
 
+from configdb_sync.core.overrides.blocking import UNFINISHED_CAUSE
 from configdb_sync.core.overrides.effects import compute_state
 from configdb_sync.core.overrides.rendering import Rendering, find_conflicts, find_target_sources
 from configdb_sync.core.overrides.rules import Rule, RuleSet
@@ -22,7 +23,7 @@ def log_rule_outcomes(rendering: Rendering, rule_set: RuleSet) -> None:
     if not _LOG.isEnabledFor(logging.DEBUG):
         return
     names = {rule: f"rule {number} for {rule.scope}" for number, rule in enumerate(rule_set.rules, 1)}
-    names = {rule: f"a former rule for {rule.scope}" for rule in rule_set.fallbacks} | names
+    names = {rule: f"a former rule for {rule.scope}" for rule in rule_set.stable_rules} | names
     for rule in rendering.rules:
         _LOG.debug("node %s: %s is %s", rendering.data.node.id, names[rule], _describe_outcome(rendering, rule, names))
 
@@ -40,7 +41,7 @@ def _describe_outcome(rendering: Rendering, rule: Rule, names: Mapping[Rule, str
 
 def _describe_obstacle(rendering: Rendering, rule: Rule, names: Mapping[Rule, str]) -> str:
     if rule in rendering.stopped:
-        return "the failure of its value"
+        return "the failure of its value" if rendering.stopped[rule].needs_retry else UNFINISHED_CAUSE
     for raw in rendering.data.raw:
         if raw.address.key == rule.key[0] and raw.address.levels == rendering.data.node.levels:
             return f"a raw override {raw.address.location}"

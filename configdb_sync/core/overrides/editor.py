@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 from functools import cache, partial
 from itertools import chain, islice
 from typing import NamedTuple, TypeAlias
@@ -15,8 +15,9 @@ from configdb_sync.basics.common.jsonvalues import Document, is_json_equal
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides import validation
+from configdb_sync.core.overrides.attempts import FAILURE_ACTION, AttemptEditor
+from configdb_sync.core.overrides.blocking import NOTHING_BLOCKED, BlockedChanges
 from configdb_sync.core.overrides.debug_log import log_rule_outcomes
-from configdb_sync.core.overrides.failures import FailureEditor, Failures
 from configdb_sync.core.overrides.node_data import NodeData, RawAddress, RawOverride
 from configdb_sync.core.overrides.preview import ValueChanges, find_covered_rules, iter_node_warnings
 from configdb_sync.core.overrides.rendering import Rendering, render
@@ -27,7 +28,6 @@ from configdb_sync.core.overrides.rules import (
     BlockChange,
     Change,
     DamagedRulesError,
-    Failure,
     Rule,
     RuleSet,
     Scope,
@@ -52,7 +52,7 @@ Edit: TypeAlias = Callable[[RuleSet], Iterable[Rule | Proposal]]
 """Returns all the rules that should exist, given the current ones. It is called again after a concurrent change."""
 
 _LOG = logging.getLogger(__name__)
-_MAX_ATTEMPTS = 30
+_MAX_TRIES = 30
 
 
 @dataclass(frozen=True)
@@ -64,8 +64,6 @@ class ChangeRequest:
         check: Called with the validated change before it is stored. It may raise to reject the change.
         replace_damaged: Start from no rules if the rules document is unreadable or missing.
         blocks: Changes of raw documents to record for undo. ``RawEditor.write`` makes and records such changes.
-        edit_failures: Returns the failed values to store (U39).
-        failed_keys: The top-level keys whose failed values it changes, even if no rule changes.
     """
 
     action: str
@@ -74,21 +72,36 @@ class ChangeRequest:
     check: Callable[[Change], None] = lambda _: None
     replace_damaged: bool = False
     blocks: tuple[BlockChange, ...] = ()
-    edit_failures: Callable[[FailureEditor], Failures] = field(default_factory=lambda: FailureEditor.update)
-    failed_keys: frozenset[str] = frozenset()
+
+
+@dataclass(frozen=True)
+class AttemptRequest:
+    """An event of a rollout, to be recorded with the rules (U39).
+
+    Attributes:
+        edit: Returns the rule set after the event. It is called again after a concurrent change.
+        keys: The top-level keys that it concerns, in addition to those of the stored attempts.
+        node_ids: The only nodes that it concerns, or None for all.
+        failure_reason: For a failure, the reason in its history entry. Other events have no entry.
+    """
+
+    edit: Callable[[AttemptEditor], RuleSet]
+    keys: frozenset[str] = frozenset()
+    node_ids: Collection[str] | None = None
+    failure_reason: str | None = None
 
 
 class _PlannedChange(NamedTuple):
     """The rules to store, the nodes and top-level keys to render them for (None for all keys), and the preview.
 
-    ``failed_keys`` are the top-level keys whose failed values were examined.
+    ``blocked`` is what the attempts block afterward, or None if the change does not concern them.
     """
 
     rule_set: RuleSet
     node_data: Sequence[NodeData]
     keys: Collection[str] | None
     result: ChangeResult
-    failed_keys: Collection[str]
+    blocked: BlockedChanges | None
 
 
 class WriteAccess(NamedTuple):
@@ -98,12 +111,12 @@ class WriteAccess(NamedTuple):
         check_writable: Raises ``ConfigDBSyncError`` if the given data source must not be written now, because the lock
             was lost or the tenant registry forbids it.
         record_nodes: See ``ChangeTracker.record``.
-        record_failures: Receives the failed values that are in force, and the top-level keys that were examined.
+        record_blocked: Receives all changes that are blocked on some node, whenever those may have changed.
     """
 
     check_writable: Callable[[str], None]
     record_nodes: Callable[[Mapping[str, ChangedNode], Collection[str] | None, bool], None]
-    record_failures: Callable[[Sequence[Failure], Collection[str]], None]
+    record_blocked: Callable[[BlockedChanges], None]
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -149,7 +162,7 @@ class OverrideEditor(OverrideView):
         Raises ``SettingsError`` for an invalid change, ``DamagedRulesError`` and ``ConfigDBError``.
         """
         validation.check_reason(request.reason)
-        for _ in range(_MAX_ATTEMPTS):
+        for _ in range(_MAX_TRIES):
             document, etag = self.storage.read_rules_document()
             plan = self._plan_change(request, document)
             if preview_only or self.is_dry_run:
@@ -163,14 +176,42 @@ class OverrideEditor(OverrideView):
                 _LOG.debug("someone else has changed the rules; starting again")
                 continue
             failpoints.hit("rules-written")
-            if plan.failed_keys:
-                self._require_access().record_failures(plan.result.failures, plan.failed_keys)
+            if plan.blocked is not None:
+                self._require_access().record_blocked(plan.blocked)
             # From here on the change stands. A node that cannot be rendered is reported, and the next sync repairs it.
             errors = self._render_and_store_nodes(plan.node_data, plan.rule_set, plan.keys)
             return replace(plan.result, errors=errors)
-        raise ConcurrentChangeError(
-            "the override rules kept changing concurrently, so nothing was stored", hint="try again"
-        )
+        raise _build_contention_error()
+
+    def change_attempts(self, request: AttemptRequest) -> BlockedChanges:
+        """Record an event of a rollout, render its effect, and return what is blocked on the request's nodes (U39).
+
+        Raises ``DamagedRulesError`` and ``ConfigDBError``. A node that cannot be rendered is only logged, because each
+        sync renders it again before it writes a file.
+        """
+        nodes = [node for node in self.inventory.nodes if request.node_ids is None or node.id in request.node_ids]
+        for _ in range(_MAX_TRIES):
+            document, etag = self.storage.read_rules_document()
+            current = self._check_rules_not_lost(RuleSet.from_document(document))
+            keys = request.keys | _list_attempted_keys(current)
+            node_data = list(self.read_nodes(nodes, keys))
+            attempt_editor = self._build_attempt_editor(current, current, node_data)
+            rule_set = request.edit(attempt_editor)
+            if not rule_set.is_same_version(current):
+                if request.failure_reason:
+                    entry = ChangeRequest(FAILURE_ACTION, lambda rules: rules.rules, request.failure_reason)
+                    rule_set = rule_set.apply(self._build_validated_change(entry, current, current.rules))
+                if not self.storage.write_rules(
+                    rule_set, document, etag, has_history_entry=bool(request.failure_reason)
+                ):
+                    continue
+                for error in self._render_and_store_nodes(node_data, rule_set, keys):
+                    _LOG.warning("the effective data in ConfigDB is outdated until the next sync: %s", error)
+            blocked = attempt_editor.summarize(rule_set)
+            if request.node_ids is None:
+                self._require_access().record_blocked(blocked)
+            return blocked
+        raise _build_contention_error()
 
     def render_nodes(self, nodes: Iterable[Node], keys: Collection[str] | None = None) -> tuple[ConfigDBSyncError, ...]:
         """Render the current rules, as needed after values or raw overrides change. Return the failures."""
@@ -190,10 +231,11 @@ class OverrideEditor(OverrideView):
         nodes, keys = self._find_affected_nodes_and_keys(entries, current)
         node_ids = frozenset(node.id for node in nodes)
         edited_keys = keys.union(block.key for block in request.blocks)
-        failed_keys = request.failed_keys | edited_keys.intersection(failure.key[0] for failure in current.failures)
-        if failed_keys:
-            # Whether a value is stopped, and what stands in for it, depends on all nodes.
-            nodes, keys = self.inventory.nodes, keys | failed_keys
+        attempted_keys = _list_attempted_keys(current)
+        concerns_attempts = not edited_keys.isdisjoint(attempted_keys)
+        if concerns_attempts:
+            # Correcting one key of an attempt can release its other keys, on any node.
+            nodes, keys = self.inventory.nodes, keys | attempted_keys
         if is_damaged:
             # The lost rules may have been rendered into any key of any node.
             nodes, node_ids = self.inventory.nodes, frozenset(node.id for node in self.inventory.nodes)
@@ -206,30 +248,31 @@ class OverrideEditor(OverrideView):
         rules = _keep_authors(rules, current)
         change = self._build_validated_change(request, current, rules)
         rule_set = current.apply(change)
-        failures_in_force: Failures = ()
-        if failed_keys:
-            failure_editor = self._build_failure_editor(current, rule_set, failed_keys, node_data)
-            rule_set = replace(rule_set, failures=request.edit_failures(failure_editor))
-            failures_in_force = failure_editor.select_in_force(rule_set.failures)
-        has_new_failures = bool(request.failed_keys) and rule_set.failures != current.failures
-        is_changed = bool(change.added or change.removed or change.blocks or is_damaged or has_new_failures)
+        is_changed = bool(change.added or change.removed or change.blocks or is_damaged)
+        blocked = NOTHING_BLOCKED if is_damaged else None
+        if concerns_attempts and is_changed:
+            attempt_editor = self._build_attempt_editor(current, rule_set, node_data)
+            rule_set = attempt_editor.update()
+            blocked = attempt_editor.summarize(rule_set)
         rule_set, history_entry = (rule_set, change) if is_changed else (current, None)
 
         # A rule that was asked for is reported even if it exists already.
         requested_rules = {rule for rule, entry in zip(rules, entries, strict=True) if isinstance(entry, Proposal)}
         result = self.preview(rule_set, requested_rules.union(change.added), ((data, data) for data in node_data))
         result = replace(
-            result, change=history_entry, replaced_damaged=is_damaged, node_ids=node_ids, failures=failures_in_force
+            result,
+            change=history_entry,
+            replaced_damaged=is_damaged,
+            node_ids=node_ids,
+            failures=blocked.failures if blocked else (),
         )
         result = self._add_readers(result, [data.node for data in node_data])
-        return _PlannedChange(rule_set, node_data, rendered_keys, result, failed_keys)
+        return _PlannedChange(rule_set, node_data, rendered_keys, result, blocked)
 
-    def _build_failure_editor(
-        self, before: RuleSet, after: RuleSet, keys: Collection[str], node_data: Sequence[NodeData]
-    ) -> FailureEditor:
+    def _build_attempt_editor(self, before: RuleSet, after: RuleSet, node_data: Sequence[NodeData]) -> AttemptEditor:
         read_versions = cache(lambda address: list(self.storage.iter_raw_versions(address)))
-        masker = self.load_masker(after)
-        return FailureEditor(before, after, keys, node_data, self._deployments, self.now, masker, read_versions)
+        nodes = [data for data in node_data if data.node.id not in self.inventory.removed_ids]
+        return AttemptEditor(before, after, nodes, self._deployments, self.now, self.load_masker(after), read_versions)
 
     def _validate_and_select_new_values(
         self, rules_and_proposals: Sequence[Rule | Proposal], current: RuleSet
@@ -431,7 +474,7 @@ class OverrideEditor(OverrideView):
         conflicts: list[ConfigDBSyncError] = []
         changed_nodes: dict[str, ChangedNode] = {}
         try:
-            for _ in range(_MAX_ATTEMPTS):
+            for _ in range(_MAX_TRIES):
                 conflicts, nodes = [], []
                 for data in node_data:
                     nodes.append(data.node)
@@ -449,13 +492,22 @@ class OverrideEditor(OverrideView):
                     if data.node.id not in self._missing_ids:
                         changed_nodes[data.node.id] = ChangedNode.build(rendering, self._get_tracked(data.node).keys)
                 latest_rule_set = self.storage.read_rules()
-                if latest_rule_set.revision == rule_set.revision and not conflicts:
+                if latest_rule_set.is_same_version(rule_set) and not conflicts:
                     break
                 node_data, rule_set = self.read_nodes(nodes, keys), latest_rule_set
         except ConfigDBSyncError as error:
             conflicts.append(error)
         access.record_nodes(changed_nodes, keys, not conflicts)
         return tuple(conflicts)
+
+
+def _list_attempted_keys(rule_set: RuleSet) -> set[str]:
+    return {value.key[0] for attempt in rule_set.attempts for value in attempt.values}
+
+
+def _build_contention_error() -> ConcurrentChangeError:
+    message = "the override rules kept changing concurrently, so nothing was stored"
+    return ConcurrentChangeError(message, hint="try again")
 
 
 def _keep_authors(rules: Iterable[Rule], current: RuleSet) -> list[Rule]:

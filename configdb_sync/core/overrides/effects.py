@@ -11,17 +11,17 @@ from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.lookup import deep_merge
 from configdb_sync.core.inventory.keys import get_value, is_overlapping, is_prefix, iter_leaves
+from configdb_sync.core.overrides.blocking import describe_cause
 from configdb_sync.core.overrides.node_data import NodeData, RawAddress, RawOverride
 from configdb_sync.core.overrides.rendering import (
     Blocks,
     Rendering,
     apply_rules,
-    describe_stop,
     get_block_value,
     get_blocks,
 )
-from configdb_sync.core.overrides.rules import Rule
-from configdb_sync.core.overrides.tracking.pending import compute_key_state
+from configdb_sync.core.overrides.rules import Attempt, Rule
+from configdb_sync.core.overrides.tracking.pending import compute_key_state, compute_key_states
 from configdb_sync.core.overrides.tracking.states import KeyDeployment, NodeState, State
 
 
@@ -37,8 +37,8 @@ def compute_state(
     """
     if rendering.data.node.id in missing_ids:
         return NodeState(State.MISSING)
-    if failure := rendering.stopped.get(override if isinstance(override, Rule) else override.address):
-        return NodeState(State.BLOCKED, describe_stop(failure), has_failed=True)
+    if attempt := rendering.stopped.get(override if isinstance(override, Rule) else override.address):
+        return _build_blocked_state(attempt)
     if isinstance(override, Rule):
         blocked_or_shadowed = _get_blocked_or_shadowed_state(rendering, override)
         blocked_or_shadowed = blocked_or_shadowed or _get_overruled_option_state(rendering, override)
@@ -54,6 +54,20 @@ def compute_state(
         state = replace(state, hides_list_change=True)
     gaps = rendering.data.find_unread_gaps(rendering.effective, override.key[0])
     return replace(state, may_be_shadowed=True) if gaps else state
+
+
+def compute_removal_states(rendering: Rendering, deployments: Collection[KeyDeployment]) -> dict[KeyPath, NodeState]:
+    """Return the state of each key whose override is gone, but whose removal is undeployed or blocked on a node."""
+    key_states = compute_key_states(rendering, deployments)
+    states = {key: state for key, state in key_states.items() if key not in rendering.targets}
+    for value, attempt in rendering.blocked_changes.values.items():
+        if value.removed_scope is not None:
+            states[value.key] = _build_blocked_state(attempt)
+    return states
+
+
+def _build_blocked_state(attempt: Attempt) -> NodeState:
+    return NodeState(State.BLOCKED, describe_cause(attempt), has_failed=attempt.needs_retry)
 
 
 def find_hidden_list_sources(rendering: Rendering, rule: Rule) -> set[str]:

@@ -21,8 +21,8 @@ from configdb_sync.core.overrides.rules import (
 from configdb_sync.core.overrides.service_options import find_changed_keys
 from configdb_sync.core.overrides.warnings import (
     OverrideWarning,
+    find_blocked_change_warnings,
     find_blocking_entry_warnings,
-    find_failure_warnings,
     find_gap_warnings,
     find_globals_input_warnings,
     find_notify_warnings,
@@ -99,7 +99,7 @@ def iter_node_warnings(
     # no such warning, because their states are shown.
     other_blocked_rules = [rule for rule in rendering.blocked if rule not in reported_rules]
     yield from find_state_warnings(rendering, other_blocked_rules)
-    yield from find_failure_warnings(rendering)
+    yield from find_blocked_change_warnings(rendering)
     yield from dict.fromkeys(find_service_warnings(rendering.data, reported_rules))
     yield from find_blocking_entry_warnings(rendering)
     yield from find_notify_warnings(rendering, reported_rules)

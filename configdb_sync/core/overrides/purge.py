@@ -16,7 +16,6 @@ from configdb_sync.basics.settings.parsers import DEFAULT_LEVELS
 from configdb_sync.core.inventory.storage import load_inventory
 from configdb_sync.core.overrides.rendering import find_target_sources
 from configdb_sync.core.overrides.rules import NO_RULES, Change, DamagedRulesError, Rule, RuleSet
-from configdb_sync.core.overrides.stopping import find_overrides_with_value
 from configdb_sync.core.overrides.storage import OverrideStorage
 from configdb_sync.errors import ConcurrentChangeError
 
@@ -43,7 +42,7 @@ def purge_rules(storage: OverrideStorage, sources: AbstractSet[str], now: dateti
         current = NO_RULES
     # The sensitive keys stay, because the nodes' files hold their values until the next sync.
     new_rule_set = (
-        replace(current, rules=(), history=(), failures=())
+        replace(current, rules=(), history=(), attempts=(), stable=())
         if purges_all_sources
         else _without_rules_of_sources(storage, current, sources)
     )
@@ -57,7 +56,7 @@ def purge_rules(storage: OverrideStorage, sources: AbstractSet[str], now: dateti
 def _without_rules_of_sources(storage: OverrideStorage, rule_set: RuleSet, sources: AbstractSet[str]) -> RuleSet:
     """Return the rule set without the rules and history entries that concern only ``sources``."""
     rules = {*rule_set.rules, *(rule for change in rule_set.history for rule in (*change.removed, *change.added))}
-    rules.update(rule_set.fallbacks)
+    rules.update(rule_set.stable_rules)
     purged_rules = {
         rule for rule, targets in _find_sources_by_rule(storage, rules).items() if targets and targets <= sources
     }
@@ -73,13 +72,16 @@ def _without_rules_of_sources(storage: OverrideStorage, rule_set: RuleSet, sourc
         )
         if stripped_change.removed or stripped_change.added or blocks or stripped_change == change:
             history.append(stripped_change)
-    # A failure's label shows its value.
-    failures = tuple(
-        replace(failure, fallbacks=drop_purged(failure.fallbacks))
-        for failure in rule_set.failures
-        if not find_overrides_with_value(failure, purged_rules)
+    # The label of a tried value shows that value.
+    attempts = tuple(
+        replace(attempt, values=values)
+        for attempt in rule_set.attempts
+        if (values := tuple(value for value in attempt.values if not any(map(value.is_partly_set_by, purged_rules))))
     )
-    return replace(rule_set, rules=drop_purged(rule_set.rules), history=tuple(history), failures=failures)
+    stable = tuple(replace(entry, rules=drop_purged(entry.rules)) for entry in rule_set.stable)
+    return replace(
+        rule_set, rules=drop_purged(rule_set.rules), history=tuple(history), attempts=attempts, stable=stable
+    )
 
 
 def _find_sources_by_rule(storage: OverrideStorage, rules: set[Rule]) -> dict[Rule, set[str]]:

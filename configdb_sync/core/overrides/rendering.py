@@ -21,13 +21,21 @@ from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.basics.hiera.layers import BASE_SOURCES
 from configdb_sync.core.inventory.keys import NotAMappingError, get_value, is_prefix, replace_value
+from configdb_sync.core.overrides.blocking import (
+    NOTHING_BLOCKED,
+    BlockedChanges,
+    NodeOverrides,
+    describe_cause,
+    find_blocked_changes,
+    find_covering_block,
+    is_left_out,
+)
 from configdb_sync.core.overrides.derived_values import DERIVED_KEYS, INPUTS_WITH_DEFAULTS, OPTIONAL_INPUTS
 from configdb_sync.core.overrides.ledger import Ledger, compute_digest
-from configdb_sync.core.overrides.node_data import Documents, NodeData, RawAddress, RawOverride
+from configdb_sync.core.overrides.node_data import Documents, NodeData, RawAddress
 from configdb_sync.core.overrides.node_services import is_service_missing
-from configdb_sync.core.overrides.rules import Failure, Rule, RuleSet, select_active_rules
+from configdb_sync.core.overrides.rules import Attempt, Rule, RuleSet
 from configdb_sync.core.overrides.service_options import PRESENT, strip_ensure_present
-from configdb_sync.core.overrides.stopping import find_covering_block, stop_failed_values
 from configdb_sync.errors import ConcurrentChangeError
 
 NEW_KEY_SOURCE = "override/node"
@@ -47,7 +55,8 @@ class Rendering:
         blocked: The rules that could not be applied, each with the reason.
         implied: The data source and key of each ``ensure: present`` that was added to an option, with the rule that
             gives the option its value.
-        stopped, unstoppable: The overrides that have a failed value (U39). See ``Stops``. A stopped rule is blocked.
+        blocked_changes: What rollouts keep from the node, because they have not succeeded (U39).
+        stopped: The overrides that are not applied for that reason. A stopped rule is also in ``blocked``.
     """
 
     data: NodeData
@@ -55,13 +64,14 @@ class Rendering:
     overrides: Documents = field(repr=False)
     blocked: Mapping[Rule, str]
     implied: Mapping[tuple[str, KeyPath], Rule] = field(default_factory=dict)
-    stopped: Mapping[Rule | RawAddress, Failure] = field(default_factory=dict)
-    unstoppable: Mapping[RawAddress, Failure] = field(default_factory=dict)
+    blocked_changes: BlockedChanges = NOTHING_BLOCKED
+    stopped: Mapping[Rule | RawAddress, Attempt] = field(default_factory=dict)
 
     @property
-    def failures(self) -> list[Failure]:
-        """The failed values that the overrides would give the node."""
-        return list(dict.fromkeys([*self.stopped.values(), *self.unstoppable.values()]))
+    def unstoppable(self) -> list[RawAddress]:
+        """The raw overrides that have a failed value, but that ConfigDB gives the node in any case."""
+        blocked_raw = self.blocked_changes.raw.items()
+        return [address for address, attempt in blocked_raw if attempt.needs_retry and address not in self.stopped]
 
     @cached_property
     def effective(self) -> Documents:
@@ -163,20 +173,18 @@ def render(data: NodeData, rule_set: RuleSet, now: datetime) -> Rendering:
     """Apply the rules that are in force at ``now`` to a node's own values and inherited overrides.
 
     Rules on different top-level keys never affect each other. Those on the same one are applied from the widest scope
-    to the narrowest, so the most specific rule wins. A rule that cannot be applied, or whose value has failed, is
-    reported as blocked; it raises no error. For example::
+    to the narrowest, so the most specific rule wins. A rule that cannot be applied, or whose rollout has not succeeded,
+    is reported as blocked; it raises no error. For example::
 
         astute has          nova: {state_path: /var/lib/nova, db_password: x}
         for all nodes       nova.state_path = /srv
         for this node       nova.state_path = /ssd
         block for astute    nova: {state_path: /ssd, db_password: x}
     """
-    relevant_rules = (rule for rule in rule_set.rules if data.keys is None or rule.key[0] in data.keys)
-    active_rules = [rule for rule in select_active_rules(relevant_rules, data.node, now) if not is_left_out(data, rule)]
-    rules, stopped, unstoppable = stop_failed_values(data, active_rules, rule_set.failures, now)
-    stopped = {**stopped, **_stop_fragments(data, rules, stopped)}
-    rules = [rule for rule in rules if rule not in stopped]
-    stopped_rules = {rule: describe_stop(failure) for rule, failure in stopped.items() if isinstance(rule, Rule)}
+    blocked_changes = find_blocked_changes(data, rule_set, now)
+    wanted = NodeOverrides.from_rules(data, _select_relevant(data, rule_set.rules), now)
+    rules, stopped = _keep_stable_overrides(data, wanted, blocked_changes)
+    stopped_rules = {rule: describe_cause(attempt) for rule, attempt in stopped.items() if isinstance(rule, Rule)}
 
     stopped_raw = [override for override in data.raw if override.address in stopped]
     covering_blocks = {
@@ -186,27 +194,33 @@ def render(data: NodeData, rule_set: RuleSet, now: datetime) -> Rendering:
 
     new_blocks, blocked, implied = _build_blocks(usable_data, rules)
     overrides = _omit_needless_blocks(data, covering_blocks | _omit_missing_services(data, new_blocks))
-    return Rendering(data, (*rules, *stopped_rules), overrides, blocked | stopped_rules, implied, stopped, unstoppable)
+    all_rules = (*rules, *stopped_rules)
+    return Rendering(data, all_rules, overrides, blocked | stopped_rules, implied, blocked_changes, stopped)
 
 
-def _stop_fragments(
-    data: NodeData, rules: Sequence[Rule], stopped: Mapping[Rule | RawAddress, Failure]
-) -> dict[Rule | RawAddress, Failure]:
-    """Return the rules on leaves that would be all that is left of a stopped mapping, each with its failure."""
-    failures = {rule.key: failure for rule, failure in stopped.items() if isinstance(rule, Rule)}
-    return {
-        rule: failures[rule.key[:1]]
-        for rule in rules
-        if rule.key[:1] in failures and creates_partial_mapping(data, rule, rules)
-    }
+def _select_relevant(data: NodeData, rules: Iterable[Rule]) -> list[Rule]:
+    return [rule for rule in rules if data.keys is None or rule.key[0] in data.keys]
 
 
-def is_left_out(data: NodeData, override: Rule | RawOverride) -> bool:
-    """Return whether an override has only options of services that a node lacks, and so does not concern it (F10)."""
-    if override.key[0] != CONFIGURATION_KEY:
-        return False
-    names = override.key[1:2] or (override.target if isinstance(override.target, dict) else ())
-    return bool(names) and all(is_service_missing(name, data.missing_types) for name in names)
+def _keep_stable_overrides(
+    data: NodeData, wanted: NodeOverrides, changes: BlockedChanges
+) -> tuple[Sequence[Rule], dict[Rule | RawAddress, Attempt]]:
+    """Return the rules to apply, with the stable ones in place of blocked ones, and ``Rendering.stopped``."""
+    if not changes.keys:
+        return wanted.rules, {}
+    rules = [rule for rule in wanted.rules if rule.key not in changes.keys]
+    rules += _select_relevant(data, changes.stable_rules)
+    stopped: dict[Rule | RawAddress, Attempt] = {}
+    for rule in wanted.rules:
+        if rule not in rules:
+            stopped[rule] = changes.keys[rule.key]
+        elif rule.key[:1] in changes.keys and creates_partial_mapping(data, rule, rules):
+            # This leaf would be all that is left of a blocked mapping.
+            stopped[rule] = changes.keys[rule.key[:1]]
+    for raw in wanted.raw:
+        if raw.address in changes.raw and find_covering_block(data, raw) is not ABSENT:
+            stopped[raw.address] = changes.raw[raw.address]
+    return sorted((rule for rule in rules if rule not in stopped), key=lambda rule: rule.precedence), stopped
 
 
 def _omit_missing_services(data: NodeData, blocks: Mapping[tuple[str, str], Json]) -> dict[tuple[str, str], Json]:
@@ -219,11 +233,6 @@ def _omit_missing_services(data: NodeData, blocks: Mapping[tuple[str, str], Json
                     own_entry = get_value(data.values, (source, key, name))
                     new_blocks[source, key] = replace_value(new_blocks[source, key], (name,), own_entry)
     return new_blocks
-
-
-def describe_stop(failure: Failure) -> str:
-    """Return what blocks an override that has a failed value, as a noun phrase."""
-    return f"its failure {failure.circumstances}"
 
 
 def _build_blocks(

@@ -18,7 +18,7 @@ from configdb_sync.basics.hiera.keys import KeyedOutput, KeyPath
 from configdb_sync.basics.hiera.option_files import OptionOrigin
 from configdb_sync.configdb.client.model import DocumentVersion
 from configdb_sync.core.overrides.node_data import RawAddress, RawOverride
-from configdb_sync.core.overrides.rules import Change, Failure, Rule, Scope
+from configdb_sync.core.overrides.rules import Change, FailedValue, Rule, Scope
 from configdb_sync.core.overrides.tracking.progress import format_progress
 from configdb_sync.core.overrides.tracking.states import DeploymentState, NodeState, State
 from configdb_sync.core.overrides.warnings import OverrideWarning
@@ -194,7 +194,7 @@ class ChangeResult(NoTruthValue):
             affects (U33). Empty without manifests.
         can_deploy: Whether the change affects any node, and there is a Nailgun that can deploy it.
         node_ids: The known nodes that the change applies to.
-        failures: The failed values of the changed top-level keys that keep an override from some node (U39).
+        failures: If the change concerns a blocked key, the failed values that are blocked afterward (U39).
     """
 
     _truth_hint = "`change` or `errors`"
@@ -210,7 +210,7 @@ class ChangeResult(NoTruthValue):
     readers: Mapping[Rule, Mapping[str, tuple[str, ...]]] = field(default_factory=dict)
     can_deploy: bool = False
     node_ids: frozenset[str] = frozenset()
-    failures: tuple[Failure, ...] = ()
+    failures: tuple[FailedValue, ...] = ()
 
     @property
     def concerned_ids(self) -> frozenset[str] | None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, fields, replace
 from datetime import datetime
@@ -16,11 +17,13 @@ from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import LevelPath, format_level_path, natural_sort_key
 from configdb_sync.basics.common.redaction import describe_validation_error
 from configdb_sync.basics.common.wording import format_node_ids
-from configdb_sync.basics.hiera.keys import KeyPath, format_key
-from configdb_sync.core.inventory.keys import iter_leaves
+from configdb_sync.basics.hiera.keys import KeyPath, format_key, get_option_title
+from configdb_sync.core.inventory.keys import get_value, is_prefix, iter_leaves
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.expiry import format_time
-from configdb_sync.core.overrides.service_options import iter_option_parameters
+from configdb_sync.core.overrides.ledger import compute_digest
+from configdb_sync.core.overrides.node_data import RawOverride
+from configdb_sync.core.overrides.service_options import format_option_texts, iter_option_parameters
 from configdb_sync.errors import ConfigDBError
 
 ScopeKind: TypeAlias = Literal["all", "role", "node"]
@@ -267,41 +270,119 @@ class Change:
         )
 
 
-class FailedLeaf(NamedTuple):
-    """One leaf of a failed value. ``digest`` is from ``stopping.digest_leaf``."""
+class TriedLeaf(NamedTuple):
+    """One leaf of a value that a rollout has tried, identified by its digest."""
 
     key: KeyPath
     digest: str
 
+    @classmethod
+    def build(cls, key: KeyPath, value: JsonOrAbsent) -> TriedLeaf:
+        """Identify a value. An option counts by its text in the service's file, so ``4`` and ``"4"`` are the same."""
+        if get_option_title(key) and value is not ABSENT:
+            value = list(format_option_texts(value))
+        return cls(key, compute_digest(value))
 
-@dataclass(frozen=True, kw_only=True)
-class Failure:
-    """A value that has failed a rollout's check. It outlives its rule, because the value may come back (U39).
+    def is_set_by(self, override: Rule | RawOverride) -> bool:
+        """Return whether an override gives the leaf this value, either directly or as part of a mapping."""
+        if not is_prefix(override.key, self.key):
+            return False
+        return self == self.build(self.key, get_value(override.target, self.key[len(override.key) :]))
+
+
+@dataclass(frozen=True)
+class TriedValue:
+    """One part of a rollout's change: a new value of a key, or the removal of its override (U39).
+
+    It names a value rather than a rule, so it is recognized whichever scope, file or command brings it back.
 
     Attributes:
-        key: The key of the override that had the value.
-        leaves: What the value changed. A mapping has several, and counts as the same value only if it has them all.
-        label: The key and the value for display, with secrets masked.
-        node_ids, reason, time: Where, why and when it failed.
-        has_failed_command: It was the operator's own command that failed.
-        allowed_ids: The nodes that still get the value, because they run it, or because a retry is trying it there.
-        fallbacks: The earlier rules that the other nodes get instead, the newest first.
+        key: The key of the override.
+        label: The change for display, with secrets masked, such as ``workers = 999``.
+        leaves: The leaves that the value changes. A mapping counts as the same value only if it has all of them.
+        removed_scope: For a removal, which has no leaves, the scope of the removed rule.
     """
 
     key: Annotated[KeyPath, msgspec.Meta(min_length=1)]
-    leaves: tuple[FailedLeaf, ...]
-    label: str
+    label: str = field(compare=False)
+    leaves: tuple[TriedLeaf, ...]
+    removed_scope: Scope | None
+
+    def is_partly_set_by(self, override: Rule | RawOverride) -> bool:
+        """Return whether an override has at least one of the leaves."""
+        return any(leaf.is_set_by(override) for leaf in self.leaves)
+
+
+@dataclass(frozen=True, kw_only=True)
+class Failure:
+    """Where, why and when a change failed. ``has_failed_command`` means that it was the operator's own check."""
+
     node_ids: tuple[str, ...]
     reason: str
     time: _Time
     has_failed_command: bool = False
-    allowed_ids: tuple[str, ...] = ()
-    fallbacks: tuple[Rule, ...] = ()
 
     @property
     def circumstances(self) -> str:
-        """Where, when and why it failed, such as ``on node 1 at 2027-03-01 18:00 UTC (nova-api was down)``."""
+        """The failure as a phrase, such as ``on node 1 at 2027-03-01 18:00 UTC (down: nova-api)``."""
         return f"on {format_node_ids(self.node_ids)} at {format_time(self.time)} ({self.reason})"
+
+
+@dataclass(frozen=True, kw_only=True)
+class FailedValue(Failure):
+    """One value of a failed change, for plans, reports and findings. ``key`` and ``label`` are as in ``TriedValue``."""
+
+    key: KeyPath
+    label: str
+
+
+@dataclass(frozen=True, kw_only=True)
+class Attempt:
+    """A change that a rollout has begun to deploy, and that has not succeeded (U39). ``attempts`` has its life cycle.
+
+    Attributes:
+        values: The parts of the change, which are blocked and released together.
+        rollout_id: The rollout that recorded it. It is empty if the change was recorded only after it had failed.
+        started_ids: The nodes of the started batches. They get the change although they have not passed yet.
+        failure: None unless a task or a check has failed.
+        is_corrected: The overrides no longer ask for one of the values.
+    """
+
+    values: tuple[TriedValue, ...]
+    rollout_id: str = ""
+    started_ids: tuple[str, ...] = ()
+    failure: Failure | None = None
+    is_corrected: bool = False
+
+    @property
+    def needs_retry(self) -> bool:
+        """Whether only ``deploy --retry`` tries it again, because it has failed and is unchanged."""
+        return self.failure is not None and not self.is_corrected
+
+    @cached_property
+    def digest(self) -> str:
+        """The SHA-256 of everything except the ``started_ids``, which change with each batch."""
+        return hash_value(repr(replace(self, started_ids=())))
+
+
+@dataclass(frozen=True, kw_only=True)
+class StableOverrides:
+    """The overrides of one key that some nodes run, and keep while a change of that key is blocked (U39).
+
+    Attributes:
+        node_ids: The nodes. If it is empty, the entry is for all others, including those that are added later.
+        rules: They stay in force even after they expire, because an expiry is a change too.
+        raw_digests: The digests of the values of the raw overrides.
+    """
+
+    key: Annotated[KeyPath, msgspec.Meta(min_length=1)]
+    node_ids: tuple[str, ...] = ()
+    rules: tuple[Rule, ...] = ()
+    raw_digests: tuple[str, ...] = ()
+
+    def select(self, node: Node) -> StableOverrides:
+        """Return the entry without node IDs, and with only the rules whose scope includes a node."""
+        return replace(self, node_ids=(), rules=tuple(rule for rule in self.rules if rule.scope.matches(node)))
 
 
 @dataclass(frozen=True)
@@ -312,24 +393,58 @@ class RuleSet:
         revision: The number of changes so far. 0 means that there is no rules document.
         history: The most recent changes, the oldest first.
         sensitive_keys: Every key that has had a sensitive rule. Files and old versions may still hold its value.
-        failures: The values that have failed, and have not passed a retry since.
+        attempts: The changes that are blocked, or would be if they were set again. The newest is last.
+        stable: What the nodes run for the keys of the ``attempts``.
+
+    A rollout updates the last two for each batch. That is no change of the rules, so it has neither a history entry nor
+    a new revision.
     """
 
     revision: int
     rules: tuple[Rule, ...]
     history: tuple[Change, ...]
     sensitive_keys: tuple[KeyPath, ...]
-    failures: tuple[Failure, ...] = ()
+    attempts: tuple[Attempt, ...] = ()
+    stable: tuple[StableOverrides, ...] = ()
 
     @property
-    def fallbacks(self) -> list[Rule]:
-        """The former rules that stand in for failed values."""
-        return [rule for failure in self.failures for rule in failure.fallbacks]
+    def stable_rules(self) -> list[Rule]:
+        """The rules that nodes keep while a change is blocked."""
+        return [rule for entry in self.stable for rule in entry.rules]
+
+    @cached_property
+    def _stable_by_node(self) -> Mapping[str | None, Mapping[KeyPath, StableOverrides]]:
+        entries: dict[str | None, dict[KeyPath, StableOverrides]] = {}
+        for entry in self.stable:
+            for node_id in entry.node_ids or [None]:
+                entries.setdefault(node_id, {})[entry.key] = entry
+        return entries
+
+    def get_stable(self, node: Node) -> dict[KeyPath, StableOverrides]:
+        """Return a node's stable overrides by key. A key that is missing has none."""
+        entries = {**self._stable_by_node.get(None, {}), **self._stable_by_node.get(node.id, {})}
+        return {key: entry.select(node) for key, entry in entries.items()}
+
+    def list_possible_rules(self, now: datetime, node: Node | None = None) -> list[Rule]:
+        """Return the rules that may be applied at ``now``, on one node or on any.
+
+        They include the stable rules, which a node keeps although they are no longer set if their removal is blocked.
+        """
+        if node is None:
+            return [*(rule for rule in self.rules if not rule.is_expired(now)), *self.stable_rules]
+        stable_rules = (rule for entry in self.get_stable(node).values() for rule in entry.rules)
+        return [*select_active_rules(self.rules, node, now), *stable_rules]
+
+    def is_same_version(self, other: RuleSet) -> bool:
+        """Return whether two copies of an environment's rules give every node the same overrides."""
+        return (self.revision, self.attempts, self.stable) == (other.revision, other.attempts, other.stable)
 
     @property
     def former_rules(self) -> list[Rule]:
         """The rules that were removed or replaced, as far as they are still known. The newest is first."""
-        return [*(rule for change in reversed(self.history) for rule in change.removed), *self.fallbacks]
+        removed_rules = [rule for change in reversed(self.history) for rule in change.removed]
+        current_rules = set(self.rules) if self.stable else ()
+        return [*removed_rules, *(rule for rule in self.stable_rules if rule not in current_rules)]
 
     @classmethod
     def from_document(cls, document: Document) -> RuleSet:
@@ -341,13 +456,14 @@ class RuleSet:
             raise DamagedRulesError("the rules document in ConfigDB is damaged: it has no valid version")
         try:
             rule_set = msgspec.convert(document, cls)
+            old_failures = msgspec.convert(document.get("failures", ()), list[_Version2Failure])
         except msgspec.ValidationError as error:
             raise DamagedRulesError(
                 f"the rules document in ConfigDB is damaged: {describe_validation_error(error)}"
             ) from None
         if not _has_complete_rules(document):
             raise DamagedRulesError("the rules document in ConfigDB is damaged: a rule has lost or gained a field")
-        return rule_set
+        return _convert_failures(rule_set, old_failures) if old_failures else rule_set
 
     def to_document(self) -> dict[str, Json]:
         """Return the document to store."""
@@ -362,11 +478,46 @@ class RuleSet:
             tuple(sorted(rules, key=lambda rule: rule.precedence)),
             (*self.history, change)[-MAX_HISTORY:],
             tuple(sorted({*self.sensitive_keys, *(rule.key for rule in change.added if rule.sensitive)})),
-            self.failures,
+            self.attempts,
+            self.stable,
         )
 
 
 NO_RULES = RuleSet(0, (), (), ())
+
+
+@dataclass(frozen=True, kw_only=True)
+class _Version2Failure(FailedValue):
+    """A failed value as 0.1.2 stored it. The ``allowed_ids`` run it, and the other nodes get the ``fallbacks``."""
+
+    key: Annotated[KeyPath, msgspec.Meta(min_length=1)]
+    leaves: tuple[TriedLeaf, ...]
+    allowed_ids: tuple[str, ...] = ()
+    fallbacks: tuple[Rule, ...] = ()
+
+
+def _convert_failures(rule_set: RuleSet, old_failures: Iterable[_Version2Failure]) -> RuleSet:
+    """Return the rules with the failures of 0.1.2 as attempts. Values that failed together become one attempt."""
+    values_by_attempt: dict[Attempt, list[TriedValue]] = defaultdict(list)
+    fallbacks: list[Rule] = []
+    for old in old_failures:
+        failure = Failure(**{member.name: getattr(old, member.name) for member in fields(Failure)})
+        attempt = Attempt(values=(), started_ids=old.allowed_ids, failure=failure)
+        values_by_attempt[attempt].append(TriedValue(old.key, old.label, old.leaves, None))
+        fallbacks += old.fallbacks
+    attempts = tuple(replace(attempt, values=tuple(values)) for attempt, values in values_by_attempt.items())
+
+    # That release applied every rule that had no failed value, and a fallback wherever no such rule had its ID.
+    failed_values = [value for attempt in attempts for value in attempt.values]
+    keys = {entry.key for entry in failed_values} | {rule.key for rule in fallbacks}
+    last_failed_at = max(attempt.failure.time for attempt in attempts if attempt.failure)
+    rules_by_key: dict[KeyPath, dict[RuleID, Rule]] = defaultdict(dict)
+    for rule in (*rule_set.rules, *fallbacks):
+        has_failed = any(all(leaf.is_set_by(rule) for leaf in value.leaves) for value in failed_values)
+        if rule.key in keys and not has_failed and not rule.is_expired(last_failed_at):
+            rules_by_key[rule.key].setdefault(rule.id, rule)
+    stable = tuple(StableOverrides(key=key, rules=tuple(rules.values())) for key, rules in rules_by_key.items())
+    return replace(rule_set, attempts=attempts, stable=stable)
 
 
 def _has_complete_rules(document: Document) -> bool:
@@ -380,7 +531,8 @@ def _has_complete_rules(document: Document) -> bool:
         rule for change in document["history"] for name in ("removed", "added") for rule in change.get(name, ())
     )
     fallbacks = (rule for failure in document.get("failures", ()) for rule in failure.get("fallbacks", ()))
+    stable_rules = (rule for entry in document.get("stable", ()) for rule in entry.get("rules", ()))
     return isinstance(field_names, list) and all(
         rule.keys() == set(map(str, field_names)) and rule["scope"].keys() >= scope_fields
-        for rule in (*document["rules"], *past_rules, *fallbacks)
+        for rule in (*document["rules"], *past_rules, *fallbacks, *stable_rules)
     )

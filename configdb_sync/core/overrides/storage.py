@@ -128,23 +128,36 @@ class OverrideStorage:
             )
         return self.client.get_with_etag(self.environment_id, (), self.definitions[BOOKKEEPING_DATA_SOURCE], OVERRIDES)
 
-    def write_rules(self, rule_set: RuleSet, previous: Document, etag: str | None, comment: str | None = None) -> bool:
+    def write_rules(
+        self,
+        rule_set: RuleSet,
+        previous: Document,
+        etag: str | None,
+        comment: str | None = None,
+        *,
+        has_history_entry: bool = True,
+    ) -> bool:
         """Store the rules unless the document is no longer ``previous``. Return whether they were stored.
 
         Without an ETag the write cannot be conditional, so the document is compared before and read back after it.
+        The write is recognized by its history entry, even if another has followed. One without an entry must be safe to
+        repeat.
         """
         if etag is None:
             current_document, _ = self.read_rules_document()
             if not is_json_equal(current_document, previous):
                 return False
-        change, document = rule_set.history[-1], rule_set.to_document()
+        document = rule_set.to_document()
         # Dataclasses do not check their fields, and an unreadable document would stop every sync.
         msgspec.convert(document, RuleSet)
         # After a lost response, the retry fails its condition although the write succeeded. So read it back.
         with suppress(PreconditionError):
             definition = self.definitions[BOOKKEEPING_DATA_SOURCE]
             self.client.put_overrides(self.environment_id, (), definition, document, if_match=etag, comment=comment)
-        return change in self.read_rules().history
+        stored = self.read_rules()
+        if has_history_entry:
+            return rule_set.history[-1] in stored.history
+        return stored.is_same_version(rule_set)
 
     def check_formats(self, level_paths: Iterable[LevelPath]) -> None:
         """Raise ``NewerFormatError`` if a newer version wrote a bookkeeping document at one of these levels."""

@@ -15,15 +15,16 @@ from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.layers import LayerBuilder
 from configdb_sync.core.inventory.keys import is_overlapping
 from configdb_sync.core.inventory.nodes import Inventory, Node
-from configdb_sync.core.overrides.effects import compute_state
+from configdb_sync.core.overrides.blocking import is_left_out
+from configdb_sync.core.overrides.effects import compute_removal_states, compute_state
 from configdb_sync.core.overrides.literal_keys import describe_literal_keys
 from configdb_sync.core.overrides.node_data import NodeData, RawAddress, RawOverride
-from configdb_sync.core.overrides.rendering import Rendering, is_left_out, render
+from configdb_sync.core.overrides.rendering import Rendering, render
 from configdb_sync.core.overrides.results import OverrideStatus, RemovedOverride
 from configdb_sync.core.overrides.rules import Rule, RuleSet, select_active_rules
 from configdb_sync.core.overrides.storage import OverrideStorage, check_rules_exist
 from configdb_sync.core.overrides.tracking.alike_nodes import is_described
-from configdb_sync.core.overrides.tracking.pending import compute_key_states, iter_key_states
+from configdb_sync.core.overrides.tracking.pending import iter_key_states
 from configdb_sync.core.overrides.tracking.states import Deployments, KeyState, NodeState, State, TrackedNode
 
 
@@ -96,8 +97,8 @@ class OverrideView:
 
         ``describe`` returns whatever else the caller's result depends on. See ``tracking.alike_nodes``.
         """
-        # What stands in for a failed value differs from node to node.
-        if len(nodes) < 2 or rule_set.failures or not self.is_tracker_current(self.now):
+        # The stable overrides of a blocked change differ from node to node.
+        if len(nodes) < 2 or rule_set.attempts or not self.is_tracker_current(self.now):
             return {node.id: node for node in nodes}
         scopes = {rule.scope for rule in (*rule_set.rules, *rule_set.former_rules)}
 
@@ -146,9 +147,8 @@ class OverrideView:
                 raw_overrides[override.address] = replace(override, hidden_by=None)
                 node_states[override.address] |= self._compute_node_state(rendering, override)
             if include_removed and data.node.id not in self._missing_ids:
-                for key, state in compute_key_states(rendering, self._deployments.get(data.node.id, ())).items():
-                    if key not in rendering.targets:
-                        removed_states[key][data.node.id] = state
+                for key, state in compute_removal_states(rendering, self._deployments.get(data.node.id, ())).items():
+                    removed_states[key][data.node.id] = state
 
         if nodes is None:
             # A raw override that reaches no node was not seen above, but the operator must be able to find it.

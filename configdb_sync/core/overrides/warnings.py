@@ -14,6 +14,7 @@ from configdb_sync.basics.common.names import CONFIGURATION_KEY, LevelPath, form
 from configdb_sync.basics.hiera.keys import KeyPath, format_key, get_option_title
 from configdb_sync.basics.hiera.layers import BASE_SOURCES
 from configdb_sync.core.inventory.keys import get_value
+from configdb_sync.core.overrides.blocking import FAILURE_HINT, UNFINISHED_CAUSE, UNFINISHED_HINT, is_left_out
 from configdb_sync.core.overrides.derived_values import (
     DERIVED_KEYS,
     GLOBALS,
@@ -26,10 +27,9 @@ from configdb_sync.core.overrides.ledger import ChangedList, CopiedValue, HeldBa
 from configdb_sync.core.overrides.literal_keys import describe_literal_keys
 from configdb_sync.core.overrides.node_data import Documents, NodeData, RawOverride
 from configdb_sync.core.overrides.option_values import find_blocking_entries, list_wanted_options
-from configdb_sync.core.overrides.rendering import Rendering, get_block_value, is_left_out
+from configdb_sync.core.overrides.rendering import Rendering, get_block_value
 from configdb_sync.core.overrides.rules import Failure, Rule, RuleSet, Scope
 from configdb_sync.core.overrides.service_options import iter_option_parameters
-from configdb_sync.core.overrides.stopping import FAILURE_HINT
 from configdb_sync.core.overrides.tracking.states import State
 
 CHANGED_LIST_HINT = (
@@ -42,6 +42,7 @@ class WarningKind(StrEnum):
     """The subject of a warning."""
 
     BLOCKED = "blocked"
+    UNFINISHED = "unfinished"
     FAILED = "failed"
     SHADOWED = "shadowed"
     MAYBE_SHADOWED = "maybe-shadowed"
@@ -86,14 +87,14 @@ def find_state_warnings(
 ) -> Iterator[OverrideWarning]:
     """Yield a warning for each of ``overrides``, by default all of the node's, that has no effect.
 
-    A more specific rule winning is normal, and is omitted. Failed values are left to ``find_failure_warnings``.
+    A more specific rule winning is normal, and is omitted. For rollouts, see ``find_blocked_change_warnings``.
     """
     if overrides is None:
         overrides = [*rendering.rules, *rendering.data.raw]
         yield from find_blocking_entry_warnings(rendering)
     for override in overrides:
         node_state = compute_state(rendering, override)
-        if not node_state.is_problem or node_state.has_failed:
+        if not node_state.is_problem or node_state.has_failed or node_state.cause == UNFINISHED_CAUSE:
             continue
         kind = WarningKind.BLOCKED if node_state.state is State.BLOCKED else WarningKind.SHADOWED
         if isinstance(override, Rule):
@@ -105,23 +106,34 @@ def find_state_warnings(
             yield OverrideWarning(kind, (key,), f"{subject} is {node_state}", levels, source)
 
 
-def describe_failure(failure: Failure, subject: str | None = None) -> str:
-    """Return where, when and why a value failed, and what to do. The default ``subject`` has only the key."""
-    subject = subject or f"the value of {format_key(failure.key)}"
+def describe_change(key: KeyPath) -> str:
+    """Return how warnings name a blocked change. They go to logs, so this has no value."""
+    return f"the change of {format_key(key)}"
+
+
+def describe_failure(failure: Failure, subject: str) -> str:
+    """Return where, when and why the change ``subject`` failed, and what to do."""
     return f"{subject} failed {failure.circumstances}, so no further node gets it; {FAILURE_HINT}"
 
 
-def find_failure_warnings(rendering: Rendering) -> Iterator[OverrideWarning]:
-    """Yield a warning for each failed value that the node's overrides have, unless the node runs it (U39)."""
-    for failure in rendering.failures:
-        yield OverrideWarning(WarningKind.FAILED, failure.key, describe_failure(failure))
-    for address, failure in rendering.unstoppable.items():
+def describe_unfinished_change(key: KeyPath) -> str:
+    """Return why nodes do not get the change of a key although it has not failed, and what to do."""
+    return f"{describe_change(key)} is blocked until a rollout succeeds; {UNFINISHED_HINT}"
+
+
+def find_blocked_change_warnings(rendering: Rendering) -> Iterator[OverrideWarning]:
+    """Yield a warning for each change that the node does not get, because its rollout has not succeeded (U39)."""
+    for failure in rendering.blocked_changes.failures:
+        yield OverrideWarning(WarningKind.FAILED, failure.key, describe_failure(failure, describe_change(failure.key)))
+    for key in rendering.blocked_changes.unfinished_keys:
+        yield OverrideWarning(WarningKind.UNFINISHED, key, describe_unfinished_change(key))
+    for address in rendering.unstoppable:
         message = (
             f"the raw override of {format_key([address.key])} {address.location} has that value, and cannot be held"
             " back, so Fuel's next deployment would use it; remove it with"
             " `configdb-sync config rm-override --node NODE --key KEY` (without --node if it is the environment's)"
         )
-        yield OverrideWarning(WarningKind.FAILED, failure.key, message, address.levels, address.data_source)
+        yield OverrideWarning(WarningKind.FAILED, (address.key,), message, address.levels, address.data_source)
 
 
 def find_service_warnings(data: NodeData, rules: Iterable[Rule]) -> Iterator[OverrideWarning]:

@@ -14,8 +14,7 @@ from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.core.deploy.journal import OpenBatch, RolloutJournal
-from configdb_sync.core.inventory.keys import parse_key
-from configdb_sync.core.overrides.rules import Failure
+from configdb_sync.core.overrides.blocking import BlockedChanges
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary
 from configdb_sync.core.sync.options import ChangeHandling, RunOptions
 from configdb_sync.core.sync.plan import Plan
@@ -34,13 +33,14 @@ from configdb_sync.operations.findings.detection import (
     is_unreadable,
 )
 from configdb_sync.operations.findings.model import (
+    BLOCKED_KINDS,
     DIFFERING_FILE_KINDS,
     FILE_KINDS,
     JOURNAL_KINDS,
     Finding,
     FindingKind,
 )
-from configdb_sync.operations.findings.overrides import OverrideFindings, build_failure_finding
+from configdb_sync.operations.findings.overrides import OverrideFindings, collect_blocked_findings
 from configdb_sync.operations.findings.store import DELETED, FORGOTTEN, FindingStore, WatchRound
 
 if TYPE_CHECKING:
@@ -161,15 +161,10 @@ def record_interrupted_batch(store: FindingStore, environment_id: int, request: 
     store.save(environment_id, findings, lambda finding: finding.kind is kind)
 
 
-def record_failed_values(
-    store: FindingStore, environment_id: int, failures: Iterable[Failure], top_level_keys: Collection[str]
-) -> None:
-    """Open findings for the failed values that are in force, and resolve the others of ``top_level_keys`` (U39)."""
-
-    def was_examined(finding: Finding) -> bool:
-        return finding.kind is FindingKind.VALUE_FAILED and parse_key(finding.key or "")[0] in top_level_keys
-
-    store.save(environment_id, [build_failure_finding(environment_id, failure) for failure in failures], was_examined)
+def record_blocked_changes(store: FindingStore, environment_id: int, blocked: BlockedChanges) -> None:
+    """Open findings for the changes that are blocked on some node, and resolve the others (U39)."""
+    findings = collect_blocked_findings(environment_id, blocked)
+    store.save(environment_id, findings, lambda finding: finding.kind in BLOCKED_KINDS)
 
 
 def record_missed_stages(store: FindingStore, environment_id: int, text: str | None) -> None:

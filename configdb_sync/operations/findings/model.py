@@ -30,6 +30,7 @@ class FindingKind(StrEnum):
     OVERRIDE_WITHOUT_EFFECT = "override-without-effect"
     VALUE_HELD_BACK = "value-held-back"
     VALUE_FAILED = "value-failed"
+    ROLLOUT_UNFINISHED = "rollout-unfinished"
     GLOBALS_STALE = "globals-stale"
     ROLE_MISMATCH = "role-mismatch"
     NOT_DEPLOYED = "not-deployed"
@@ -50,7 +51,9 @@ DIFFERING_FILE_KINDS = FILE_KINDS - {FindingKind.PENDING}
 """The kinds that say that a file has values which ConfigDB does not know."""
 JOURNAL_KINDS = frozenset({FindingKind.SERVICE_DOWN, FindingKind.ROLLOUT_INTERRUPTED})
 """The kinds that follow the journal of rollouts. They make an environment's status ``ERROR``."""
-ROLLOUT_KINDS = JOURNAL_KINDS | {FindingKind.VALUE_FAILED, FindingKind.STAGE_MISSED}
+BLOCKED_KINDS = frozenset({FindingKind.VALUE_FAILED, FindingKind.ROLLOUT_UNFINISHED})
+"""The kinds that say why nodes do not get a change (U39)."""
+ROLLOUT_KINDS = JOURNAL_KINDS | BLOCKED_KINDS | {FindingKind.STAGE_MISSED}
 """The kinds that a deployment leaves behind. They are found and posted without the watch, and ``status`` shows them."""
 EVENT_KINDS = frozenset({FindingKind.EDIT_UPLOADED})
 """The kinds that only record what has happened. They are stored as resolved, so they raise no alert."""
@@ -65,11 +68,12 @@ HEADLINES = {
     FindingKind.OVERRIDE_EXPIRED: "expired overrides are still on nodes",
     FindingKind.OVERRIDE_WITHOUT_EFFECT: "overrides have no effect",
     FindingKind.VALUE_HELD_BACK: "overrides hold back values that Fuel has changed",
-    FindingKind.VALUE_FAILED: "values have failed a rollout, and no further node gets them",
+    FindingKind.VALUE_FAILED: "a change has failed, and no further node gets it",
+    FindingKind.ROLLOUT_UNFINISHED: "changes are blocked until a rollout succeeds",
     FindingKind.GLOBALS_STALE: "Fuel's globals task must run",
     FindingKind.ROLE_MISMATCH: "nodes have other roles in their files than in Fuel",
     FindingKind.NOT_DEPLOYED: "changes are synced but not deployed",
-    FindingKind.SERVICE_DOWN: "a rollout has left services down",
+    FindingKind.SERVICE_DOWN: "a deployment has left services down",
     FindingKind.ROLLOUT_INTERRUPTED: "a rollout was interrupted",
     FindingKind.STAGE_MISSED: "a deployment ran without one of the plugin's stages",
     FindingKind.RUN_FAILED: "the last run failed",
@@ -90,6 +94,7 @@ NEXT_COMMANDS = {
     FindingKind.GLOBALS_STALE: "deploy",
     FindingKind.NOT_DEPLOYED: "deploy",
     FindingKind.SERVICE_DOWN: "deploy",
+    FindingKind.ROLLOUT_UNFINISHED: "deploy",
     FindingKind.ROLLOUT_INTERRUPTED: "deploy",
 }
 """The command to run next, for the kinds that have one."""

@@ -18,9 +18,9 @@ from configdb_sync.operations.findings.store import FindingStore
 
 _MAX_TEXT_LENGTH = 160
 _MAX_FAILED_VALUES = 3
-_MAX_FAILURE_LENGTH = 300
-_DELAYS = {FindingKind.NOT_DEPLOYED: timedelta(hours=1)}
-"""How long a finding must last before it is posted. Some time between a sync and its deployment is normal."""
+_MAX_FAILURE_LENGTH = 400
+_DELAYS = dict.fromkeys((FindingKind.NOT_DEPLOYED, FindingKind.ROLLOUT_UNFINISHED), timedelta(hours=1))
+"""How long a finding must last before it is posted. It is normal for a rollout to take some time."""
 
 
 def update_notifications(
@@ -45,16 +45,19 @@ def update_notifications(
         store.clear_notification(notification_id)
 
 
-def format_notification(kind: FindingKind, findings: Sequence[Finding], environment_name: str | None = None) -> str:
-    """Return the text of a notification. It names the affected nodes or keys, and a value only if that has failed.
-
-    Fuel lists the notifications of all environments together, and does not say which one each belongs to.
-    """
-    environment_id = findings[0].environment
+def format_heading(environment_id: int, environment_name: str | None) -> str:
+    """Return the start of a notification. Fuel lists those of all environments together, without naming them."""
     name = f" ({abbreviate_names([environment_name])})" if environment_name else ""
+    return f"ConfigDB, environment {environment_id}{name}"
+
+
+def format_notification(kind: FindingKind, findings: Sequence[Finding], environment_name: str | None = None) -> str:
+    """Return the text of a notification. It names the affected nodes or keys, and a value only if that has failed."""
+    environment_id = findings[0].environment
+    heading = format_heading(environment_id, environment_name)
     command = "`configdb-sync status`" if kind in ROLLOUT_KINDS else "`configdb-sync watch --last`"
     advice = add_environment(f"Run {command} for details.", environment_id)
-    return f"ConfigDB, environment {environment_id}{name}: {HEADLINES[kind]}: {_format_subjects(findings)}. {advice}"
+    return f"{heading}: {HEADLINES[kind]}: {_format_subjects(findings)}. {advice}"
 
 
 def _format_subjects(findings: Sequence[Finding]) -> str:

@@ -4,19 +4,25 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import NamedTuple
 
 from configdb_sync.basics.common.names import LevelPath, format_level_path, format_names
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.nodes import Node
+from configdb_sync.core.overrides.blocking import BlockedChanges
 from configdb_sync.core.overrides.node_data import RawAddress
-from configdb_sync.core.overrides.rules import Failure, Rule, Scope
-from configdb_sync.core.overrides.warnings import WarningKind, describe_failure
+from configdb_sync.core.overrides.rules import Attempt, Rule, Scope
+from configdb_sync.core.overrides.warnings import (
+    WarningKind,
+    describe_change,
+    describe_failure,
+    describe_unfinished_change,
+)
 from configdb_sync.core.sync.plan import NodePlan, Plan
 from configdb_sync.errors import DoubtError
-from configdb_sync.operations.findings.model import Finding, FindingKind
+from configdb_sync.operations.findings.model import BLOCKED_KINDS, Finding, FindingKind
 
 _PER_OVERRIDE_KINDS = {
     WarningKind.BLOCKED: FindingKind.OVERRIDE_WITHOUT_EFFECT,
@@ -54,14 +60,14 @@ class _OverrideId(NamedTuple):
 class OverrideFindings:
     """The findings about stored ``rules`` and ``raw`` overrides in a plan.
 
-    ``nodes`` are those of the inventory, and ``failures`` those of the rules document.
+    ``nodes`` are those of the inventory, and ``attempts`` those of the rules document.
     """
 
     plan: Plan
     rules: Sequence[Rule] = ()
     raw: Sequence[RawAddress] = ()
     nodes: Sequence[Node] = ()
-    failures: Sequence[Failure] = ()
+    attempts: Sequence[Attempt] = ()
 
     def collect(self) -> list[Finding]:
         """Return one finding per override that does not work, and one per outdated value on a node."""
@@ -69,13 +75,14 @@ class OverrideFindings:
             *self._find_ineffective_overrides(),
             *self._find_orphans(),
             *self._find_stale_values(),
-            *self._find_failed_values(),
+            *self._find_blocked_changes(),
         ]
 
     def must_stay_open(self, finding: Finding) -> bool:
         """Return whether a finding must stay open, because it concerns a node that the plan could not examine."""
-        if finding.kind is FindingKind.VALUE_FAILED:
-            return any(key == finding.key for _, _, key in self._unverified_overrides)
+        if finding.kind in BLOCKED_KINDS:
+            blocked_keys = {format_key(value.key) for attempt in self.attempts for value in attempt.values}
+            return bool(self._unexamined_nodes) and finding.key in blocked_keys
         if finding.kind in _PER_NODE_KINDS.values():
             return finding.node in self._unexamined_nodes
         finding_fields = (finding.data_source, finding.level, finding.key)
@@ -142,12 +149,17 @@ class OverrideFindings:
         data_source, level, key = override.finding_fields
         return Finding(self.plan.environment, kind, text, data_source=data_source, level=level, key=key, count=count)
 
-    def _find_failed_values(self) -> Iterator[Finding]:
-        """Yield a finding for each failed value that keeps an override from some node."""
+    def _find_blocked_changes(self) -> list[Finding]:
+        """Return a finding for each change that the plan has found blocked on some node."""
         messages = {warning.message for node in self.plan.nodes for warning in node.warnings}
-        for failure in self.failures:
-            if describe_failure(failure) in messages:
-                yield build_failure_finding(self.plan.environment, failure)
+        values = {}
+        for attempt in self.attempts:
+            for value in attempt.values:
+                if attempt.failure and describe_failure(attempt.failure, describe_change(value.key)) in messages:
+                    values[value] = replace(attempt, is_corrected=False)
+                elif describe_unfinished_change(value.key) in messages:
+                    values.setdefault(value, replace(attempt, failure=None))
+        return collect_blocked_findings(self.plan.environment, BlockedChanges(values=values))
 
     def _find_stale_values(self) -> Iterator[Finding]:
         """Yield a finding for each value on a node that an override holds back or has made stale."""
@@ -158,10 +170,16 @@ class OverrideFindings:
                     yield Finding(self.plan.environment, kind, warning.message, node.node, source, key=key)
 
 
-def build_failure_finding(environment_id: int, failure: Failure) -> Finding:
-    """Return the finding that says which value failed, where, when and why (U39)."""
-    text = f"{failure.label} failed {failure.circumstances}"
-    return Finding(environment_id, FindingKind.VALUE_FAILED, text, key=format_key(failure.key))
+def collect_blocked_findings(environment_id: int, blocked: BlockedChanges) -> list[Finding]:
+    """Return findings that say which values failed, where, when and why, and which wait for a rollout (U39)."""
+    findings = []
+    for failure in blocked.failures:
+        text = f"{failure.label} failed {failure.circumstances}"
+        findings.append(Finding(environment_id, FindingKind.VALUE_FAILED, text, key=format_key(failure.key)))
+    for key in blocked.unfinished_keys:
+        text = describe_unfinished_change(key)
+        findings.append(Finding(environment_id, FindingKind.ROLLOUT_UNFINISHED, text, key=format_key(key)))
+    return findings
 
 
 def _was_examined_for_override(plan: NodePlan, override: _OverrideId) -> bool:

@@ -23,6 +23,7 @@ from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.deploy.clusters import parse_clusters
 from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
+from configdb_sync.core.deploy.execute.new_nodes import NewNodeFinisher
 from configdb_sync.core.deploy.execute.rollout import Rollout, RolloutListener
 from configdb_sync.core.deploy.execute.service_restarts import ServiceSupervisor
 from configdb_sync.core.deploy.interruption import Interruption
@@ -38,8 +39,9 @@ from configdb_sync.core.deploy.verify.health import MAX_WAIT_SECONDS, HealthMoni
 from configdb_sync.core.deploy.verify.probe import CommandProbe
 from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.editor import ChangeRequest
-from configdb_sync.core.overrides.failures import FailureEditor, Failures
+from configdb_sync.core.overrides.attempts import AttemptEditor
+from configdb_sync.core.overrides.blocking import BlockedChanges
+from configdb_sync.core.overrides.editor import AttemptRequest
 from configdb_sync.core.overrides.ledger import Ledger
 from configdb_sync.core.overrides.node_data import NodeData
 from configdb_sync.core.overrides.node_services import find_missing_types
@@ -99,13 +101,13 @@ class BeforeBatch(RolloutListener):
 
 @dataclass
 class MemoryView:
-    """Stands in for an ``OverrideView``, and is its own inventory. ``data`` is by node ID."""
+    """Stands in for an ``OverrideView`` and its inventory. ``data`` is by node ID, and ``stored`` has the attempts."""
 
     clock: ManualClock
     data: dict[str, NodeData] = field(default_factory=dict)
     rules: dict[tuple[str, KeyPath], Rule] = field(default_factory=dict)
     history: list[Change] = field(default_factory=list)
-    failures: Failures = ()
+    stored: RuleSet = NO_RULES
     base_masker = MASKER
 
     inventory = property(lambda self: self)
@@ -113,7 +115,7 @@ class MemoryView:
     now = property(lambda self: self.clock.now())
 
     def read_rules(self) -> RuleSet:
-        return replace(NO_RULES, rules=tuple(self.rules.values()), history=tuple(self.history), failures=self.failures)
+        return replace(self.stored, rules=tuple(self.rules.values()), history=tuple(self.history))
 
     def load_masker(self, _rule_set: RuleSet) -> Masker:
         return MASKER
@@ -177,7 +179,7 @@ class MemoryCloud:
         revision = len(self._view.history) + 1
         change = Change(revision=revision, action="set", author="alice", time=now, removed=removed, added=added)
         self._view.history.append(change)
-        self._view.failures = self._build_failure_editor(before, {path[0]}).update()
+        self._view.stored = self._build_attempt_editor(before).update()
 
     def deploy_in_fuel(self) -> None:
         """Have Fuel run all tasks on all nodes at once, after a sync, and then restart the services."""
@@ -245,6 +247,11 @@ class MemoryCloud:
         self._option_check = None
         return run_rollout(replace(rollout, **fields))
 
+    def build_finisher(self) -> NewNodeFinisher:
+        """Return the background job that follows a deployment by Fuel."""
+        services, health = ServiceSupervisor(self.bus.services), HealthMonitor(self.bus.services, self.clock)
+        return NewNodeFinisher(self.tracker, self.transactions.journal, services, health, self.change_attempts)
+
     def deploy_until(self, owner: type, method: str, **options: Any) -> None:
         """Run a rollout that is killed when it is about to call a method."""
         with mock.patch.object(owner, method, side_effect=KeyboardInterrupt), pytest.raises(KeyboardInterrupt):
@@ -282,7 +289,7 @@ class MemoryCloud:
 
     def plan(self) -> RolloutPlan:
         conditions = self.transactions.find_conditions()
-        nodes = self.finder.find(self.view, conditions, is_retry=self.options.is_retry, with_values=True)
+        nodes = self.finder.find(self.view, conditions, admission=self.options.admission, with_values=True)
         services = self.bus.services
         survey = partial(OptionSurveyor(services).survey, roles={node.id: node.roles for node in self._view.nodes})
         self._option_check = PlanOptionCheck(survey, services, lambda: MASKER, Path(os.devnull), is_dry_run=True)
@@ -292,7 +299,7 @@ class MemoryCloud:
     def find_changes(self, node_ids: Collection[str]) -> Mapping[str, NodeChanges]:
         conditions = self.transactions.find_conditions()
         selected = {node_id: conditions[node_id] for node_id in node_ids if node_id in conditions}
-        nodes = self.finder.find(self.view, selected)
+        nodes = self.finder.find(self.view, selected, admission=replace(self.options, is_retry=False).admission)
         if self._option_check:
             nodes = list(map(self._option_check.hide_skipped_keys, nodes))
         return {changes.node.id: changes for changes in nodes}
@@ -301,18 +308,18 @@ class MemoryCloud:
         node_keys = [(self._view.data[node_id].node, key) for node_id, key in keys]
         return find_causes(self._view.history, node_keys, self.clock.now())
 
-    def change_failures(self, request: ChangeRequest) -> Failures:
-        editor = self._build_failure_editor(self._view.read_rules(), request.failed_keys)
-        self._view.failures = request.edit_failures(editor)
-        return editor.select_in_force(self._view.failures)
+    def change_attempts(self, request: AttemptRequest) -> BlockedChanges:
+        editor = self._build_attempt_editor(self._view.read_rules(), request.node_ids)
+        self._view.stored = RuleSet.from_document(request.edit(editor).to_document())
+        return editor.summarize(self._view.stored)
 
     def refresh(self) -> None:
         self.tracker.refresh(self.client, self.transactions.journal.find_own_transaction)
 
-    def _build_failure_editor(self, before: RuleSet, keys: Collection[str]) -> FailureEditor:
+    def _build_attempt_editor(self, before: RuleSet, node_ids: Collection[str] | None = None) -> AttemptEditor:
         view = self._view
-        nodes = list(view.data.values())
-        return FailureEditor(before, view.read_rules(), keys, nodes, self.tracker.list_keys(), view.now, MASKER)
+        nodes = [view.data[node_id] for node_id in node_ids or view.data]
+        return AttemptEditor(before, view.read_rules(), nodes, self.tracker.list_keys(), view.now, MASKER)
 
     def _add_node(self, node: Node) -> None:
         option_types = TYPES_BY_ROLE[node.roles[0]]

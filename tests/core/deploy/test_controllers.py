@@ -303,10 +303,10 @@ class TestCause:
         fuel.engine.deploy_changes(force=True)  # The key is deployed now, and the service is still down.
         del fuel.engine.actions["update_hosts"]
         fuel.cloud.sync()
-        assert list_outages(fuel) == ["down since a rollout: nova-scheduler"]
-        assert "down since a rollout: nova-scheduler (node 1)" in fuel.cloud.cli("deploy", "--dry-run").out
+        assert list_outages(fuel) == ["down since a deployment: nova-scheduler"]
+        assert "down since a deployment: nova-scheduler (node 1)" in fuel.cloud.cli("deploy", "--dry-run").out
         status = fuel.cloud.cli("status", "--exit-code")
-        assert (status.code, "node 1: down since a rollout" in status.err) == (ExitCode.PARTIAL, True)
+        assert (status.code, "node 1: down since a deployment" in status.err) == (ExitCode.PARTIAL, True)
         if repair.endswith("start"):
             fuel.get_node(1).start("nova-scheduler")
         if repair.startswith("deploy"):

@@ -444,7 +444,7 @@ class TestNewNodes:
         fuel.get_node(5).bad_values = fuel.get_node(6).bad_values = {"long": NOVA}
         self.install(fuel, 5, 6)
         assert (list_outages(fuel, "--last"), NEW_OPTION in fuel.read_nova(6)) == (
-            [f"down since a rollout: {NOVA}"],
+            [f"down since a deployment: {NOVA}"],
             False,
         )
 

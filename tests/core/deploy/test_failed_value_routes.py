@@ -5,11 +5,15 @@ from __future__ import annotations
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import pytest
 
 from configdb_sync.api import ExitCode, Secret, SettingsError
+from configdb_sync.api.wiring.override_access import open_view
+from configdb_sync.core.overrides.ledger import compute_digest
 from tests.core.deploy.conftest import NEW_OPTION, NOVA, FuelCloud, format_option_key
+from tests.core.deploy.memory_cloud import BeforeBatch
 
 pytestmark = pytest.mark.slow
 
@@ -127,7 +131,7 @@ def test_service_that_is_left_down_is_posted_at_once(fuel: FuelCloud) -> None:
     break_nova_with(fuel, BAD)
     fuel.env.overrides.set(KEY, BAD, role="compute")
     fuel.env.deploy(redeploy=True)
-    assert "a rollout has left services down: node 2" in str(fuel.nailgun.notifications)
+    assert "a deployment has left services down: node 2" in str(fuel.nailgun.notifications)
 
 
 def test_secret_is_masked_wherever_its_failure_is_shown(fuel: FuelCloud) -> None:
@@ -147,6 +151,68 @@ def test_failure_survives_backup_and_restore(fuel: FuelCloud, tmp_path: Path) ->
     assert fuel.cloud.cli("admin", "restore", tmp_path / "backup.tar.gz").code == ExitCode.OK
     assert list_values_after_scale_out(fuel) == [600] * 3
     fuel.cloud = original
+
+
+@pytest.mark.parametrize("duration", [None, "1h"], ids=["unset", "expired"])
+def test_failed_removal_is_blocked_and_shown(fuel: FuelCloud, duration: str | None) -> None:
+    for node_id in (2, 3):
+        fuel.get_node(node_id).write_options({NEW_OPTION: BAD})
+    fuel.env.overrides.set(KEY, 600, role="compute", duration=duration)
+    fuel.deploy()
+    break_nova_with(fuel, BAD)
+    if duration:
+        fuel.cloud.clock.advance(7200)
+    else:
+        fuel.env.overrides.unset(KEY, role="compute")
+    assert fuel.env.deploy().rolled_back_ids == ("2",)
+    assert list_values_after_scale_out(fuel) == [600] * 3
+    fuel.cloud.cli("watch")
+    status = fuel.cloud.cli("status", "--exit-code")
+    assert (status.code, f"the removal of {KEY} failed" in " ".join(status.err.split())) == (ExitCode.DRIFT, True)
+    assert f"The removal of {KEY} is blocked" in " ".join(fuel.cloud.cli("override", "list").err.split())
+
+
+def test_rollout_that_is_killed_between_batches_is_shown_until_it_is_continued(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set(KEY, 600, role="compute")
+    with pytest.raises(KeyboardInterrupt):
+        fuel.env.deploy(listener=BeforeBatch(2, mock.Mock(side_effect=KeyboardInterrupt)))
+    assert "blocked until a rollout succeeds" in " ".join(fuel.cloud.cli("status").err.split())
+    assert list_values_after_scale_out(fuel) == [600, None, None]
+    assert "rollout-unfinished" in fuel.cloud.cli("watch").out
+    assert "has not succeeded yet" in " ".join(fuel.cloud.cli("override", "list").err.split())
+    assert fuel.deploy().deployed_ids == ("3", "4")
+    assert fuel.cloud.cli("status", "--exit-code").code == ExitCode.OK
+    # The rollouts have used up neither entries of the history nor their numbers.
+    change = fuel.env.overrides.set(KEY, 700, role="compute").change
+    assert change is not None
+    assert change.revision == 2
+
+
+def test_failure_that_0_1_2_has_stored_keeps_blocking_until_a_retry(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set(KEY, 600, role="compute")
+    fuel.deploy()
+    fuel.env.overrides.set(KEY, BAD, role="compute")
+    fuel.deploy(node=2)
+    with open_view(fuel.env.session, fuel.env.id) as view:
+        storage = view.storage
+        document, _ = storage.read_rules_document()
+        key = document["rules"][0]["key"]
+        failure = {
+            "key": key,
+            "leaves": [[key, compute_digest([str(BAD)])]],
+            "label": f"{KEY} = {BAD}",
+            "node_ids": ["3"],
+            "reason": f"down: {NOVA}",
+            "time": "2026-01-01T00:00:00Z",
+            "allowed_ids": ["2"],
+            "fallbacks": document["history"][0]["added"],
+        }
+        old_document = {name: value for name, value in document.items() if name not in {"attempts", "stable"}}
+        old_document |= {"version": 2, "failures": [failure]}
+        storage.client.put_overrides(fuel.env.id, (), storage.definitions["bookkeeping"], old_document)
+    assert fuel.env.deploy().exit_code == ExitCode.PARTIAL
+    assert list_values_after_scale_out(fuel) == [BAD, 600, 600]
+    assert fuel.deploy(retry=True).deployed_ids == ("3", "4")
 
 
 class TestRawOverride:

@@ -13,6 +13,7 @@ from configdb_sync.basics.common.stages import Stage
 from configdb_sync.core.deploy.interruption import Interruption
 from configdb_sync.core.deploy.plan import Batch
 from configdb_sync.core.deploy.verify.health import HealthMonitor
+from configdb_sync.core.overrides.attempts import AttemptEditor
 from configdb_sync.errors import BusyError, UnsafeError
 from tests.core.deploy.memory_cloud import BAD, OPTION, SERVICE, TITLE, BeforeBatch, MemoryCloud
 
@@ -28,7 +29,8 @@ def deploy_value(cloud: MemoryCloud, key: str, value: Any, **options: Any) -> Ex
 
 
 def list_failures(cloud: MemoryCloud) -> list[str]:
-    return [failure.label for failure in cloud.view.read_rules().failures]
+    attempts = cloud.view.read_rules().attempts
+    return [value.label for attempt in attempts for value in attempt.values if attempt.failure]
 
 
 @both_kinds
@@ -165,11 +167,10 @@ def test_retry_needs_the_command_that_has_failed(computes: MemoryCloud) -> None:
     assert computes.deploy(retry=True, check="true").exit_code == ExitCode.OK
 
 
-def test_every_key_of_a_failed_batch_is_stopped_and_says_so(computes: MemoryCloud) -> None:
+def test_every_key_of_a_failed_batch_is_blocked(computes: MemoryCloud) -> None:
     computes.override("nova.conf:DEFAULT/other", 1, "123")
     deploy_value(computes, OPTION, BAD)
     assert list_failures(computes) == ["nova.conf:DEFAULT/other = 1", f'{OPTION} = "bad"']
-    assert "with 1 other key" in computes.view.read_rules().failures[0].reason
 
 
 def test_repair_that_fails_does_not_blame_the_value_that_had_passed(computes: MemoryCloud) -> None:
@@ -180,18 +181,14 @@ def test_repair_that_fails_does_not_blame_the_value_that_had_passed(computes: Me
     assert list_failures(computes) == ['workers = "bad"']
 
 
-def test_failed_task_stops_no_value(computes: MemoryCloud) -> None:
-    computes.engine.failing.add(("1", "update_hosts"))
-    assert (deploy_value(computes, "workers", 9), list_failures(computes)) == (ExitCode.PARTIAL, [])
-
-
-def test_rollback_follows_even_if_the_value_cannot_be_stopped(computes: MemoryCloud) -> None:
+def test_change_stays_blocked_and_is_rolled_back_if_its_failure_cannot_be_recorded(computes: MemoryCloud) -> None:
     computes.override(OPTION, BAD, "123")
-    with mock.patch.object(computes, "change_failures", side_effect=BusyError("locked")):
+    with mock.patch.object(AttemptEditor, "fail", side_effect=BusyError("locked")):
         report = computes.deploy()
     assert report.rolled_back_ids == ("1",)
-    assert "could not be stopped" in report.errors[-1].message
-    assert "may spread it" in str(report.way_back)
+    assert "could not be recorded" in report.errors[-1].message
+    computes.deploy_in_fuel()
+    assert computes.list_values() == [None] * 3
 
 
 @dataclass
@@ -225,8 +222,10 @@ def test_interruption_stops_a_value_only_if_its_service_is_down(
 def test_option_that_fuel_has_deployed_is_not_blamed_with_a_new_one(computes: MemoryCloud) -> None:
     computes.override("nova.conf:DEFAULT/other", 4, "123")
     computes.deploy_in_fuel()
-    deploy_value(computes, OPTION, BAD)
-    assert list_failures(computes) == [f'{OPTION} = "bad"']
+    computes.override(OPTION, BAD, "123")
+    report = computes.deploy()
+    assert [failure.label for failure in report.failures] == [f'{OPTION} = "bad"']
+    assert "nova.conf:DEFAULT/other is not blocked" in str(report.notes)
     assert deploy_value(computes, OPTION, None) == ExitCode.OK
     assert computes.list_values("DEFAULT/other") == [4, 4, 4]
 

@@ -4,10 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from configdb_sync.core.deploy.execute.new_nodes import NewNodeFinisher
-from configdb_sync.core.deploy.execute.service_restarts import ServiceSupervisor
 from configdb_sync.core.deploy.report import RolloutFailedError, ServiceStoppedError
-from configdb_sync.core.deploy.verify.health import HealthMonitor
 from tests.core.deploy.memory_cloud import BAD, OPTION, SERVICE, MemoryCloud
 
 
@@ -17,9 +14,7 @@ def install(cloud: MemoryCloud, value: object) -> None:
 
 
 def finish(cloud: MemoryCloud) -> None:
-    services, health = ServiceSupervisor(cloud.bus.services), HealthMonitor(cloud.bus.services, cloud.clock)
-    finisher = NewNodeFinisher(cloud.tracker, cloud.transactions.journal, services, health, cloud.change_failures)
-    finisher.finish(cloud.find_changes(cloud.tracker.pop_new_nodes()))
+    cloud.build_finisher().finish(cloud.find_changes(cloud.tracker.pop_new_nodes()))
 
 
 def test_only_a_synced_and_written_option_is_activated(computes: MemoryCloud) -> None:

@@ -1,7 +1,8 @@
-"""U39, F10: in no history of rules, rollouts and Fuel's own deployments does a failed value spread, or a task fail.
+"""U39, F10: in no history of rules, rollouts and Fuel's own deployments does a change spread before it has passed.
 
-The model knows nothing of how the product stops a value. It notes which values a rollout has seen fail, and which nodes
-had each of them at that time. Only a retry may add a node.
+The model knows nothing of how the product blocks a change. When a plan is confirmed, it notes the values that the plan
+brings, removals included, and the nodes that have each of them. From then on, only the start of a batch may add a node.
+Fuel may deploy, and add a node, at any point of a rollout, which may end in any way.
 """
 
 from __future__ import annotations
@@ -9,9 +10,11 @@ from __future__ import annotations
 import shutil
 import tempfile
 from collections import defaultdict
+from collections.abc import Callable
 from contextlib import ExitStack, suppress
+from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeAlias
 from unittest import mock
 
 import pytest
@@ -24,7 +27,9 @@ from hypothesis.stateful import (
     rule,
 )
 
-from configdb_sync.api import ConfigDBSyncError, ExitCode, Interruption, RolloutReport
+from configdb_sync.api import ConfigDBSyncError, ExitCode, Interruption, RolloutListener, RolloutReport
+from configdb_sync.basics.hiera.keys import format_key
+from configdb_sync.core.deploy.plan import Batch, RolloutPlan
 from tests.core.deploy.conftest import MANAGED_OPTION, NEW_OPTION, NOVA, TASKS, format_option_key, open_fuel_cloud
 from tests.support.command_line import CommandLine
 from tests.support.state_machines import run_slow_machine
@@ -40,18 +45,66 @@ FAIL_ON_NODE_2 = 'case "$ROLLOUT_NODES" in *2*) exit 1 ;; esac'
 KEYS = st.sampled_from(list(TITLES))
 VALUES = st.sampled_from([BAD, BAD, 4, 5])
 SCOPES = st.sampled_from([{"all_nodes": True}, {"role": "controller"}, {"role": "compute"}, {"node": [2, 4]}])
+ROLLOUTS: dict[str, Any] = {
+    "retry": st.booleans(),
+    "ending": st.sampled_from(["none", "check", "task", "Ctrl-C", "SIGHUP", "SIGKILL"]),
+    "end_point": st.integers(1, 45),
+    "fuel_point": st.integers(1, 45),
+    "adds_node": st.booleans(),
+}
+
+Pair: TypeAlias = tuple[str, object]
 
 
 class Killed(BaseException):
     """Stands for SIGKILL."""
 
 
+@dataclass
+class Disturber(RolloutListener):
+    """Counts the points of a rollout after its confirmation, and runs the ``events`` that are due at each.
+
+    A point is a request to the nodes, the end of a sync or the start of a batch.
+    """
+
+    machine: RolloutMachine
+    events: list[tuple[int, Callable[[], object]]]
+    point: int = 0
+
+    def confirm(self, plan: RolloutPlan) -> bool:
+        self.machine.note_confirmation(plan)
+        self.machine.fuel.bus.on_call = self.reach_point
+        return True
+
+    def on_sync_done(self, report: object) -> None:
+        del report
+        self.reach_point()
+
+    def on_batch_start(self, batch: Batch, number: int, count: int) -> None:
+        del number, count
+        self.reach_point()
+        self.machine.note_start(batch.node_ids)
+
+    def reach_point(self) -> None:
+        if any(node["status"] == "deploying" for node in self.machine.fuel.nailgun.nodes):
+            return  # Nailgun refuses a second deployment, and a stage is not the process that gets the signal.
+        self.point += 1
+        for action in [action for point, action in self.events if point == self.point]:
+            with mock.patch.object(self.machine.fuel.bus, "on_call"):
+                action()
+            self.machine.assert_blocked_values_have_not_spread()
+
+
 class RolloutMachine(RuleBasedStateMachine):
     """Two controllers and a compute run Nova, which does not start with ``BAD``. Node 4 has no Nova.
 
     Attributes:
-        holders: The nodes that may have each failed pair of key and value.
-        former_users: The nodes that have ever had each pair in ``nova.conf``.
+        holders: The nodes that may have each blocked pair of key and value. A removal has Fuel's value.
+        shared_pairs: Those of the pairs that a new node may get too, because nodes have run them all along.
+        failed_pairs: Those that have ``BAD`` and have failed. They stay blocked however the rules change.
+        unchecked_ids: The nodes that have got something that no rollout has confirmed. They may return to any pair that
+            they have had.
+        former_users: The nodes that have had each pair in ``nova.conf``, or got it from a stage.
     """
 
     def __init__(self, parent: Path) -> None:
@@ -67,93 +120,119 @@ class RolloutMachine(RuleBasedStateMachine):
                 self.fuel.run_task(task, node_id)
         for number in range(1, MAX_NODES + 1):
             self.fuel.get_node(number).bad_values = {BAD: NOVA}
-        self.holders: dict[tuple[str, int], set[int]] = defaultdict(set)
-        self.former_users: dict[tuple[str, object], set[int]] = defaultdict(set)
+        self.fuel_values = {key: self.look_up(key, 1) for key in TITLES}
+        self.holders: dict[Pair, set[int]] = {}
+        self.shared_pairs: set[Pair] = set()
+        self.failed_pairs: set[Pair] = set()
+        self.unchecked_ids: set[int] = set()
+        self.former_users: dict[Pair, set[int]] = defaultdict(set)
+        self.note_users()
 
     def teardown(self) -> None:
         self.resources.close()
 
-    @initialize(key=KEYS, scope=SCOPES, has_earlier_value=st.booleans())
-    def fail_first_value(self, key: str, scope: dict[str, Any], has_earlier_value: bool) -> None:
-        for value in [4, BAD] if has_earlier_value else [BAD]:
+    @initialize(key=KEYS, scope=SCOPES, values=st.sampled_from([[4], [BAD], [4, BAD]]))
+    def deploy_first_values(self, key: str, scope: dict[str, Any], values: list[int]) -> None:
+        for value in values:
             self.set_rule(key, value, scope, is_temporary=False, syncs=False)
-            self.roll_out(retry=False, check="true")
-        assert (key, BAD) in self.holders
+            self.roll_out(retry=False, ending="none", end_point=0, fuel_point=0, adds_node=False)
+        assert ((key, BAD) in self.failed_pairs) == (BAD in values)
 
     @invariant()
-    def assert_failed_values_have_not_spread(self) -> None:
-        for (key, value), node_ids in self.holders.items():
-            assert self.find_users(key, value) <= node_ids, (key, value)
-            assert self.find_recipients(key, value) <= node_ids, (key, value)
-
-    @invariant()
-    def assert_no_task_has_failed(self) -> None:
-        assert [
-            row for entry in self.fuel.engine.transactions.values() for row in entry.rows if row["status"] == "error"
-        ] == []
+    def assert_blocked_values_have_not_spread(self) -> None:
+        for pair, node_ids in self.holders.items():
+            returning_ids = self.unchecked_ids & self.former_users[pair]
+            assert self.find_users(*pair) | self.find_recipients(*pair) <= node_ids | returning_ids, pair
 
     # Commands that change rules. Any of them may refuse.
 
     @rule(key=KEYS, value=VALUES, scope=SCOPES, is_temporary=st.booleans(), syncs=st.booleans())
     def set_rule(self, key: str, value: int, scope: dict[str, Any], is_temporary: bool, syncs: bool) -> None:
+        self.note_edit()
         self.fuel.env.overrides.set(key, value, duration="1d" if is_temporary else None, **scope)
         if syncs:
             self.fuel.cloud.sync()
 
     @rule(key=KEYS, scope=SCOPES)
     def unset_rule(self, key: str, scope: dict[str, Any]) -> None:
+        self.note_edit()
         with suppress(ConfigDBSyncError):
             self.fuel.env.overrides.unset(key, **scope)
 
     @rule()
     def undo(self) -> None:
+        self.note_edit()
         self.fuel.cloud.cli("history", "undo", "last")
 
     @rule(key=KEYS, value=VALUES)
     def apply_file(self, key: str, value: int) -> None:
+        self.note_edit()
         path = self.directory / "overrides.yaml"
         path.write_text(f"version: 1\nname: git\noverrides:\n- {{key: '{key}', value: {value}, all: true}}\n")
         assert self.fuel.cloud.cli("override", "apply", path, "--force", "--prune").code == ExitCode.OK
 
     @rule(value=VALUES)
     def write_raw_override(self, value: int) -> None:
+        self.note_edit()
         self.fuel.cloud.cli("config", "override", "--key", "workers", "--type", "int", "--value", value)
 
     @rule()
     def move_rules_to_another_node(self) -> None:
+        self.note_edit()
         self.fuel.cloud.cli("node", "replace", 2, 3)
 
     @rule()
     def let_rules_expire(self) -> None:
+        self.note_edit()
         self.fuel.cloud.clock.advance(86400)
         self.fuel.cloud.sync()
 
     # Rollouts
 
-    @rule(retry=st.booleans(), check=st.sampled_from(["true", FAIL_ON_NODE_2]))
-    def roll_out(self, retry: bool, check: str, **options: Any) -> None:
-        with suppress(ConfigDBSyncError):
-            self.note_outcome(self.fuel.env.deploy(retry=retry, check=check, **options), is_retry=retry)
+    @rule(values=st.dictionaries(KEYS, st.none() | VALUES, min_size=1), scope=SCOPES, syncs=st.booleans(), **ROLLOUTS)
+    def change_and_roll_out(
+        self, values: dict[str, int | None], scope: dict[str, Any], syncs: bool, **options: Any
+    ) -> None:
+        for key, value in values.items():
+            if value is None:
+                self.unset_rule(key, scope)
+            else:
+                self.set_rule(key, value, scope, is_temporary=False, syncs=syncs)
+        self.roll_out(**options)
 
-    @rule(call_count=st.integers(1, 30), signal=st.sampled_from(["Ctrl-C", "SIGHUP", "SIGKILL"]))
-    def interrupt_rollout(self, call_count: int, signal: str) -> None:
-        interruption, bus = Interruption(), self.fuel.bus
-        due_count = len(bus.calls) + call_count
+    @rule(**ROLLOUTS)
+    def roll_out(self, retry: bool, ending: str, end_point: int, fuel_point: int, adds_node: bool) -> None:
+        interruption = Interruption()
 
-        def send_signal() -> None:
-            if len(bus.calls) == due_count and signal == "SIGKILL":
+        def end() -> None:
+            if ending == "SIGKILL":
                 raise Killed
-            if len(bus.calls) == due_count:
-                interruption.request(signal, roll_back=signal == "Ctrl-C")
+            if ending == "task":
+                self.fuel.engine.failing.update((str(node_id), "logging") for node_id in self.node_ids)
+            elif ending in {"Ctrl-C", "SIGHUP"}:
+                interruption.request(ending, roll_back=ending == "Ctrl-C")
 
-        bus.on_call = send_signal
-        # With few samples, the calls reach all the steps of a rollout.
-        with suppress(Killed), mock.patch("configdb_sync.core.deploy.verify.health.PAUSE_SECONDS", 22):
-            self.roll_out(retry=False, check="true", interruption=interruption)
-        bus.on_call = lambda: None
-        if signal != "SIGKILL":
-            return
-        if any("interrupted" in warning for warning in self.fuel.env.plan_rollout().warnings):
+        def press_deploy_changes() -> None:
+            if adds_node and len(self.node_ids) < MAX_NODES:
+                self.add_node("compute")
+            else:
+                self.deploy_in_fuel(force=True)
+
+        disturber = Disturber(self, [(fuel_point, press_deploy_changes), (end_point, end)])
+        check = FAIL_ON_NODE_2 if ending == "check" else "true"
+        # With few samples, the points reach all the steps of a rollout.
+        with (
+            suppress(Killed, ConfigDBSyncError),
+            mock.patch("configdb_sync.core.deploy.verify.health.PAUSE_SECONDS", 22),
+        ):
+            report = self.fuel.env.deploy(
+                retry=retry, check=check, confirm=disturber.confirm, listener=disturber, interruption=interruption
+            )
+            self.note_outcome(report)
+        self.fuel.bus.on_call = lambda: None
+        self.fuel.engine.failing.clear()
+        self.note_users()
+        if ending == "SIGKILL" and any("interrupted" in warning for warning in self.fuel.env.plan_rollout().warnings):
             self.fuel.cloud.cli("status")
             assert "rollout-interrupted" in self.fuel.cloud.cli("watch", "--last").out
 
@@ -161,75 +240,97 @@ class RolloutMachine(RuleBasedStateMachine):
 
     @rule(force=st.booleans())
     def deploy_in_fuel(self, force: bool) -> None:
-        """Deploy, and then restart every daemon, so that each line in a file counts."""
-        self.fuel.engine.deploy_changes(force=force)
-        for node_id in self.node_ids:
-            if "nova_config" in self.fuel.get_node(node_id).option_types:
-                self.fuel.get_node(node_id).restart(NOVA)
+        """Deploy, and then restart every daemon, so that each line in a file counts. No task may fail."""
+        for key in TITLES:
+            for node_id in self.nova_ids:
+                self.former_users[key, self.look_up(key, node_id)].add(node_id)
+                if node_id not in self.find_users(key, self.look_up(key, node_id)):
+                    self.unchecked_ids.add(node_id)
+        engine = self.fuel.engine
+        with mock.patch.object(engine, "failing", set()):
+            transaction_id = engine.deploy_changes(force=force)
+        assert engine.transactions[transaction_id].fields["status"] == "ready"
+        for node_id in self.nova_ids:
+            self.fuel.get_node(node_id).restart(NOVA)
+        self.assert_blocked_values_have_not_spread()
         self.note_users()
 
     @precondition(lambda self: len(self.node_ids) < MAX_NODES)
     @rule(role=st.sampled_from(["compute", "controller", "cinder"]))
     def add_node(self, role: str) -> None:
-        self.fuel.add_new_node(role)
+        node_id = self.fuel.add_new_node(role)
+        for pair in self.shared_pairs & self.holders.keys():
+            self.holders[pair].add(node_id)
         self.deploy_in_fuel(force=role == "compute")  # A new compute makes Fuel run Nova's tasks on the controllers.
 
-    # Helpers
+    # The model
+
+    def note_confirmation(self, plan: RolloutPlan) -> None:
+        waiting_ids: dict[Pair, set[int]] = defaultdict(set)
+        for node_id in self.nova_ids:
+            for leaf in plan.values.get(str(node_id), ()):
+                key = format_key(leaf.cause)
+                pair = key, int(str(leaf.after.value)) if leaf.after.kind == "value" else self.fuel_values[key]
+                if node_id not in self.find_users(*pair) | (self.unchecked_ids & self.former_users[pair]):
+                    waiting_ids[pair].add(node_id)
+        for pair in waiting_ids.keys() - self.holders.keys():
+            self.holders[pair] = self.find_users(*pair) | (self.find_recipients(*pair) - waiting_ids[pair])
+            if self.former_users[pair]:
+                self.shared_pairs.add(pair)
+        self.note_start(plan.batches[0].node_ids if plan.batches else [])
+
+    def note_start(self, node_ids: list[str]) -> None:
+        self.unchecked_ids.update(map(int, node_ids))
+        for holder_ids in self.holders.values():
+            holder_ids.update(map(int, node_ids))
+
+    def note_outcome(self, report: RolloutReport) -> None:
+        self.unchecked_ids.difference_update(map(int, report.deployed_ids))
+        labels = {failure.label for failure in report.stopped_values}
+        self.failed_pairs |= {(key, BAD) for key in TITLES if f"{key} = {BAD}" in labels}
+        if not (report.errors or report.undeployed or report.unstarted_ids):
+            # The rollout has succeeded. ``BAD`` can pass too, on a node on which no daemon reads it.
+            leaves = (leaf for node_leaves in report.plan.values.values() for leaf in node_leaves)
+            self.failed_pairs -= {(format_key(leaf.cause), BAD) for leaf in leaves if str(leaf.after.value) == str(BAD)}
+            self.note_edit()
+
+    def note_edit(self) -> None:
+        """Forget the blocked pairs that a change of the rules may release."""
+        self.holders = {pair: node_ids for pair, node_ids in self.holders.items() if pair in self.failed_pairs}
+
+    def note_users(self) -> None:
+        for key, title in TITLES.items():
+            for node_id in self.nova_ids:
+                self.former_users[key, self.fuel.get_node(node_id).options.get(title)].add(node_id)
 
     @property
     def node_ids(self) -> list[int]:
         return [node["id"] for node in self.fuel.nailgun.nodes]
 
-    def note_users(self) -> None:
-        for key, title in TITLES.items():
-            for node_id in self.node_ids:
-                self.former_users[key, self.fuel.get_node(node_id).options.get(title)].add(node_id)
-
-    def note_outcome(self, report: RolloutReport, *, is_retry: bool) -> None:
-        self.note_users()
-        begun_ids = set(map(int, {*report.deployed_ids, *report.undeployed, *report.rolled_back_ids}))
-        for pair in list(self.holders) if is_retry else ():
-            if pair[1] == BAD and not any("mongo" in self.fuel.nailgun.get_node(str(i))["roles"] for i in begun_ids):
-                self.holders[pair] |= begun_ids
-            else:
-                del self.holders[pair]  # It may have passed, which lifts the failure.
-        for failure in report.failures:
-            key, _, value = failure.label.partition(" = ")
-            pair = key, int(value)
-            if pair not in self.holders:
-                self.holders[pair] = self.find_users(*pair) | self.find_recipients(*pair)
-                # A node that has passed keeps the value. No node that does not run it may wait for it.
-                waiting_ids = self.find_recipients(*pair) - self.find_users(*pair) - self.nodes_without_nova
-                assert waiting_ids <= self.find_returning_nodes(*pair)
-
-    def find_returning_nodes(self, key: str, value: int) -> set[int]:
-        """Return the nodes for which a value is the way back: they had it before another one failed there."""
-        failed_pairs = [pair for pair in self.holders if pair[0] == key and pair[1] != value]
-        return self.former_users[key, value] & {node_id for pair in failed_pairs for node_id in self.find_users(*pair)}
-
     @property
-    def nodes_without_nova(self) -> set[int]:
-        return {node_id for node_id in self.node_ids if "nova_config" not in self.fuel.get_node(node_id).option_types}
+    def nova_ids(self) -> list[int]:
+        return [node_id for node_id in self.node_ids if "nova_config" in self.fuel.get_node(node_id).option_types]
 
-    def find_users(self, key: str, value: int) -> set[int]:
+    def find_users(self, key: str, value: object) -> set[int]:
         """Return the nodes that have a value in ``nova.conf``."""
-        return {node_id for node_id in self.node_ids if self.fuel.get_node(node_id).options.get(TITLES[key]) == value}
+        return {node_id for node_id in self.nova_ids if self.fuel.get_node(node_id).options.get(TITLES[key]) == value}
 
-    def find_recipients(self, key: str, value: int) -> set[int]:
-        """Return the nodes to which ConfigDB's effective data gives a value."""
+    def find_recipients(self, key: str, value: object) -> set[int]:
+        """Return the nodes with Nova to which ConfigDB's effective data gives a value."""
+        return {node_id for node_id in self.nova_ids if self.look_up(key, node_id) == value}
 
-        def look_up(node_id: int) -> Any:
-            if key == "workers":
-                return self.fuel.cloud.read_effective(node_id).get(key)
-            options = self.fuel.cloud.read_effective(node_id, "override/node").get("configuration", {})
-            return options.get("nova_config", {}).get(NEW_OPTION, {}).get("value")
-
-        return {node_id for node_id in self.node_ids if look_up(node_id) == value}
+    def look_up(self, key: str, node_id: int) -> Any:
+        if key == "workers":
+            return self.fuel.cloud.read_effective(node_id).get(key)
+        options = self.fuel.cloud.read_effective(node_id, "override/node").get("configuration", {})
+        return options.get("nova_config", {}).get(NEW_OPTION, {}).get("value")
 
 
 @pytest.mark.parametrize(
     ("examples", "derandomize"),
     [pytest.param(3, True, id="short"), pytest.param(40, False, id="long", marks=pytest.mark.long)],
 )
-def test_failed_value_never_spreads_and_no_task_fails(tmp_path: Path, examples: int, derandomize: bool) -> None:
+def test_change_reaches_only_started_batches_and_fails_no_deployment(
+    tmp_path: Path, examples: int, derandomize: bool
+) -> None:
     run_slow_machine(lambda: RolloutMachine(tmp_path), examples=examples, steps=15, derandomize=derandomize)

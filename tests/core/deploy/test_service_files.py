@@ -237,7 +237,7 @@ class TestWayBack:
             True,
         )
         node.bad_values.clear()
-        deploy(computes, None)
+        assert computes.deploy(retry=True).exit_code is ExitCode.OK
         assert (computes.list_values()[0], computes.engine.starts) == ("old", [])
 
     @pytest.mark.parametrize("step", [(HealthMonitor, "find_stopped"), (DeploymentTracker, "record_options")])

@@ -156,7 +156,7 @@ class TestStillOpen:
 
     def test_has_what_is_left_down(self, computes: MemoryCloud) -> None:
         computes.override("workers", BAD, "1")
-        assert computes.deploy().still_open == (f"down since a rollout: {SERVICE} (node 1)",)
+        assert computes.deploy().still_open == (f"down since a deployment: {SERVICE} (node 1)",)
 
 
 @pytest.mark.filterwarnings("ignore:.*multi-threaded.*fork:DeprecationWarning")

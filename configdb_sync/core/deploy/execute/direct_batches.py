@@ -19,7 +19,7 @@ from dataclasses import replace
 
 from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.basics.hiera.keys import KeyPath
-from configdb_sync.core.deploy.execute.failed_values import stop_values
+from configdb_sync.core.deploy.execute.admission import record_failure
 from configdb_sync.core.deploy.execute.rollout import Rollout
 from configdb_sync.core.deploy.execute.shared_steps import (
     activate_options,
@@ -49,9 +49,9 @@ def finish_direct(rollout: Rollout, request: OpenBatch) -> None:
         if verdict.healthy_ids == batch.keys.keys():  # A failure is worth recording, and is rolled back anyway.
             check_interruption()
     except RolloutInterruptedError as error:
-        # Running the same command again would not continue with a value that is about to be blocked.
+        # Running the same command again would not continue with a change that has failed.
         rollout.add_errors(replace(error, hint=None) if error.unwell else error)
-        stop_values(rollout, batch, error.unwell)
+        record_failure(rollout, batch, error.unwell)
         interrupted = replace(request, is_rolling_back=True)
         rollout.transactions.save(interrupted)
         _roll_back(rollout, interrupted)
@@ -67,13 +67,13 @@ def finish_direct(rollout: Rollout, request: OpenBatch) -> None:
 
     rollout.tracker.record_written(batch.select(passed_ids).keys)
     rollout.tracker.record_options(batch.select(passed_ids).keys, verdict.unread)
-    stop_values(rollout, batch, verdict.failed)
+    record_failure(rollout, batch, verdict.failed, passed_ids)
     close_batch(rollout, batch, verdict.down, rollback)
     if rollback:
         _roll_back(rollout, rollback)
     for node_id in verdict.failed.keys() & batch.keys.keys():
         if any(key.released_options for key in batch.keys[node_id]):
-            advice = "if an option's earlier line is at fault, `configdb-sync deploy --redeploy` leaves it to Fuel"
+            advice = "if the earlier line is at fault, `configdb-sync deploy --retry --redeploy` lets Fuel decide"
             rollout.services.notes.append((node_id, advice))
     report_outcome(rollout, batch.select(passed_ids), passed_ids, verdict.unread)
     rollout.discard_copies(passed_ids)

@@ -3,24 +3,28 @@
 Fuel writes an option that no manifest declares after it has started the service. On a node that is in use, only
 ``deploy`` may restart that service. A new node has no instances yet, so the last stage starts this. A new controller
 already serves requests, so it waits for ``deploy``, which checks its peers first.
+
+The same background job checks the deployed nodes that got an untried change. See ``verify.untried_changes``.
 """
 
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from collections.abc import Callable, Collection, Mapping
+from dataclasses import dataclass, replace
 
 from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.core.deploy.clusters import CONTROL_PLANE
-from configdb_sync.core.deploy.execute.failed_values import build_failure_request
+from configdb_sync.core.deploy.execute.admission import build_block_request, build_failure, index_digests
 from configdb_sync.core.deploy.execute.service_restarts import ServiceSupervisor
 from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.deploy.plan import Batch, NodeChanges
 from configdb_sync.core.deploy.prepare.direct_or_tasks import find_key_obstacle
-from configdb_sync.core.deploy.report import RolloutFailedError
+from configdb_sync.core.deploy.report import RolloutFailedError, ServiceStoppedError
 from configdb_sync.core.deploy.verify.health import HealthMonitor
-from configdb_sync.core.overrides.editor import ChangeRequest
+from configdb_sync.core.deploy.verify.untried_changes import UntriedChecker, find_likely_causes
+from configdb_sync.core.overrides.editor import AttemptRequest
+from configdb_sync.core.overrides.tracking.states import UntriedChange
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 
 _LOG = logging.getLogger(__name__)
@@ -28,13 +32,32 @@ _LOG = logging.getLogger(__name__)
 
 @dataclass(frozen=True)
 class NewNodeFinisher:
-    """Restarts the services of new nodes, and records the result. ``change_failures`` is as in ``RolloutTarget``."""
+    """Restarts the services of new nodes, and records the result. ``change_attempts`` is as in ``RolloutTarget``."""
 
     tracker: DeploymentTracker
     journal: RolloutJournal
     services: ServiceSupervisor
     health: HealthMonitor
-    change_failures: Callable[[ChangeRequest], object]
+    change_attempts: Callable[[AttemptRequest], object]
+
+    def check_untried(self, changes: Mapping[str, UntriedChange], new_ids: Collection[str] = ()) -> list[str]:
+        """Check the deployed nodes to which Fuel has given untried changes, and return those that respond (U42).
+
+        If a daemon crashes or has died, this blocks the change and raises ``ServiceStoppedError``. It restarts nothing.
+        ``new_ids`` are the nodes that the same deployment has installed.
+        """
+        down = UntriedChecker(self.tracker, self.journal, self.health).record_outages(changes, new_ids)
+        if failure := build_failure(sorted(down, key=natural_sort_key), down, self.health.clock.now()):
+            reason = f"{failure.reason}; Fuel deployed this change untried, so it is the likely cause"
+            self.change_attempts(
+                build_block_request(replace(failure, reason=reason), find_likely_causes(changes, down))
+            )
+            raise ServiceStoppedError(
+                f"Fuel has deployed an untried change, which failed {failure.circumstances}",
+                hint="`configdb-sync status` names the change. Correct it, and run `configdb-sync deploy`",
+            )
+        silent_ids = {node_id for node_id, change in self.tracker.list_untried().items() if not change.is_checked}
+        return sorted(changes.keys() - silent_ids, key=natural_sort_key)
 
     def finish(self, nodes: Mapping[str, NodeChanges]) -> list[str]:
         """Take one node, and then the others. Return their IDs. Raises ``RolloutFailedError`` and ``BusError``."""
@@ -66,7 +89,7 @@ class NewNodeFinisher:
         self.journal.replace_stopped(entry, {**entry.stopped_services, **down})
         if not errors:
             self.tracker.record_options(batch.select(batch.keys.keys() - stopped.keys()).keys, unread)
-        if request := build_failure_request(batch, down):
-            self.change_failures(request)
+        if failure := build_failure(batch.node_ids, down, self.health.clock.now()):
+            self.change_attempts(build_block_request(failure, index_digests(batch.select(down).keys)))
         if errors := [*self.health.describe_stopped(stopped), *errors]:
             raise errors[0]

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Protocol
 
+from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.basics.hiera.keys import KeyPath
@@ -17,8 +18,9 @@ from configdb_sync.core.deploy.plan import Batch, ChangedKey, NodeChanges, Rollo
 from configdb_sync.core.deploy.report import RolloutReport, TransactionResult
 from configdb_sync.core.deploy.verify.health import HealthMonitor, HealthWait
 from configdb_sync.core.deploy.verify.probe import PROBE_ITEM, CommandProbe
-from configdb_sync.core.overrides.editor import ChangeRequest
-from configdb_sync.core.overrides.rules import Change, Failure
+from configdb_sync.core.overrides.blocking import BlockedChanges
+from configdb_sync.core.overrides.editor import AttemptRequest
+from configdb_sync.core.overrides.rules import Change
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.sync.report.outcome import Report
 from configdb_sync.errors import ConfigDBSyncError
@@ -55,8 +57,8 @@ class RolloutTarget(Protocol):
     def find_causes(self, keys: Collection[tuple[str, KeyPath]]) -> list[Change]:
         """Return the changes of the overrides behind some pairs of node ID and key. See ``way_back``."""
 
-    def change_failures(self, request: ChangeRequest, /) -> Sequence[Failure]:
-        """Change the records of failed values, and return ``ChangeResult.failures``."""
+    def change_attempts(self, request: AttemptRequest, /) -> BlockedChanges:
+        """Record an event of the rollout with the rules. See ``OverrideEditor.change_attempts``."""
 
     def refresh(self) -> None:
         """Bring the keys' status and the findings up to date."""
@@ -91,6 +93,7 @@ class Rollout:
     check_lock: Callable[[], None]
     allow_saved_changes: bool = False
     interruption: Interruption = field(default_factory=Interruption)
+    id: str = field(default_factory=generate_run_id, init=False)
     report: RolloutReport = field(init=False)
     begun_keys: dict[str, tuple[ChangedKey, ...]] = field(default_factory=dict, init=False)
     has_started: bool = field(default=False, init=False)

@@ -41,7 +41,8 @@ class Verdict(NamedTuple):
 
 def take_baseline(rollout: Rollout, batch: Batch) -> dict[str, frozenset[str]]:
     """Return the health items that must be healthy after a batch, by node ID."""
-    baseline = rollout.health.take_baseline(batch.node_ids, rollout.transactions.journal.load().stopped_services)
+    down = rollout.transactions.journal.load().stopped_services
+    baseline = rollout.health.take_baseline(batch.node_ids, down)
     if batch.is_control_plane:
         members = rollout.report.plan.members
         peer_ids = [
@@ -51,7 +52,7 @@ def take_baseline(rollout: Rollout, batch: Batch) -> dict[str, frozenset[str]]:
             and node_id not in batch.keys
             and not members.get(node_id, frozenset()).isdisjoint(CONTROL_PLANE.roles)
         ]
-        baseline |= rollout.health.take_peer_baseline(peer_ids)
+        baseline |= rollout.health.take_peer_baseline(peer_ids, down)
     if rollout.probe is not None:  # So a call that resumes this batch knows if it lacks the command.
         baseline |= {node_id: baseline.get(node_id, frozenset()) | {PROBE_ITEM} for node_id in batch.keys}
     return baseline
@@ -146,7 +147,7 @@ def inspect_batch(
         down |= dict.fromkeys(healthy_ids, frozenset({PROBE_ITEM}))
         healthy_ids = set()
     # A command that was not given says nothing about the values. Neither does one that fails during a repair, while
-    # other nodes may still be broken. To blame the repair would bring the bad value back.
+    # other nodes may still be broken. The change then stays blocked, but needs no retry.
     can_probe_blame = rollout.probe is not None and not is_repair
     failed = {node_id: items for node_id, items in down.items() if can_probe_blame or items != {PROBE_ITEM}}
     # A retry that fails before the operator's command has run must not erase that command's earlier verdict.
@@ -195,6 +196,7 @@ def close_batch(
     rollout: Rollout, batch: Batch, down: Mapping[str, frozenset[str]], rollback: OpenBatch | None = None
 ) -> None:
     """Record a batch's end. Its ``rollback`` is opened in the same write, so that no kill can lose it."""
+    rollout.tracker.record_untried(dict.fromkeys(batch.keys))
     journal = rollout.transactions.journal
     journal.save(replace(journal.load().close_batch(batch, down), open_batch=rollback))
 

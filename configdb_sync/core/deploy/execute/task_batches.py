@@ -8,7 +8,7 @@ from dataclasses import replace
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.common.wording import format_node_ids
 from configdb_sync.basics.hiera.option_files import OPTION_FILES
-from configdb_sync.core.deploy.execute.failed_values import stop_values
+from configdb_sync.core.deploy.execute.admission import record_failure
 from configdb_sync.core.deploy.execute.rollout import Rollout
 from configdb_sync.core.deploy.execute.shared_steps import activate_options, close_batch, inspect_batch, report_outcome
 from configdb_sync.core.deploy.journal import OpenBatch
@@ -29,10 +29,12 @@ def finish_transaction(rollout: Rollout, request: OpenBatch, *, is_resumed: bool
         transactions = (*rollout.report.transactions, replace(result, is_resumed=is_resumed))
         rollout.report = replace(rollout.report, transactions=transactions)
     conditions = rollout.transactions.find_conditions()
+    failed_tasks: dict[str, str] = {}
     # One that was found without its ID may be someone else's, so it proves nothing, and the batch is repeated.
     if result is not None and request.id is not None:
         offline_ids = [node_id for node_id, condition in conditions.items() if not condition.is_online]
         rollout.add_errors(*result.find_failures(offline_ids))
+        failed_tasks = result.find_failed_tasks(offline_ids)
         _check_stages_have_run(rollout, result)
         if request.is_noop and not result.is_noop:
             rollout.add_errors(
@@ -68,7 +70,7 @@ def finish_transaction(rollout: Rollout, request: OpenBatch, *, is_resumed: bool
     if result is not None:
         deployed = {node_id: keys if node_id in verdict.healthy_ids else () for node_id, keys in covered.items()}
         rollout.tracker.record_batch(deployed, history_id, verdict.unread)
-    stop_values(rollout, remaining.batch, verdict.failed)
+    record_failure(rollout, remaining.batch, verdict.failed, verdict.healthy_ids, failed_tasks)
     leftover_ids = rollout.transactions.journal.load().unrestored.keys() & remaining.batch.keys.keys()
     close_batch(rollout, request.batch, verdict.down)
     rollout.discard_copies(leftover_ids)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from datetime import datetime
 from functools import cache, cached_property, partial
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json, find_changed_paths
@@ -11,7 +12,7 @@ from configdb_sync.basics.common.masking import Masker, contains_mask
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.deploy.journal import RolloutJournal
-from configdb_sync.core.deploy.plan import ChangedKey, NodeChanges, NodeCondition, SecretDigests
+from configdb_sync.core.deploy.plan import Admission, ChangedKey, NodeChanges, NodeCondition, SecretDigests
 from configdb_sync.core.deploy.prepare import direct_or_tasks
 from configdb_sync.core.deploy.prepare.old_and_new_values import ValueFinder
 from configdb_sync.core.inventory.keys import get_value, is_overlapping
@@ -22,7 +23,7 @@ from configdb_sync.core.overrides.node_data import Documents
 from configdb_sync.core.overrides.option_values import list_wanted_options
 from configdb_sync.core.overrides.rendering import Rendering, render
 from configdb_sync.core.overrides.rule_readers import list_reading_tasks
-from configdb_sync.core.overrides.rules import RuleSet, select_active_rules
+from configdb_sync.core.overrides.rules import RuleSet
 from configdb_sync.core.overrides.service_options import (
     OptionTexts,
     ServiceOption,
@@ -72,14 +73,14 @@ class ChangeFinder:
         view: OverrideView,
         conditions: Mapping[str, NodeCondition],
         *,
-        is_retry: bool = False,
+        admission: Admission = Admission.NONE,
         with_values: bool = False,
         with_stand_ins: bool = False,
     ) -> list[NodeChanges]:
         """Return the changes of the nodes in ``conditions``. Raises ``ConfigDBSyncError``.
 
         A node that ConfigDB has no values for is pending: only a sync can tell which overrides it needs, or still has.
-        With ``is_retry``, the changes include the failed values (U39). Only a plan needs ``with_values``. A dry run
+        ``admission`` selects the blocked changes to include (U39). Only a plan needs ``with_values``. A dry run
         may be ``with_stand_ins``, and read only one of the nodes that are alike. A rollout reads all that it changes.
         """
         nodes = [node for node in view.inventory.nodes if node.id in conditions]
@@ -90,14 +91,13 @@ class ChangeFinder:
         # A node without values has no rendering, and so keeps this entry.
         changes = {node.id: NodeChanges(node, (), condition=conditions[node.id], is_pending=True) for node in nodes}
         secret_keys: set[KeyPath] = set()
-        wanted_rules = replace(rule_set, failures=()) if is_retry else rule_set
         value_finder = ValueFinder(rule_set, view.now, masker)
         stand_ins = {node.id: node for node in nodes}
         if with_stand_ins:
             stand_ins = view.choose_stand_ins(nodes, rule_set, lambda node: (conditions[node.id], tracked.get(node.id)))
         for present in _render(view, rule_set, [node for node in nodes if stand_ins[node.id] is node]):
             node = present.data.node
-            rendering = render(present.data, wanted_rules, view.now) if is_retry and present.failures else present
+            rendering = _admit(present, rule_set, admission, view.now)
             pending_keys = list_pending_keys(rendering)
             synced_digests = {entry.key: entry.digest for entry in tracked.get(node.id, ())}
             entries = predict_sync(tracked.get(node.id, ()), rendering, partial(view.load_edited_keys, node.id))
@@ -115,9 +115,9 @@ class ChangeFinder:
                 missing_types=rendering.data.missing_types,
                 awaits_agent_tasks=any(entry.awaits_agent_tasks for entry in entries),
                 condition=_refuse_unstoppable_values(conditions[node.id], rendering, keys),
-                failures=tuple(present.failures),
+                failures=present.blocked_changes.failures,
                 has_failed_value_in_files=any(
-                    is_overlapping(key, failure.key) for failure in rendering.stopped.values() for key in pending_keys
+                    is_overlapping(key, blocked) for blocked in rendering.blocked_changes.keys for key in pending_keys
                 ),
                 is_pending=bool(pending_keys)
                 or any(key.is_pending for key in keys)
@@ -132,7 +132,8 @@ class ChangeFinder:
         # The plan must know who else has a secret that has changed on any node. Those secrets are known only now, and
         # nodes are too large to keep in memory, so they are read again.
         if secret_keys:
-            for rendering in _render(view, wanted_rules, nodes, {key[0] for key in secret_keys}):
+            for present in _render(view, rule_set, nodes, {key[0] for key in secret_keys}):
+                rendering = _admit(present, rule_set, admission, view.now)
                 node_id = rendering.data.node.id
                 secrets = self._digest_secrets(rendering, secret_keys, masker)
                 changes[node_id] = replace(changes[node_id], secrets=secrets)
@@ -158,7 +159,7 @@ class ChangeFinder:
             if condition.has_failed:
                 condition = NodeCondition("its first deployment did not finish", is_online=condition.is_online)
             # One that cannot be synced would be reported every time, so it is pending only if it lacks an override.
-            is_pending = not condition.obstacle or bool(select_active_rules(rule_set.rules, node, view.now))
+            is_pending = not condition.obstacle or bool(rule_set.list_possible_rules(view.now, node))
             changes[node.id] = NodeChanges(node, (), condition=condition, is_pending=is_pending)
         return changes
 
@@ -233,6 +234,15 @@ class ChangeFinder:
             for key in keys
             if self._list_readers(key, data.node.roles) != ()
         }
+
+
+def _admit(rendering: Rendering, rule_set: RuleSet, admission: Admission, now: datetime) -> Rendering:
+    """Return a node's rendering as it will be once its batch has started (U39)."""
+    attempts = rendering.blocked_changes.attempts
+    if admission is Admission.NONE or not attempts:
+        return rendering
+    remaining = () if admission is Admission.ALL else tuple(attempt for attempt in attempts if attempt.needs_retry)
+    return render(rendering.data, replace(rule_set, attempts=remaining), now)
 
 
 def _is_due(entry: KeyDeployment, condition: NodeCondition) -> bool:

@@ -15,7 +15,7 @@ from configdb_sync.basics.hiera.keys import KeyPath, format_key, format_option_k
 from configdb_sync.core.deploy.plan import Batch, ChangedKey, PlannedValue, RolloutPlan, ShownValue
 from configdb_sync.core.deploy.prepare.old_and_new_values import group_values
 from configdb_sync.core.overrides.literal_keys import is_path_like
-from configdb_sync.core.overrides.rules import Failure
+from configdb_sync.core.overrides.rules import FailedValue
 from configdb_sync.core.overrides.warnings import describe_failure
 
 _WIDTH = 80
@@ -149,7 +149,7 @@ def _format_side(leaf: PlannedValue, shown: ShownValue, text: str) -> str:
 
 
 def _explain_key(
-    keys: Mapping[str, ChangedKey], task_ids: Collection[str], failures: Collection[Failure]
+    keys: Mapping[str, ChangedKey], task_ids: Collection[str], failures: Collection[FailedValue]
 ) -> Iterator[str]:
     """Yield why a key changes back, and who reads it. ``keys`` is by node ID, and ``task_ids`` will run tasks."""
     node_ids_by_line = defaultdict(list)
@@ -238,6 +238,6 @@ def render_omissions(plan: RolloutPlan) -> Iterator[str]:
         yield f"Not selected: {format_node_ids(plan.postponed_ids)}"
 
 
-def render_stopped_values(failures: Iterable[Failure]) -> Iterator[str]:
+def render_stopped_values(failures: Iterable[FailedValue]) -> Iterator[str]:
     """Yield a line for each failed value that is kept from some nodes (U39)."""
     return (f"Blocked: {describe_failure(failure, failure.label)}" for failure in failures)

@@ -44,6 +44,8 @@ def render_rollout_report(report: RolloutReport) -> Iterator[str]:
         yield f"Rolled back to the old lines, and healthy again: {format_node_ids(report.rolled_back_ids)}"
     yield from map(format_still_open, report.still_open)
     yield from render_stopped_values(report.stopped_values)
+    if report.unfinished_keys:
+        yield f"Blocked until a rollout succeeds: {format_names(map(format_key, report.unfinished_keys))}"
     if report.way_back:
         yield report.way_back
     if not report.is_declined:

@@ -29,12 +29,17 @@ def find_causes(history: Sequence[Change], keys: Iterable[tuple[Node, KeyPath]],
     causes = {}
     history = [change.without_takeovers() for change in history]
     for node, key in keys:
-        change = next((change for change in reversed(history) if _concerns(change, node, key)), None)
+        change = find_last_change(history, node, key)
         if change is None or change.action.startswith("undo"):
             continue
         if not any(rule.key == key and rule.is_expired(now) for rule in change.added):
             causes[change.revision] = change
     return [causes[revision] for revision in sorted(causes, reverse=True)]
+
+
+def find_last_change(history: Sequence[Change], node: Node, key: KeyPath) -> Change | None:
+    """Return the newest history entry that has changed a key's overrides on a node, if it is still kept."""
+    return next((change for change in reversed(history) if _concerns(change, node, key)), None)
 
 
 def _concerns(change: Change, node: Node, key: KeyPath) -> bool:
@@ -45,18 +50,18 @@ def _concerns(change: Change, node: Node, key: KeyPath) -> bool:
 
 
 def describe_way_back(
-    causes: Sequence[Change], deploy_arguments: Sequence[str], *, is_rolled_back: bool, is_stopped: bool = False
+    causes: Sequence[Change], deploy_arguments: Sequence[str], *, is_rolled_back: bool, has_failed: bool = False
 ) -> str:
     """Return the advice, given the result of ``find_causes`` and the arguments that ``deploy`` will need.
 
     ``is_rolled_back`` means that the nodes that failed are well again, so that only the override is left.
-    ``is_stopped`` means that the values are recorded as failed, so that Fuel cannot spread them.
+    ``has_failed`` means that a task or a check has failed, and the rollout was not merely interrupted.
     """
     deploy = f"`{shlex.join(['configdb-sync', 'deploy', *deploy_arguments])}`"
     settings = [change for change in causes if change.added or change.blocks]
     removals = [change for change in causes if change not in settings]
     if settings and is_rolled_back:
-        advice = "Correct it" if is_stopped else "It has failed no check. If it is wrong all the same, correct it"
+        advice = "Correct it" if has_failed else "It has failed no check. If it is wrong all the same, correct it"
         sentences = [
             f"The override is still set. {advice}, or remove it now with {_format_undos(settings)}.",
             f"Then run {deploy}.",
@@ -71,8 +76,6 @@ def describe_way_back(
         sentences.append("An undo restores the previous value; if that never worked either, unset the override.")
     if not causes:
         sentences.append("`configdb-sync history list` shows whether you have already restored them.")
-    if not is_stopped:
-        sentences.append("While a bad override is set, any deployment in Fuel may spread it.")
     return " ".join(sentences)
 
 

@@ -29,9 +29,9 @@ from configdb_sync.core.deploy.report import (
     build_node_error,
     unwrap_results,
 )
-from configdb_sync.core.deploy.verify.stability import SETTLE_SECONDS, HealthHistory
+from configdb_sync.core.deploy.verify.stability import SETTLE_SECONDS, SUSPECT_SETTLE_SECONDS, HealthHistory
 from configdb_sync.errors import NodeError
-from configdb_sync.fuel.nodes.health import HealthSample, get_program
+from configdb_sync.fuel.nodes.health import HealthSample, get_program, is_daemon
 from configdb_sync.fuel.nodes.services import NodeServices
 
 MAX_WAIT_SECONDS = 150.0
@@ -118,16 +118,19 @@ class HealthMonitor:
                 self.unchecked.append((node_id, f"already unhealthy, so not checked: {format_names(sorted(broken))}"))
         return baseline
 
-    def take_peer_baseline(self, peer_ids: Collection[str]) -> dict[str, frozenset[str]]:
+    def take_peer_baseline(
+        self, peer_ids: Collection[str], down: Mapping[str, frozenset[str]]
+    ) -> dict[str, frozenset[str]]:
         """Return the replicas that must stay healthy on the other controllers, by ID of those that respond.
 
-        One controller's tasks can harm the others, because they also change accounts and Pacemaker's resources.
+        One controller's tasks can harm the others, because they also change accounts and Pacemaker's resources. What
+        is known to be ``down`` on a peer is left out, even if it is running at the moment.
         """
         return {
             peer_id: items
             for peer_id, health in self._observe(peer_ids).items()
             if isinstance(health, HealthSample)
-            and (items := frozenset(filter(CONTROL_PLANE.is_replica, health.healthy)))
+            and (items := _drop_programs(filter(CONTROL_PLANE.is_replica, health.healthy), down.get(peer_id, ())))
         }
 
     def list_healthy(self, programs: Mapping[str, Collection[str]]) -> dict[str, frozenset[str]]:
@@ -178,9 +181,7 @@ class HealthMonitor:
             return dict.fromkeys(expected, NodeError("that needs MCollective"))
         required = {node_id: self.drop_ignored(items) for node_id, items in expected.items()}
         # Only what is seen after the batch counts, because a mark need not change when its daemon is restarted.
-        histories = {
-            node_id: HealthHistory(known_unstable=self._histories[node_id].known_unstable) for node_id in required
-        }
+        histories = {node_id: self._histories[node_id].start_over() for node_id in required}
         self._histories.update(histories)
 
         def list_awaited(node_id: str) -> frozenset[str] | None:
@@ -242,16 +243,44 @@ class HealthMonitor:
         entry = journal.load()
         down = {node_id: items for node_id, items in entry.stopped_services.items() if node_id in is_online}
         node_ids = [node_id for node_id, items in down.items() if items and is_online[node_id]]
-
-        def list_awaited(node_id: str) -> frozenset[str] | None:
-            history = self._histories[node_id]
-            return down[node_id].intersection(history.latest.healthy, history.unsettled) or None
-
-        self._watch(node_ids, list_awaited, SETTLE_SECONDS)
+        self._watch_suspects({node_id: down[node_id] for node_id in node_ids})
         for node_id in node_ids:
             if not self._histories[node_id].error:
                 down[node_id] -= self._histories[node_id].stable
         journal.replace_stopped(entry, {node_id: items for node_id, items in down.items() if items})
+
+    def find_crashed(self, marks: Mapping[str, Mapping[str, str]]) -> dict[str, frozenset[str] | NodeError]:
+        """Like ``find_stopped``, for daemons that were seen with these marks before Fuel's own deployment (U42).
+
+        ``marks`` is by node ID and item. A daemon that still has its process needs no wait.
+        """
+        self._record(marks)
+        errors: dict[str, frozenset[str] | NodeError] = {}
+        restarted = {}
+        for node_id, node_marks in marks.items():
+            history = self._histories[node_id]
+            if history.is_silent and history.error:
+                errors[node_id] = history.error
+            elif items := self.drop_ignored(dict(node_marks.items() - history.latest.healthy.items())):
+                restarted[node_id] = items
+                history.suspects |= items
+        return errors | self.find_stopped(restarted, ())
+
+    def get_sample(self, node_id: str) -> HealthSample:
+        """Return the last sample that a node has sent. It is empty if the node has never responded."""
+        return self._histories[node_id].latest
+
+    def _watch_suspects(self, suspects: Mapping[str, frozenset[str]]) -> None:
+        """Watch items that may be crashing slowly, by node ID, until each is stable, is gone or has been restarted."""
+        for node_id, items in suspects.items():
+            self._histories[node_id].suspects |= items
+
+        def list_awaited(node_id: str) -> frozenset[str] | None:
+            history = self._histories[node_id]
+            running = suspects[node_id].intersection(history.latest.healthy, history.unsettled)
+            return _drop_programs(running, history.list_restarted(running)) or None
+
+        self._watch(suspects, list_awaited, SUSPECT_SETTLE_SECONDS)
 
     def check_peers(
         self, batches: Sequence[Batch], members: Mapping[str, frozenset[str]], conditions: Mapping[str, NodeCondition]
@@ -266,7 +295,7 @@ class HealthMonitor:
         for node_id, peer_id in pairs:
             if not conditions[peer_id].is_online:
                 problems[peer_id] = "offline"
-            elif items := self.drop_ignored(conditions[peer_id].down - conditions[node_id].down):
+            elif items := self.drop_ignored(_drop_programs(conditions[peer_id].down, conditions[node_id].down)):
                 problems[peer_id] = f"unhealthy: {format_names(sorted(items))}"
         problems = problems or self._find_weak_peers(pairs, members)
         if problems:
@@ -283,6 +312,18 @@ class HealthMonitor:
     ) -> dict[str, str]:
         """Return what is wrong with each peer that cannot stand in for its node."""
         samples = self._observe({node_id for pair in pairs for node_id in pair})
+        # A daemon that crashes on a peer may do the same on the node, only more slowly. Then the node may go on.
+        suspects: dict[str, frozenset[str]] = defaultdict(frozenset)
+        for node_id, peer_id in pairs:
+            own, peer = samples[node_id], samples[peer_id]
+            if isinstance(own, NodeError) or isinstance(peer, NodeError):
+                continue
+            if items := frozenset(own.healthy) - _drop_programs(own.healthy, self.drop_ignored(peer.unstable)):
+                suspects[node_id] |= items
+        if suspects:
+            self._watch_suspects(suspects)
+            samples = {**samples, **{node_id: self._histories[node_id].summarize() for node_id in suspects}}
+
         problems = {}
         for node_id, peer_id in pairs:
             own, peer = samples[node_id], samples[peer_id]
@@ -302,7 +343,9 @@ class HealthMonitor:
             items = self.drop_ignored(history.unsettled - history.known_unstable)
             return items if items or history.error else None
 
-        for node_id in self._watch(node_ids, list_awaited, _MAX_WAIT_BEFORE_SECONDS):
+        has_suspects = any(self._histories[node_id].suspects for node_id in node_ids)
+        limit = SUSPECT_SETTLE_SECONDS + SETTLE_SECONDS if has_suspects else _MAX_WAIT_BEFORE_SECONDS
+        for node_id in self._watch(node_ids, list_awaited, limit):
             history = self._histories[node_id]
             if not history.error:
                 history.known_unstable |= history.unsettled
@@ -380,6 +423,13 @@ class HealthMonitor:
     def drop_ignored(self, items: Iterable[str]) -> frozenset[str]:
         """Return the items without those that may stop."""
         return frozenset(item for item in items if not self.may_stop(item))
+
+
+def _drop_programs(items: Iterable[str], other_items: Iterable[str]) -> frozenset[str]:
+    """Return the items without the other ones, and without what their daemons provide, such as a connection."""
+    other_items = set(other_items)
+    programs = {get_program(item) for item in other_items if is_daemon(item)}
+    return frozenset(item for item in items if item not in other_items and get_program(item) not in programs)
 
 
 def _pair_with_peers(

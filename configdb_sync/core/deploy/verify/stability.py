@@ -17,6 +17,10 @@ SETTLE_SECONDS = 22.0
 """How long an item must stay healthy. A daemon that crashes on a bad setting runs for a moment after each start, and
 Pacemaker looks at it only every 20 seconds."""
 
+SUSPECT_SETTLE_SECONDS = 60.0
+"""The same for a daemon that is suspected of crashing. On a busy node, one can take longer than ``SETTLE_SECONDS`` to
+reach the bad setting (U42)."""
+
 GRACE_SECONDS = 15.0
 """How long a daemon may keep crashing, or its job stay stopped. What it depends on may have been restarted too."""
 
@@ -37,10 +41,6 @@ class _Track:
     is_unhealthy: bool = False
     marks: set[str] = field(default_factory=set)
     lost_marks: set[str] = field(default_factory=set)
-
-    @property
-    def settled_at(self) -> float:
-        return self.since + SETTLE_SECONDS
 
     def update(self, mark: str | None, ended: float, *, is_unhealthy: bool) -> None:
         if (mark, is_unhealthy) == (self.mark, self.is_unhealthy):
@@ -63,16 +63,22 @@ class HealthHistory:
         latest: The last sample that the node has sent.
         is_silent: Whether it has missed a sample since.
         known_unstable: The items that did not settle while they were awaited, and have not been stable since.
+        suspects: The items that need ``SUSPECT_SETTLE_SECONDS`` to be stable.
     """
 
     latest: HealthSample = field(default_factory=HealthSample)
     is_silent: bool = False
     known_unstable: frozenset[str] = frozenset()
+    suspects: frozenset[str] = frozenset()
     _tracks: dict[str, _Track] = field(default_factory=dict)
     _stopped_since: dict[str, float] = field(default_factory=dict)
     _first_at: float | None = None
     _last_at: float = 0.0
     _last_error: NodeError | None = None
+
+    def start_over(self) -> HealthHistory:
+        """Return a history without samples that still knows which items have been in doubt."""
+        return HealthHistory(known_unstable=self.known_unstable, suspects=self.suspects)
 
     def add(self, sample: HealthSample | NodeError, began: float, ended: float) -> None:
         """Add the next sample. A missed reply says nothing about the items."""
@@ -98,7 +104,12 @@ class HealthHistory:
     @property
     def unsettled(self) -> frozenset[str]:
         """The items that have come, gone or changed their mark within ``SETTLE_SECONDS``."""
-        return frozenset(item for item, track in self._tracks.items() if self._last_at < track.settled_at)
+        return frozenset(item for item in self._tracks if self._last_at < self._get_settling_time(item))
+
+    def _get_settling_time(self, item: str) -> float:
+        track = self._tracks[item]
+        is_suspect = item in self.suspects and track.mark is not None
+        return track.since + (SUSPECT_SETTLE_SECONDS if is_suspect else SETTLE_SECONDS)
 
     @property
     def stable(self) -> frozenset[str]:
@@ -114,7 +125,7 @@ class HealthHistory:
 
     def predict_settling(self, items: Collection[str]) -> float | None:
         """Return when the last of some items will have settled if nothing changes, or None if there is no such time."""
-        times = [self._tracks[item].settled_at for item in self.unsettled.intersection(items)]
+        times = [self._get_settling_time(item) for item in self.unsettled.intersection(items)]
         return None if self.is_silent else max(times, default=None)
 
     def list_restarted(self, items: Collection[str]) -> frozenset[str]:

@@ -18,7 +18,7 @@ _LOG = logging.getLogger(__name__)
 
 def encode_node(node: TrackedNode) -> TrackedRow | None:
     """Return a node's row, or None if there is nothing to remember."""
-    if not node.keys and node.check in {KeyCheck(), KeyCheck(is_missing=True)}:
+    if not node.keys and node.untried is None and node.check in {KeyCheck(), KeyCheck(is_missing=True)}:
         return None
     counts = Counter(entry.state for entry in node.synced_keys)
     counts[DeploymentState.UNKNOWN] += len(node.check.untracked)

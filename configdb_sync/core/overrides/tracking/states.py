@@ -118,6 +118,12 @@ class KeyDeployment(msgspec.Struct, frozen=True, omit_defaults=True):
         return (self.read_digests if self.state.is_outstanding else frozenset()) | {self.deployed_digest}
 
     @property
+    def is_untried(self) -> bool:
+        """Whether Fuel's tasks may have read a change that no rollout has checked on the node (U42)."""
+        is_change = self.digest not in {self.deployed_digest, NOT_WRITTEN} and not self.repeats_fuel
+        return is_change and self.digest in self.read_digests
+
+    @property
     def is_withdrawn(self) -> bool:
         """Whether its override was rolled back and then removed, so that the node is as it was before."""
         return self.original_lines is OriginalLines.RESTORED and self.digest == NO_OVERRIDE
@@ -267,6 +273,34 @@ class InputDigest(NamedTuple):
     may_equal_fuel: bool = False
 
 
+class UntriedKey(msgspec.Struct, frozen=True):
+    """A change of a key that a stage has given to a deployed node without a rollout (U42).
+
+    Attributes:
+        digest: As in ``KeyDeployment``.
+        programs: The programs that may read it, or None if that is unknown.
+        is_new: No check has passed since the node got it.
+    """
+
+    key: KeyPath
+    digest: str
+    programs: frozenset[str] | None
+    is_new: bool = True
+
+
+class UntriedChange(msgspec.Struct, frozen=True):
+    """What is needed to find out whether untried keys have harmed a node (U42).
+
+    Attributes:
+        daemons: The health items of the keys' readers before Fuel's tasks, each with its mark, such as a process ID.
+        is_checked: The daemons have been checked since Fuel's last deployment.
+    """
+
+    keys: tuple[UntriedKey, ...]
+    daemons: Mapping[str, str]
+    is_checked: bool = False
+
+
 class TrackedNode(msgspec.Struct, frozen=True):
     """What is remembered about a node.
 
@@ -274,6 +308,8 @@ class TrackedNode(msgspec.Struct, frozen=True):
         is_restored: It comes from a backup, and lacks the syncs since.
         unwatched_id: The first transaction after which no sync is known to have seen the node's files.
         inputs: Like ``check``, they are true only while the ``count_stamp`` is current.
+        is_new: Fuel's latest deployment is the node's first.
+        untried: What Fuel has given to it since its last batch of ``deploy``, if anything.
     """
 
     keys: NodeKeys = ()
@@ -281,6 +317,8 @@ class TrackedNode(msgspec.Struct, frozen=True):
     check: KeyCheck = KeyCheck()
     unwatched_id: int | None = None
     inputs: frozenset[InputDigest] = frozenset()
+    is_new: bool = False
+    untried: UntriedChange | None = None
 
     @property
     def first_unwatched_id(self) -> int | None:

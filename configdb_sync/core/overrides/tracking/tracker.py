@@ -32,6 +32,7 @@ from configdb_sync.core.overrides.tracking.states import (
     OriginalLines,
     State,
     TrackedNode,
+    UntriedChange,
 )
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
@@ -147,8 +148,12 @@ class DeploymentTracker:
         unwatched_id = since and since + (stage is Stage.PRE)
 
         def add_sync(node_id: str, node: TrackedNode) -> TrackedNode:
-            keys = transitions.add_sync(node.keys, by_node[node_id], stage, since) if node_id in by_node else node.keys
-            return replace(node, keys=keys, unwatched_id=unwatched_id or node.first_unwatched_id)
+            keys, is_new = node.keys, node.is_new and stage is not Stage.PRE
+            if observation := by_node.get(node_id):
+                keys = transitions.add_sync(node.keys, observation, stage, since)
+                keys = transitions.note_found_keys(node.keys, keys, observation)
+                is_new |= observation.is_new
+            return replace(node, keys=keys, is_new=is_new, unwatched_id=unwatched_id or node.first_unwatched_id)
 
         self._update_nodes({*by_node, *unchanged_ids}, add_sync)
 
@@ -195,6 +200,14 @@ class DeploymentTracker:
         node_ids = [node_id for node_id, keys in self.list_keys().items() if any(entry.is_initial for entry in keys)]
         self._update(node_ids, lambda _, keys: tuple(replace(entry, is_initial=False) for entry in keys))
         return node_ids
+
+    def list_untried(self) -> dict[str, UntriedChange]:
+        """Return the changes that Fuel has given to deployed nodes without a rollout, by node ID (U42)."""
+        return {node_id: node.untried for node_id, node in self.load().items() if node.untried}
+
+    def record_untried(self, changes: Mapping[str, UntriedChange | None]) -> None:
+        """Store the untried changes of some nodes, by node ID. None removes a node's entry."""
+        self._update_if_changed(changes, lambda node_id, node: replace(node, untried=changes[node_id]))
 
     def mark_undeployed(self, lost: Collection[tuple[str, KeyPath, str]]) -> None:
         """Note that nodes no longer use some overrides, each given as node ID, key and ``KeyDeployment.digest``."""

@@ -86,6 +86,19 @@ def add_sync(keys: NodeKeys, observation: NodeObservation, stage: Stage | None, 
     return tuple(map(_note_reading, new_keys) if stage is Stage.MAIN else new_keys)
 
 
+def note_found_keys(old_keys: NodeKeys, new_keys: NodeKeys, observation: NodeObservation) -> NodeKeys:
+    """Return ``new_keys``, in which the untracked overrides that a sync has found in the files count as read.
+
+    That happens after a master has lost its state. The node probably runs them, so a rollout must not block them (U39).
+    """
+    unchanged = (observed for observed in observation.keys if not observed.changed_sources)
+    found_keys = {observed.key for observed in unchanged if observed.fuel_digest is None and not observed.is_removed}
+    found_keys.difference_update(entry.key for entry in old_keys)
+    return tuple(
+        _note_reading(entry) if entry.key in found_keys and entry.digest != NOT_WRITTEN else entry for entry in new_keys
+    )
+
+
 def _follow_fuel_values(
     old_keys: NodeKeys, new_keys: Sequence[KeyDeployment], observation: NodeObservation, stage: Stage | None
 ) -> list[KeyDeployment]:
@@ -146,7 +159,7 @@ def _build_entry(old: KeyDeployment | None, observed: KeyObservation, *, is_new_
 
 
 def _remember_values_in_use(entry: KeyDeployment, old: KeyDeployment) -> KeyDeployment:
-    """Return ``entry`` with what the node runs according to ``old``. A failed value falls back to that (U39)."""
+    """Return ``entry`` with what the node runs according to ``old``. A blocked node keeps that (U39)."""
     return replace(entry, former_digest=old.deployed_digest, read_digests=old.used_digests - {old.deployed_digest})
 
 

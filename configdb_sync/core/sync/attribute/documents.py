@@ -152,7 +152,7 @@ def _prefetch_effective_data(source: SourceDocument, remote: RemoteNode, rule_se
         remote.infer_digests_from_effective(data_source, None)
     elif document is not None and record.is_plain and document.digest == record.values_digest:
         # Effective data does not reveal an override that equals the node's value, but rendering must know about it.
-        has_rules = any(rule.key[0] in document.values for rule in rule_set.rules)
+        has_rules = any(rule.key[0] in document.values for rule in (*rule_set.rules, *rule_set.stable_rules))
         has_blocks = rule_set.revision and any(block.data_source == data_source for block in remote.ledger.blocks)
         remote.infer_digests_from_effective(data_source, None if has_rules or has_blocks else record.values_digest)
 

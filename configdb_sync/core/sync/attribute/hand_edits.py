@@ -211,7 +211,7 @@ def _keep_changes(source: SourceDocument, node_values: NodeValues, stored: Docum
 
     Rules are rendered on the stored values, so the changes that a rule depends on are uploaded all the same (F8).
     """
-    active_rules = [rule for rule in rules.rule_set.rules if not rule.is_expired(rules.now)]
+    active_rules = rules.rule_set.list_possible_rules(rules.now)
     paths = list(_find_changes_that_rules_need(stored, node_values.values, active_rules, source.evidence))
     if paths and not stored:
         return node_values  # With a part of a new file in ConfigDB, a restore would take the rest for edits.

@@ -16,8 +16,8 @@ from configdb_sync.core.overrides.tracking.pending import find_pending_sources
 from configdb_sync.core.overrides.warnings import (
     OverrideWarning,
     WarningKind,
+    find_blocked_change_warnings,
     find_expiry_warnings,
-    find_failure_warnings,
     find_gap_warnings,
     find_globals_input_warnings,
     find_interpolation_warnings,
@@ -40,7 +40,7 @@ def find_override_warnings(
     changing_files = {name: values for name, values in file_values.items() if name in changed_sources}
     yield from find_expiry_warnings(rendering, rule_set.rules, changing_files, node.context.rules.now)
     yield from find_state_warnings(rendering)
-    yield from find_failure_warnings(rendering)
+    yield from find_blocked_change_warnings(rendering)
     yield from dict.fromkeys(find_gap_warnings(rendering, [*rendering.rules, *rendering.data.raw]))
     yield from find_stale_value_warnings(rendering)
     # Our commands warn when an override is set. That of another tool is first seen here.

@@ -22,7 +22,7 @@ from configdb_sync.core.overrides.ledger import CopiedValue, HeldBackValue, Ledg
 from configdb_sync.core.overrides.node_data import Documents, NodeData
 from configdb_sync.core.overrides.node_services import find_missing_types
 from configdb_sync.core.overrides.rendering import Rendering, render
-from configdb_sync.core.overrides.rules import Rule, RuleSet, select_active_rules
+from configdb_sync.core.overrides.rules import Rule, RuleSet
 from configdb_sync.core.overrides.warnings import (
     find_changed_lists,
     find_held_back_values,
@@ -58,7 +58,7 @@ def render_rules(
     if has_overrides or rules.rule_set.revision or remote.has_etags:
         ledger = remote.ledger
     rule_set = rules.get_current_rules(ledger)
-    active_rules = select_active_rules(rule_set.rules, inventory_node, rules.now)
+    active_rules = rule_set.list_possible_rules(rules.now, inventory_node)
     if not (has_overrides or active_rules or _may_have_had_overrides(node, ledger)):
         return rule_set, None
 

@@ -8,7 +8,6 @@ from dataclasses import replace
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document
 from configdb_sync.basics.common.names import sanitize_line
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.rules import select_active_rules
 from configdb_sync.core.sync.attribute.documents import fetch_outdated_values
 from configdb_sync.core.sync.attribute.own_values import NodeValues, SourceDocument, compute_values_digest
 from configdb_sync.core.sync.decide.decision import Decision
@@ -80,7 +79,7 @@ def withhold_shrunken_uploads(
         own, source = documents[name], documents[name].source
         if source.document is None or not _can_withhold_upload_alone(node, source):
             continue
-        rules = select_active_rules(context.rules.rule_set.rules, inventory_node, context.rules.now)
+        rules = context.rules.rule_set.list_possible_rules(context.rules.now, inventory_node)
         overridden_keys = {rule.key[0] for rule in rules}.union(
             remote.get_overrides(name), *(overrides for _, overrides in remote.get_outer_levels(name))
         )

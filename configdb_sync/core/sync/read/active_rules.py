@@ -51,8 +51,8 @@ class RunRules:
             for rule in (*rule_set.rules, *rule_set.former_rules)
             if is_prefix(rule.key, key) and is_json_equal(get_value(rule.target, key[len(rule.key) :]), value)
         ]
-        rules_in_use = {*rule_set.rules, *rule_set.fallbacks}
-        active_scopes = {rule.scope for rule in rules if rule in rules_in_use and not rule.is_expired(self.now)}
+        rules_in_use = set(rule_set.list_possible_rules(self.now))
+        active_scopes = {rule.scope for rule in rules if rule in rules_in_use}
         return any(rule.scope not in active_scopes for rule in rules)
 
     def rerender_if_rules_changed(
@@ -82,8 +82,10 @@ class RunRules:
     def compute_digest(self, node: Node, rule_set: RuleSet | None = None) -> str:
         """Return a digest of the rules that apply to a node, for its fingerprint."""
         rule_set = rule_set or self.rule_set
-        rules = select_active_rules([*rule_set.rules, *rule_set.fallbacks], node, self.now)
+        rules = select_active_rules(rule_set.rules, node, self.now)
         # A new reason ends the warning about a changed list, and the fingerprint keeps the warnings.
         digests = [rule.digest if rule.lists else rule.effect_digest for rule in rules]
-        failures = [repr(failure) for failure in rule_set.failures if node.id not in failure.allowed_ids]
-        return hash_value([*digests, *failures])
+        digests += [attempt.digest for attempt in rule_set.attempts if node.id not in attempt.started_ids]
+        for stable in rule_set.get_stable(node).values():
+            digests += [*(rule.effect_digest for rule in stable.rules), *stable.raw_digests]
+        return hash_value(digests)

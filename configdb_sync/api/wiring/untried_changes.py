@@ -1,0 +1,64 @@
+"""Tell Fuel's users when a stage gives deployed nodes a change that no rollout has tried (U42)."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Collection, Mapping
+from pathlib import Path
+
+from configdb_sync.api.wiring.override_access import open_view
+from configdb_sync.api.wiring.rollout_findings import find_interrupted_batch
+from configdb_sync.api.wiring.session import Session
+from configdb_sync.api.wiring.sources import get_provider
+from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.core.deploy.journal import RolloutJournal
+from configdb_sync.core.deploy.verify.health import HealthMonitor
+from configdb_sync.core.deploy.verify.untried_changes import UntriedChecker, describe_untried_keys, list_untried_keys
+from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
+from configdb_sync.errors import ConfigDBSyncError
+from configdb_sync.operations.findings.notifications import format_heading
+
+_LOG = logging.getLogger(__name__)
+
+
+def announce_untried_changes(
+    session: Session, tracker: DeploymentTracker, source: str | Path, node_ids: Collection[str]
+) -> None:
+    """Notify Fuel about the untried keys of the nodes that a stage has synced, and note their daemons for the check.
+
+    Each change is announced once. Raises ``BusError`` and ``StateError``.
+    """
+    journal = RolloutJournal(tracker.database, tracker.environment_id)
+    entry = journal.load()
+    if entry.open_transaction and find_interrupted_batch(session, tracker.database, tracker.environment_id) is None:
+        return  # This deployment is a batch of a rollout, which has its own checks.
+    batch_ids = entry.open_batch.batch.node_ids if entry.open_batch else ()
+    nodes = tracker.load()
+    keys, unannounced = {}, {}
+    for node_id in (nodes.keys() & node_ids).difference(batch_ids):
+        node = nodes[node_id]
+        if node_keys := list_untried_keys(node):
+            keys[node_id] = node_keys
+            unannounced[node_id] = [key.key for key in node_keys if not node.untried or key not in node.untried.keys]
+    if any(unannounced.values()):
+        _notify(session, tracker.environment_id, unannounced)
+    if keys:
+        health = HealthMonitor(get_provider(source).get_services(session), session.clock)
+        UntriedChecker(tracker, journal, health).record_baseline(keys)
+
+
+def _notify(session: Session, environment_id: int, keys: Mapping[str, Collection[KeyPath]]) -> None:
+    """Log and post the notification. A failure is only logged, so that the nodes are still checked."""
+    try:
+        with open_view(session, environment_id) as view:
+            rule_set = view.read_rules()
+            node_keys = [(node, key) for node in view.inventory.nodes for key in keys.get(node.id, ())]
+            text = describe_untried_keys(node_keys, rule_set, view.load_masker(rule_set))
+        _LOG.warning("%s", text)
+        if nailgun := session.connect_nailgun(fail_fast=True):
+            with nailgun:
+                heading = format_heading(environment_id, nailgun.get_cluster(environment_id).name)
+                advice = f"Run `configdb-sync status --env {environment_id}` when it has ended."
+                nailgun.notify(environment_id, f"{heading}: {text}. {advice}")
+    except ConfigDBSyncError as error:
+        _LOG.warning("cannot notify the Fuel UI: %s", error)

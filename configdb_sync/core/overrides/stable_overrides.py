@@ -1,0 +1,166 @@
+"""Decide which overrides each node keeps while a change is blocked (U39). This module does no I/O.
+
+A node keeps what it runs. The tracker knows that, but only on this master. So the answer is written to the rules
+document, from which every path to a node is rendered.
+"""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from datetime import datetime
+from functools import cached_property
+from itertools import dropwhile
+
+from configdb_sync.basics.common.jsonvalues import Json
+from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.core.inventory.keys import is_overlapping
+from configdb_sync.core.overrides.blocking import (
+    NodeOverrides,
+    find_blocked_changes,
+    is_left_out,
+)
+from configdb_sync.core.overrides.node_data import NodeData, RawAddress
+from configdb_sync.core.overrides.override_versions import OverrideVersion, VersionFinder
+from configdb_sync.core.overrides.rules import (
+    Attempt,
+    Rule,
+    RuleID,
+    RuleSet,
+    StableOverrides,
+)
+from configdb_sync.core.overrides.tracking.states import KeyDeployment
+
+
+@dataclass(frozen=True)
+class StableFinder:
+    """Finds the stable overrides of the nodes. The attributes are those of ``AttemptEditor``."""
+
+    before: RuleSet
+    after: RuleSet
+    nodes: Sequence[NodeData]
+    deployments: Mapping[str, Sequence[KeyDeployment]]
+    now: datetime
+    iter_raw_versions: Callable[[RawAddress], Iterable[Json]]
+
+    def record(self, attempts: Sequence[Attempt], known: Mapping[tuple[str, KeyPath], StableOverrides]) -> RuleSet:
+        """Return the rules with these attempts, and with each node's stable overrides for their keys.
+
+        ``known`` has the entries that the caller has decided, by node ID and key.
+        """
+        entries = []
+        for key in sorted(list_concerned_keys(attempts, self.after, self.nodes)):
+            stable_by_node = {
+                data.node.id: known.get((data.node.id, key)) or self.find_stable(data, key) for data in self.nodes
+            }
+            default = self._choose_default(key, stable_by_node.values(), attempts)
+            node_ids_by_stable = defaultdict(list)
+            for data in self.nodes:
+                if stable_by_node[data.node.id] != default.select(data.node):
+                    node_ids_by_stable[stable_by_node[data.node.id]].append(data.node.id)
+            entries.append(default)
+            entries += [replace(stable, node_ids=sort_ids(ids)) for stable, ids in node_ids_by_stable.items()]
+        return replace(self.after, attempts=tuple(attempts), stable=tuple(entries))
+
+    def _choose_default(
+        self, key: KeyPath, entries: Collection[StableOverrides], attempts: Sequence[Attempt]
+    ) -> StableOverrides:
+        """Return the stable overrides for nodes that are added later, given the ``entries`` of the present ones."""
+        if any(key in keys for keys in self.blocked_keys.values()):
+            # The nodes that have passed meanwhile must not make the change the default.
+            defaults = (entry for entry in self.after.stable if entry.key == key and not entry.node_ids)
+            return next(defaults, StableOverrides(key=key))
+        values = [value for attempt in attempts for value in attempt.values]
+        node_counts = Counter(rule for entry in entries for rule in entry.rules if rule.scope.kind != "node")
+        rules: dict[RuleID, Rule] = {}
+        for rule, node_count in node_counts.most_common():
+            scope_size = sum(rule.scope.matches(data.node) and not is_left_out(data, rule) for data in self.nodes)
+            if node_count == scope_size or not any(value.is_partly_set_by(rule) for value in values):
+                rules.setdefault(rule.id, rule)
+        raw_counts = Counter(digest for entry in entries for digest in set(entry.raw_digests))
+        raw_digests = tuple(sorted(digest for digest, count in raw_counts.items() if count == len(entries)))
+        ordered_rules = tuple(sorted(rules.values(), key=lambda rule: rule.precedence))
+        return StableOverrides(key=key, rules=ordered_rules, raw_digests=raw_digests)
+
+    def find_stable(self, data: NodeData, key: KeyPath) -> StableOverrides:
+        """Return the overrides of a key that a node runs, apart from the values of attempts that it has not passed."""
+        # A blocked key cannot change, and its record is more reliable than a tracker that may have lost its state.
+        if key in self.blocked_keys[data.node.id]:
+            return self._get_recorded(data, key)
+        entry = self.get_entry(data, key)
+        if entry is None:
+            in_files = (version for version in self._versions.iter_versions(data, key) if version.is_in_files)
+            return self._choose_version(data, key, in_files)
+        read_digests = entry.read_digests if entry.state.is_outstanding else ()
+        return self._choose_version(data, key, self._iter_matches(data, key, read_digests, [entry.deployed_digest]))
+
+    def find_previous(self, data: NodeData, key: KeyPath, digest: str) -> StableOverrides:
+        """Return the overrides of a key that a node ran before Fuel gave it the version with this digest."""
+        if entry := self.get_entry(data, key):
+            versions = self._iter_matches(data, key, entry.read_digests, [entry.former_digest])
+        else:
+            # The tracker forgets a key once its removal is deployed.
+            versions = dropwhile(lambda version: version.digest != digest, self._versions.iter_versions(data, key))
+        return self._choose_version(data, key, (version for version in versions if version.digest != digest))
+
+    def find_deployed(self, data: NodeData, key: KeyPath) -> OverrideVersion | None:
+        """Return the version of a key in a node's files, or None if that is still waiting to be deployed."""
+        entry = self.get_entry(data, key)
+        if entry is None:
+            return next((version for version in self._versions.iter_versions(data, key) if version.is_in_files), None)
+        is_deployed = entry.repeats_fuel or not entry.state.is_outstanding
+        return self.identify(data, key, entry.digest) if is_deployed else None
+
+    def _choose_version(self, data: NodeData, key: KeyPath, versions: Iterable[OverrideVersion]) -> StableOverrides:
+        """Return the first version that introduces no value of an attempt, or else what is on record for the node."""
+        values = [value for attempt in self.after.attempts for value in attempt.values]
+        recorded_entries = self.after.get_stable(data.node)
+        recorded = NodeOverrides.from_stable(data, recorded_entries.values())
+        for version in versions:
+            entries = recorded_entries | {key: version.overrides}
+            overrides = NodeOverrides.from_stable(data, entries.values())
+            if not any(overrides.introduces(value, recorded) for value in values):
+                return version.overrides
+        return self._get_recorded(data, key)
+
+    def identify(self, data: NodeData, key: KeyPath, digest: str) -> OverrideVersion | None:
+        """Return the newest version of a key with a tracked digest, or None if it has left the history."""
+        return next(self._iter_matches(data, key, [digest]), None)
+
+    def _iter_matches(self, data: NodeData, key: KeyPath, *digest_groups: Collection[str]) -> Iterator[OverrideVersion]:
+        """Yield the versions that have one of the digests, group by group, and the newest first within a group."""
+        for digests in filter(None, digest_groups):
+            yield from (version for version in self._versions.iter_versions(data, key) if version.digest in digests)
+
+    def _get_recorded(self, data: NodeData, key: KeyPath) -> StableOverrides:
+        return self.after.get_stable(data.node).get(key, StableOverrides(key=key))
+
+    def get_entry(self, data: NodeData, key: KeyPath) -> KeyDeployment | None:
+        """Return what the tracker has for a key on a node."""
+        return next((entry for entry in self.deployments.get(data.node.id, ()) if entry.key == key), None)
+
+    @cached_property
+    def blocked_keys(self) -> Mapping[str, Collection[KeyPath]]:
+        """The keys whose change each node had yet to pass before the event, by node ID."""
+        attempts = tuple(replace(attempt, started_ids=()) for attempt in self.before.attempts)
+        rule_set = replace(self.before, attempts=attempts)
+        return {data.node.id: find_blocked_changes(data, rule_set, self.now).keys for data in self.nodes}
+
+    @cached_property
+    def _versions(self) -> VersionFinder:
+        return VersionFinder(self.after, self.now, self.iter_raw_versions)
+
+
+def list_concerned_keys(attempts: Iterable[Attempt], rule_set: RuleSet, nodes: Iterable[NodeData]) -> set[KeyPath]:
+    """Return the keys of some attempts, and those of the other overrides that could set their values."""
+    keys = {value.key for attempt in attempts for value in attempt.values}
+    other_keys = {rule.key for rule in (*rule_set.rules, *rule_set.former_rules)}
+    other_keys.update(raw.key for data in nodes for raw in data.raw)
+    return keys | {other for other in other_keys if any(is_overlapping(other, key) for key in keys)}
+
+
+def sort_ids(node_ids: Iterable[str]) -> tuple[str, ...]:
+    """Return node IDs in the order in which they are stored."""
+    return tuple(sorted(node_ids, key=natural_sort_key))

@@ -1,0 +1,198 @@
+"""U42: Fuel may deploy a change that no rollout has tried, but the operator is told, and the nodes are checked."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from configdb_sync.api import ExitCode, Secret
+from configdb_sync.basics.common.stages import Stage
+from configdb_sync.core.deploy.report import ServiceStoppedError
+from configdb_sync.core.deploy.verify.health import HealthMonitor
+from configdb_sync.core.deploy.verify.untried_changes import UntriedChecker, list_untried_keys
+from tests.core.deploy.conftest import MANAGED_OPTION, NOVA, FuelCloud, format_option_key
+from tests.core.deploy.memory_cloud import BAD, OPTION, SERVICE, TITLE, MemoryCloud
+
+SCHEDULER, FATAL = "nova-scheduler", "fatal"
+
+
+def run_stage(cloud: MemoryCloud) -> None:
+    cloud.sync("123", stage=Stage.MAIN)
+    keys = {node_id: keys for node_id, node in cloud.tracker.load().items() if (keys := list_untried_keys(node))}
+    health = HealthMonitor(cloud.bus.services, cloud.clock)
+    UntriedChecker(cloud.tracker, cloud.transactions.journal, health).record_baseline(keys)
+
+
+def deploy_untried(cloud: MemoryCloud, key: str, value: Any) -> None:
+    cloud.override(key, value, "123")
+    run_stage(cloud)
+    cloud.deploy_in_fuel()
+    cloud.refresh()
+
+
+def run_job(cloud: MemoryCloud) -> list[str]:
+    return cloud.build_finisher().check_untried(cloud.tracker.list_untried())
+
+
+def list_blocked(cloud: MemoryCloud) -> list[str]:
+    return [failure.label for failure in cloud.plan().failures]
+
+
+@pytest.mark.parametrize(("key", "title"), [(OPTION, TITLE), ("workers", "workers")], ids=["option", "hiera"])
+class TestDaemonThatHasDied:
+    @pytest.fixture(autouse=True)
+    def _break(self, controllers: MemoryCloud, key: str) -> None:
+        controllers.override(key, 4, "123")
+        controllers.deploy()
+        deploy_untried(controllers, key, BAD)
+
+    def test_blocks_the_change(self, controllers: MemoryCloud, key: str, title: str) -> None:
+        with pytest.raises(ServiceStoppedError):
+            run_job(controllers)
+        assert controllers.journal.stopped_services == {node_id: {SERVICE} for node_id in "123"}
+        assert list_blocked(controllers) == [f'{key} = "bad"']
+        controllers.deploy_in_fuel()
+        assert controllers.list_values(title) == [4, 4, 4]
+
+    @pytest.mark.parametrize("has_job_run", [True, False])
+    def test_is_repaired_by_one_rollout(
+        self, controllers: MemoryCloud, key: str, title: str, has_job_run: bool
+    ) -> None:
+        if has_job_run:
+            with pytest.raises(ServiceStoppedError):
+                run_job(controllers)
+        controllers.override(key, 5, "123")
+        assert (controllers.deploy().exit_code, controllers.list_values(title)) == (ExitCode.OK, [5, 5, 5])
+
+
+def test_removal_is_blocked_too(controllers: MemoryCloud) -> None:
+    controllers.override("workers", 4, "123")
+    controllers.deploy()
+    controllers.nodes["2"].bad_values[2] = SERVICE
+    deploy_untried(controllers, "workers", None)
+    with pytest.raises(ServiceStoppedError):
+        run_job(controllers)
+    controllers.deploy_in_fuel()
+    assert controllers.list_values("workers") == [4, 4, 4]
+
+
+def test_daemon_that_dies_at_a_later_restart_is_repaired(controllers: MemoryCloud) -> None:
+    controllers.override(OPTION, BAD, "123")
+    run_stage(controllers)
+    controllers.engine.deploy_changes(force=True)  # The option is written after the daemon's restart.
+    assert run_job(controllers) == ["1", "2", "3"]
+    for node in controllers.nodes.values():
+        node.restart(SERVICE)
+    controllers.override(OPTION, 5, "123")
+    assert (controllers.deploy().exit_code, controllers.list_values()) == (ExitCode.OK, [5, 5, 5])
+
+
+def test_option_that_has_passed_a_check_is_not_blocked_with_a_new_one(computes: MemoryCloud) -> None:
+    deploy_untried(computes, "nova.conf:DEFAULT/other", 1)
+    run_job(computes)
+    deploy_untried(computes, OPTION, BAD)
+    with pytest.raises(ServiceStoppedError):
+        run_job(computes)
+    assert list_blocked(computes) == [f'{OPTION} = "bad"']
+
+
+def test_option_is_not_blamed_for_a_stopped_daemon_or_for_another_service(computes: MemoryCloud) -> None:
+    node = computes.nodes["1"]
+    for daemon in (SCHEDULER, "cinder-volume"):
+        node.start(daemon)
+    node.stop(SCHEDULER)
+    deploy_untried(computes, OPTION, 5)
+    node.stop("cinder-volume")
+    assert (run_job(computes), list_blocked(computes)) == (["1", "2", "3"], [])
+
+
+def test_silent_node_is_not_reported_as_checked(computes: MemoryCloud) -> None:
+    deploy_untried(computes, OPTION, 5)
+    computes.nodes["2"].is_reachable = False
+    assert run_job(computes) == ["1", "3"]
+
+
+@pytest.mark.parametrize("has_job_run", [True, False])
+@pytest.mark.parametrize("periods", [(30, 30, 30), (45, 10, 25), (10, 50, 35)], ids=str)
+def test_slowly_crashing_daemon_is_noticed_and_repaired(
+    controllers: MemoryCloud, periods: tuple[int, ...], has_job_run: bool
+) -> None:
+    started_at = dict.fromkeys("123", 0.0)
+
+    def crash_when_due() -> None:
+        for (node_id, node), period in zip(controllers.nodes.items(), periods, strict=True):
+            is_due = controllers.clock.monotonic() >= started_at[node_id] + period
+            if is_due and FATAL in node.processes[SCHEDULER].options.values():
+                started_at[node_id] = controllers.clock.monotonic()
+                node.restart(SCHEDULER)
+
+    for node in controllers.nodes.values():
+        node.start(SCHEDULER)
+    deploy_untried(controllers, OPTION, FATAL)
+    for node in controllers.nodes.values():
+        node.restart(SCHEDULER)
+    controllers.bus.on_call = crash_when_due
+    if has_job_run:
+        with pytest.raises(ServiceStoppedError, match="nodes 1, 2, 3"):
+            run_job(controllers)
+    else:
+        controllers.tracker.record_untried(dict.fromkeys("123"))  # As if 0.1.2 had run the stage.
+    controllers.override(OPTION, 5, "123")
+    report = controllers.deploy()
+    assert (report.errors, report.deployed_ids) == ((), ("1", "2", "3"))
+
+
+@pytest.mark.slow
+class TestWithStages:
+    KEY = format_option_key(MANAGED_OPTION)
+
+    def list_messages(self, fuel: FuelCloud) -> list[str]:
+        return [entry["message"] for entry in fuel.nailgun.notifications]
+
+    def test_commands_say_that_fuel_will_apply_the_change(self, fuel: FuelCloud) -> None:
+        path = fuel.cloud.root.with_name("overrides.yaml")
+        path.write_text("version: 1\nname: git\noverrides:\n- {key: debug, value: true, all: true}\n")
+        for arguments in (("set", "workers=7", "--all"), ("set", "workers=8", "--all", "--sync"), ("apply", path)):
+            result = fuel.cloud.cli("override", *arguments)
+            assert (result.out + result.err).count("Fuel's next deployment will apply this change without checks") == 1
+
+    def test_change_is_announced_once_without_its_value_and_without_a_wait(self, fuel: FuelCloud) -> None:
+        change = fuel.env.overrides.set(self.KEY, Secret("Tr0ub4dor-and-more"), role="compute").change
+        assert change is not None
+        began = fuel.cloud.clock.monotonic()
+        for stage in Stage:
+            fuel.env.sync(stage=stage)
+        assert fuel.cloud.clock.monotonic() == began
+        fuel.add_new_node("compute")
+        for _ in range(2):
+            fuel.engine.deploy_changes(force=True)
+        (message,) = self.list_messages(fuel)
+        assert f"nodes 2, 3 that no rollout has tried there: {self.KEY} (by {change.author})" in message
+        assert "Tr0ub4dor" not in message
+
+    def test_change_that_has_passed_a_rollout_is_not_announced(self, fuel: FuelCloud) -> None:
+        for key in ("workers", self.KEY):
+            fuel.env.overrides.set(key, 7, role="compute")
+        fuel.deploy()
+        fuel.add_new_node("compute")
+        fuel.engine.deploy_changes(force=True)
+        assert self.list_messages(fuel) == []
+
+    def test_crash_shows_in_every_overview_until_it_is_repaired(self, fuel: FuelCloud) -> None:
+        node_ids = (2, 3, fuel.add_new_node("compute"))
+        for node_id in node_ids:
+            fuel.get_node(node_id).bad_values = {666: NOVA}
+        fuel.env.overrides.set(self.KEY, 666, role="compute")
+        fuel.engine.deploy_changes(force=True)
+        status, doctor = fuel.cloud.cli("status", "--exit-code"), fuel.cloud.cli("doctor")
+        assert (status.code, "ERROR" in status.out) == (ExitCode.PARTIAL, True)
+        assert f"down since a deployment: {NOVA}" in " ".join((doctor.out + doctor.err).split())
+        for text in (" ".join(status.err.split()), str(self.list_messages(fuel))):
+            assert f"{self.KEY} = 666 failed on nodes 2, 3" in text
+            assert "likely cause" in text
+
+        fuel.env.overrides.set(self.KEY, 7, role="compute")
+        fuel.deploy()
+        assert [fuel.read_nova(node_id)[MANAGED_OPTION] for node_id in node_ids] == [7, 7, 7]
+        assert fuel.cloud.cli("status", "--exit-code").code == ExitCode.OK
