@@ -5,6 +5,7 @@ Each operation imports its implementation when it is called, so that a lookup do
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Callable, Collection
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, field, replace
@@ -168,6 +169,8 @@ class Environment:
 
         settings = runs.limit_waits(self.session.settings, stage)
         session = replace(self.session, settings=settings, run_id=run_id or generate_run_id())
+        if stage is not None and session.nailgun_timeout is None:
+            session = replace(session, nailgun_timeout=threading.Event())
         options = runs.build_run_options(session.settings, self.id, accept=accept, node_changes=node_changes)
         options = replace(
             options, plan_digest=digest, stage=stage, within=None if within is None else frozenset(within)

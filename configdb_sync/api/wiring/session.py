@@ -6,6 +6,7 @@ import functools
 import getpass
 import logging
 import os
+import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
 from dataclasses import dataclass, field, replace
@@ -75,7 +76,8 @@ class Session:
     ``run_id`` and ``author`` are recorded with every change. ``environment_id`` is the environment whose plugin
     settings are included in ``settings``, if any. ``load_settings`` reads the settings for another environment.
     ``shared_client`` is used instead of a new connection, and is left open. ``show_secrets`` turns masking off, and
-    is only for queries, whose results are not stored.
+    is only for queries, whose results are not stored. Only a stage has a ``nailgun_timeout``, through which all of
+    its Nailgun clients learn that one has timed out (F8).
     """
 
     settings: Settings
@@ -86,6 +88,7 @@ class Session:
     load_settings: Callable[..., Settings] | None = field(default=None, repr=False)
     shared_client: ConfigDBClient | None = field(default=None, repr=False)
     show_secrets: bool = False
+    nailgun_timeout: threading.Event | None = field(default=None, repr=False)
 
     def for_environment(self, environment_id: int, *, offline: bool = False) -> Session:
         """Return a session that includes an environment's plugin settings. Raises ``SettingsError``.
@@ -196,7 +199,14 @@ class Session:
 
         limits, policy = (_SHORT_TIMEOUTS, NO_RETRIES) if fail_fast else (DEFAULT_LIMITS, None)
         ca_file = settings.get_ca_file("nailgun_ca")
-        return connect(settings.nailgun, environ=self.environ, ca_file=ca_file, limits=limits, policy=policy)
+        return connect(
+            settings.nailgun,
+            environ=self.environ,
+            ca_file=ca_file,
+            limits=limits,
+            policy=policy,
+            has_timed_out=self.nailgun_timeout,
+        )
 
     @contextmanager
     def open_client(self, *, comment: str | None = None, policy: RetryPolicy | None = None) -> Iterator[ConfigDBClient]:
@@ -274,6 +284,7 @@ def open_session(
     files win during a deployment (``staged``).
     """
     path = settings_file or os.environ.get("CONFIGDB_SYNC_SETTINGS")
+    nailgun_timeout = threading.Event() if staged else None
     load_settings = functools.partial(
         _load_settings,
         explicit_settings,
@@ -281,6 +292,7 @@ def open_session(
         Path(path) if path else None,
         staged=staged,
         ask_nailgun=ask_nailgun,
+        nailgun_timeout=nailgun_timeout,
     )
     return Session(
         load_settings(environment_id),
@@ -288,6 +300,7 @@ def open_session(
         clock=clock or SystemClock(),
         environment_id=environment_id,
         load_settings=load_settings,
+        nailgun_timeout=nailgun_timeout,
     )
 
 
@@ -308,6 +321,7 @@ def _load_settings(
     *,
     staged: bool,
     ask_nailgun: bool,
+    nailgun_timeout: threading.Event | None = None,
 ) -> Settings:
     def read_with_layers(layers: Sequence[SettingsLayer]) -> Settings:
         settings = add_client_login(read_settings(explicit_settings, environ, settings_file, layers), MASTER, layers)
@@ -317,7 +331,8 @@ def _load_settings(
         return read_with_layers(())
 
     def fetch_from_nailgun(layers: Sequence[SettingsLayer]) -> PluginSection | None:
-        return _fetch_plugin_settings(Session(read_with_layers(layers)), environment_id)
+        session = Session(read_with_layers(layers), nailgun_timeout=nailgun_timeout)
+        return _fetch_plugin_settings(session, environment_id)
 
     layers = load_plugin_layers(
         MASTER,

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Collection, Mapping
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -10,6 +11,7 @@ from configdb_sync.errors import SettingsError
 from configdb_sync.fuel.nailgun.client import NAILGUN, NailgunClient
 from configdb_sync.infrastructure.http.connections import HttpTransport
 from configdb_sync.infrastructure.http.session import RetryPolicy, Timing
+from configdb_sync.infrastructure.http.timeout_breaker import TimeoutBreaker
 from configdb_sync.infrastructure.http.tokens import TokenSource
 from configdb_sync.infrastructure.http.transport import TransferLimits, Transport
 from configdb_sync.infrastructure.http.trust import Trust, is_server_certificate
@@ -55,6 +57,7 @@ def connect(
     limits: TransferLimits = DEFAULT_LIMITS,
     policy: RetryPolicy | None = None,
     timing: Timing | None = None,
+    has_timed_out: threading.Event | None = None,
 ) -> NailgunClient:
     """Return a client for the Nailgun at ``url``. It connects on first use.
 
@@ -62,6 +65,9 @@ def connect(
     is then not checked, because a master has several names and its certificate lists only one. Credentials come from
     the ``OS_*`` variables in ``environ`` or from ``clouds.yaml``. Without an auth URL, the Keystone behind Nailgun's
     web server is used. Raises ``SettingsError``.
+
+    The clients that share ``has_timed_out`` stop asking once one of them has waited as long as the default limits
+    allow (F8). A shorter timeout does not count, because a master that is only busy often exceeds it.
     """
     if ca_file is not None and not ca_file.is_file():
         raise SettingsError(f"the CA file {ca_file} does not exist", hint="check --nailgun-ca")
@@ -69,13 +75,16 @@ def connect(
 
     def create_transport(base_url: str) -> Transport:
         trusted_file = trust.file if base_url.startswith("https:") else None
-        return HttpTransport(
+        transport = HttpTransport(
             base_url,
             limits=limits,
             ca_file=trusted_file,
             ignore_hostname=trust.ignore_hostname,
             ca_option=NAILGUN.ca_option,
         )
+        if has_timed_out is None:
+            return transport
+        return TimeoutBreaker(transport, has_timed_out, DEFAULT_LIMITS.read, (timing or Timing()).monotonic)
 
     def create_token_source(base_url: str) -> TokenSource | None:
         login_environ = environ
