@@ -86,6 +86,11 @@ class NodeData:
     missing_types: frozenset[str] = frozenset()
     last_synced: frozenset[KeyDigest] | None = field(default=None, repr=False)
 
+    @property
+    def synced_digests(self) -> frozenset[KeyDigest]:
+        """What the last sync left in the files. The watch also notes keys that no sync has written yet (U42)."""
+        return self.ledger.synced if self.last_synced is None else self.last_synced
+
     @classmethod
     def from_documents(
         cls,

@@ -66,7 +66,7 @@ class ValueFinder:
     def _find_deployed(self, data: NodeData, path: KeyPath, tracked: Collection[KeyDeployment]) -> Documents | None:
         """Return a node's data with the overrides of a key that were last deployed, or None if they are unknown."""
         entries = [entry for entry in tracked if is_overlapping(entry.key, path)]
-        is_untracked = not entries and any(is_overlapping(entry.key, path) for entry in data.ledger.synced)
+        is_untracked = not entries and any(is_overlapping(entry.key, path) for entry in data.synced_digests)
         # After a deployment that has failed, some services may have one value and some another.
         if is_untracked or any(len(entry.used_digests) > 1 for entry in entries):
             return None

@@ -62,7 +62,7 @@ def _digest_key(rendering: Rendering, key: KeyPath) -> InputDigest:
     data = rendering.data
     raw = [[entry.address, entry.hidden_by, entry.value] for entry in data.raw if entry.address.key == key[0]]
     # What the watch has seen is in the node's check, and may be withdrawn without another rendering.
-    synced = data.ledger.synced if data.last_synced is None else data.last_synced
+    synced = data.synced_digests
     synced_entries = sorted(entry for entry in synced if entry.key[0] == key[0] and is_overlapping(entry.key, key))
     may_equal_fuel = any(
         is_json_equal(get_value(data.values, (source, *path)), get_value(rendering.effective, (source, *path)))

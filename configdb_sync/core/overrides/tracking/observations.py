@@ -138,9 +138,8 @@ def _digest_fuel_value(rendering: Rendering, key: KeyPath) -> str | None:
 
 def _iter_formerly_overridden_keys(data: NodeData, tracked_keys: Collection[KeyPath]) -> Iterator[KeyPath]:
     """Yield the keys that the node may run with the value of an earlier override, although the tracker cannot tell."""
-    synced = data.ledger.synced if data.last_synced is None else data.last_synced
     # The ledger is in ConfigDB, and so outlives a lost state.
-    yield from (entry.key for entry in synced if entry.key not in tracked_keys)
+    yield from (entry.key for entry in data.synced_digests if entry.key not in tracked_keys)
     yield from (copy.key for copy in data.ledger.plugin_copies)
     for copy in data.ledger.copied:
         if is_still_in_globals(copy, data.values):
