@@ -35,6 +35,7 @@ NEW_FILE_MODE = 0o640
 YAML_SUFFIX = ".yaml"
 UNPRINTABLE_NAME_MESSAGE = "the name is not printable UTF-8"
 
+_COPY_SUFFIX = re.compile(r"\.broken-[0-9a-f]{12}\Z")
 _UNPRINTABLE_CATEGORIES = frozenset({"Cc", "Cs", "Zl", "Zp"})
 
 
@@ -167,12 +168,17 @@ def _escape_char(char: str) -> str:
     return f"\\x{code_point:02x}" if code_point < 0x100 else f"\\u{code_point:04x}"
 
 
+def format_copy_path(file: NodeFile) -> str:
+    """Return the path for a copy of a broken file. It depends on the content, and neither Hiera nor a sync reads it."""
+    return f"{file.path}.broken-{file.sha256[:12]}"
+
+
 def check_path(path: str) -> None:
-    """Raise ``NodeFileError`` unless ``path`` is a valid relative path for a settings file."""
+    """Raise ``NodeFileError`` unless ``path`` is a valid relative path for a settings file or its copy."""
     components = path.split("/")
     if (
         not is_printable_name(path)
-        or not path.endswith(YAML_SUFFIX)
+        or not _COPY_SUFFIX.sub("", path).endswith(YAML_SUFFIX)
         or any(component in {"", ".", ".."} for component in components)
     ):
         raise NodeFileError(f"not a valid path for a settings file below {HIERA_DIR}")

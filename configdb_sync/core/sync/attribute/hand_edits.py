@@ -325,15 +325,20 @@ def _undo_edits(
     if secret_paths:
         keys = format_masked_keys(secret_paths, masker)
         notes.append(f"{source.path}: not restored, because Fuel may have replaced the earlier secret: {keys}")
-    if symbol_paths := list(_find_lost_symbols(edits, values)):
-        keys = format_masked_keys(symbol_paths, masker)
-        notes.append(f"{source.path}: Ruby symbols come back as strings; deploy the node in Fuel to correct: {keys}")
+    notes += describe_lost_symbols(source.path, edits, values, masker)
     # A later restore may know more, for example if Nailgun is unavailable now.
     remaining_edits = {
         path: value for path, value in _find_earlier_values(original, uploaded).items() if path in secret_paths
     }
     restored = replace(node_values, values=uploaded, digest=digest, kept_values=kept_values)
     return replace(restored, values_before_edits=remaining_edits), tuple(notes)
+
+
+def describe_lost_symbols(path: str, earlier_values: Leaves, values: Document, masker: Masker) -> Iterator[str]:
+    """Yield a note if putting ``earlier_values`` back into a file with ``values`` turns Ruby symbols into strings."""
+    if symbol_paths := list(_find_lost_symbols(earlier_values, values)):
+        keys = format_masked_keys(symbol_paths, masker)
+        yield f"{path}: Ruby symbols come back as strings; deploy the node in Fuel to correct: {keys}"
 
 
 def _find_lost_symbols(earlier_values: Leaves, values: Document) -> Iterator[KeyPath]:

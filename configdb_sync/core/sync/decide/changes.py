@@ -34,6 +34,11 @@ def decide_with_overrides(node: OpenNode, node_values: NodeValues, rendering: Re
         # There is no file to write: assume that it holds what is uploaded, whatever the overrides are.
         return replace(decision, file_action=FileAction.NONE, target=source.file_values, overridden={})
     node.guard.check(source.path, decision.file_action, node_values.values, decision.target)
+    if broken_file := node.broken_files.get(source.path):
+        # The decision was made for the stored version, but the write and the plan's digest concern the real file.
+        action = FileAction.REPLACE if decision.file_action is FileAction.NONE else decision.file_action
+        node_values = replace(node_values, source=replace(source, file=broken_file))
+        return replace(decision, node_values=node_values, file_action=action)
     return decision
 
 

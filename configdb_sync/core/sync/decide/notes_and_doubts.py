@@ -4,18 +4,24 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 
+from configdb_sync.basics.common.jsonvalues import Json
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import format_names, sanitize_line
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.keys import get_value
 from configdb_sync.core.overrides.warnings import OverrideWarning, WarningKind
-from configdb_sync.core.sync.attribute.hand_edits import build_unrestored_error, is_changed_externally
+from configdb_sync.core.sync.attribute.hand_edits import (
+    build_unrestored_error,
+    describe_lost_symbols,
+    is_changed_externally,
+)
 from configdb_sync.core.sync.attribute.own_values import NodeValues, SourceDocument
 from configdb_sync.core.sync.decide.decision import Decision
 from configdb_sync.core.sync.options import ChangeHandling
 from configdb_sync.core.sync.plan import PlanBuilder
 from configdb_sync.core.sync.read.node import OpenNode
 from configdb_sync.errors import UnknownOriginError
+from configdb_sync.fuel.nodes.node_files import NodeFile, format_copy_path
 
 _MAX_KEYS_LENGTH = 200
 
@@ -25,6 +31,8 @@ def add_notes_and_doubts(node: OpenNode, decision: Decision, get_masker: Callabl
     plan, options, source, node_values = node.plan, node.options, decision.source, decision.node_values
     _report_node_changes(plan, node_values, get_masker)
     plan.notes += _iter_document_notes(decision, node.remote.get_values_digest(source.data_source), get_masker)
+    if broken_file := node.broken_files.get(source.path):
+        plan.notes += _describe_rebuilt_file(decision, broken_file, get_masker())
     if decision.undecided_leaves:
         masker = get_masker()
         keys = [masker.mask_path(path) for path in decision.undecided_leaves]
@@ -38,6 +46,15 @@ def add_notes_and_doubts(node: OpenNode, decision: Decision, get_masker: Callabl
     is_uploaded = node_values.kept_values is None
     if (node_values.values_before_edits or not is_uploaded) and options.node_changes is ChangeHandling.UNDO:
         plan.problems.append(build_unrestored_error(source, node.id, options.environment, is_uploaded=is_uploaded))
+
+
+def _describe_rebuilt_file(decision: Decision, file: NodeFile, masker: Masker) -> Iterator[str]:
+    yield (
+        f"{file.path}: the file is broken, so a restore replaces it with the stored version, and keeps a copy on the"
+        f" node as {format_copy_path(file)}"
+    )
+    blocks: dict[KeyPath, Json] = {(key,): block for key, block in decision.target.items()}
+    yield from describe_lost_symbols(file.path, blocks, {}, masker)
 
 
 def _report_node_changes(plan: PlanBuilder, node_values: NodeValues, get_masker: Callable[[], Masker]) -> None:

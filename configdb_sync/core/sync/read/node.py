@@ -16,13 +16,14 @@ from configdb_sync.core.overrides.tracking.observations import hash_key_digests
 from configdb_sync.core.sync.node_log import log_failure, log_step
 from configdb_sync.core.sync.options import Accept, RunOptions
 from configdb_sync.core.sync.plan import NodePlan, PlanBuilder
+from configdb_sync.core.sync.read.broken_files import rebuild_broken_files
 from configdb_sync.core.sync.read.configdb_node import RemoteNode
 from configdb_sync.core.sync.read.context import RunContext
 from configdb_sync.core.sync.read.fingerprint import NodeFingerprint, compute_files_digest, decode_fingerprint
 from configdb_sync.core.sync.read.node_hierarchy import read_hierarchy, record_hierarchy
 from configdb_sync.core.sync.read.node_identity import IdentityGuard, NodeIdentifier
 from configdb_sync.errors import ConfigDBSyncError, DocumentError, NodeError
-from configdb_sync.fuel.nodes.node_files import NodeSnapshot
+from configdb_sync.fuel.nodes.node_files import YAML_SUFFIX, NodeFile, NodeSnapshot
 from configdb_sync.infrastructure.store.records import NewerRecord, Record
 
 T = TypeVar("T")
@@ -66,6 +67,7 @@ class OpenNode:
         hierarchy: The node's hierarchy as JSON, or None if it is unknown.
         files_digest: The digest of the node's files, if the run may store a fingerprint.
         plan: Collects what the steps find.
+        broken_files: The files that a restore replaces, by path. ``snapshot`` has their stored versions instead.
     """
 
     context: RunContext
@@ -79,6 +81,7 @@ class OpenNode:
     hierarchy: Json
     files_digest: str | None
     plan: PlanBuilder
+    broken_files: Mapping[str, NodeFile]
 
     @property
     def id(self) -> str:
@@ -161,11 +164,15 @@ def open_node(context: RunContext, snapshot: NodeSnapshot) -> OpenNode | NodePla
     # An unreadable file still exists. Taking it for a missing one would empty its values in ConfigDB.
     paths = {*snapshot.files, *(path for path in snapshot.errors if not path.endswith("/"))}
     layout = detect_layout(paths)
+    files_on_node = snapshot.files
+    base_paths = {path.removesuffix(YAML_SUFFIX): path for path in layout.base_files}
+    snapshot = rebuild_broken_files(context, snapshot, base_paths, may_be_empty=False)
     base_documents = {path: _parse_base_file(context, snapshot, path) for path in layout.base_files}
     base_values = {path: document.values for path, document in base_documents.items()}
     facts = extract_facts(layout, base_values)
     identifier.check(snapshot, facts, layout)
     node_map = map_data_sources_to_files(identifier.list_data_sources(layout, facts.scope), facts.scope, paths)
+    snapshot = rebuild_broken_files(context, snapshot, node_map.sources)
     levels = context.run.options.addresses.resolve_facts(facts.scope)
     context.remote.claim_level(levels, node_id)
     if remote is None or remote.levels != levels:
@@ -188,6 +195,7 @@ def open_node(context: RunContext, snapshot: NodeSnapshot) -> OpenNode | NodePla
         record_hierarchy(node_hierarchy, snapshot, facts, plan, context.run.source.parse),
         files_digest,
         plan,
+        broken_files={path: file for path, file in files_on_node.items() if file is not snapshot.files[path]},
     )
 
 

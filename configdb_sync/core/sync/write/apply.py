@@ -6,7 +6,7 @@ A file is written only if ConfigDB's effective data matches the prediction in th
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
 
@@ -32,7 +32,8 @@ from configdb_sync.core.sync.read.fingerprint import NodeFingerprint
 from configdb_sync.core.sync.read.node import OpenNode
 from configdb_sync.core.sync.report.outcome import NodeReport
 from configdb_sync.core.sync.write.file_content import PreparedWrite, encode_upload, find_inherited_marks, prepare_write
-from configdb_sync.errors import ConfigDBSyncError, NodeFileError, UnexpectedResponseError
+from configdb_sync.errors import ConfigDBSyncError, FileChangedError, NodeFileError, UnexpectedResponseError
+from configdb_sync.fuel.nodes.node_files import format_copy_path
 from configdb_sync.infrastructure.store.records import EMPTY_RECORD, Record
 
 _MAX_LISTED_KEYS = 3
@@ -290,6 +291,10 @@ class _NodeApplier:
     def _write_file(self, source: SourceDocument, content: bytes | None) -> None:
         """Write ``content`` to the document's file on the node. None removes the file."""
         nodes = self.context.run.nodes
+        if broken_file := self.node.broken_files.get(source.path):
+            # The name includes the content's digest, so a copy that exists is from an earlier attempt at this write.
+            with suppress(FileChangedError):
+                nodes.write(self.node.id, format_copy_path(broken_file), broken_file.content, None)
         if content is not None:
             nodes.write(self.node.id, source.path, content, source.file)
             log_step(self.node.id, source.path, "written")

@@ -1,0 +1,69 @@
+"""Rebuild the files that ``node restore`` cannot parse (U36, U42).
+
+The run goes on as if such a file were as the last sync left it, so the usual steps undo the uploaded edits and apply
+the present overrides. Only the write knows about the broken file, which it copies and then replaces.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+
+from configdb_sync.basics.common.jsonvalues import ABSENT
+from configdb_sync.basics.hiera.writer import render_new_file
+from configdb_sync.core.inventory.storage import load_inventory
+from configdb_sync.core.sync.options import ChangeHandling
+from configdb_sync.core.sync.read.context import RunContext
+from configdb_sync.errors import DocumentError
+from configdb_sync.fuel.nodes.node_files import NodeFile, NodeSnapshot
+
+
+def rebuild_broken_files(
+    context: RunContext, snapshot: NodeSnapshot, paths: Mapping[str, str], *, may_be_empty: bool = True
+) -> NodeSnapshot:
+    """In a restore, return the snapshot with the stored version of each broken file among ``paths``.
+
+    ``paths`` is keyed by data source. A file without a reliable stored version is left, so that parsing it reports
+    the problem. Raises ``ConfigDBError`` and ``StateError``.
+    """
+    if context.run.options.node_changes is not ChangeHandling.UNDO or not context.remote.exists:
+        return snapshot
+    files = {name: snapshot.files[path] for name, path in paths.items() if path in snapshot.files}
+    broken = {name: file for name, file in files.items() if _is_broken(context, file, may_be_empty=may_be_empty)}
+    if not broken:
+        return snapshot
+    rebuilt = {file.path: file for file in _iter_stored_versions(context, snapshot.node_id, broken)}
+    return replace(snapshot, files={**snapshot.files, **rebuilt})
+
+
+def _is_broken(context: RunContext, file: NodeFile, *, may_be_empty: bool) -> bool:
+    try:
+        document = context.run.source.parse(file)
+    except DocumentError:
+        return True
+    return not (document.values or may_be_empty)
+
+
+def _iter_stored_versions(context: RunContext, node_id: str, files: Mapping[str, NodeFile]) -> Iterator[NodeFile]:
+    """Yield the files with the data that the last sync left in them, and with the digest that it recorded."""
+    # The node's level usually follows from its base files, but those may be the broken ones.
+    options = context.run.options
+    inventory = load_inventory(
+        context.run.client, options.environment, levels=options.levels, data_sources=options.data_sources, fqdns={}
+    )
+    node = next((node for node in inventory.nodes if node.id == node_id), None)
+    if node is None:
+        return
+    remote = context.open_remote_node(node.levels)
+    records, newer_records = context.records.load(node_id), context.records.load_newer(node_id)
+    for name, file in files.items():
+        record = records.get(name)
+        if record is None or record.restored or name in newer_records:
+            continue
+        # Values from Nailgun or from another tool were never in the file, and may not have been deployed.
+        if record.values_digest != remote.get_values_digest(name):
+            continue
+        written = {key: state.written_values[-1] for key, state in record.overridden.items()}
+        values = {key: value for key, value in (remote.get_values(name) | written).items() if value is not ABSENT}
+        if digest := record.file_digests[-1]:
+            yield replace(file, content=render_new_file(values, record.marks), sha256=digest)
