@@ -40,7 +40,7 @@ from configdb_sync.cli.output import (
 )
 from configdb_sync.core.deploy.execute.rollout import RolloutListener
 from configdb_sync.core.deploy.interruption import Interruption
-from configdb_sync.core.deploy.plan import Batch, PlannedValue, RolloutPlan, ValueKind
+from configdb_sync.core.deploy.plan import Batch, HandEdit, PlannedValue, RolloutPlan, ValueKind
 from configdb_sync.core.deploy.prepare.old_and_new_values import group_values
 from configdb_sync.core.deploy.report import RolloutReport, TransactionResult
 from configdb_sync.core.deploy.show.plan_text import format_batch, render_rollout_plan
@@ -90,6 +90,23 @@ class ValueOutput(KeyedOutput, frozen=True):
         return cls(list(leaf.key), node_ids, before, leaf.before.kind, after, leaf.after.kind)
 
 
+class HandEditOutput(KeyedOutput, frozen=True):
+    """An edit of a Hiera file. ``before`` and ``after`` are masked texts for display, or null if the key is absent."""
+
+    key: list[str]
+    node: str
+    file: str
+    before: str | None
+    after: str | None
+    discarded: bool
+
+    @classmethod
+    def from_edit(cls, node_id: str, edit: HandEdit) -> Self:
+        """Convert an edit on a node."""
+        change = edit.change
+        return cls(list(change.path), node_id, edit.file, change.before, change.after, edit.is_discarded)
+
+
 class BatchOutput(Struct, frozen=True):
     """Nodes that are deployed at once. A ``direct`` batch runs no task, and any other runs all."""
 
@@ -124,6 +141,7 @@ class RolloutPlanOutput(Struct, frozen=True):
     deployed_known: bool
     keys: list[ChangedKeyOutput]
     values: list[ValueOutput]
+    edits: list[HandEditOutput]
     batches: list[BatchOutput]
     restarts: dict[str, list[str]]
     together: dict[str, str]
@@ -149,6 +167,7 @@ class RolloutPlanOutput(Struct, frozen=True):
                 for key in keys
             ],
             values=list(starmap(ValueOutput.from_value, group_values(plan))),
+            edits=[HandEditOutput.from_edit(node_id, edit) for node_id, edits in plan.edits.items() for edit in edits],
             batches=[BatchOutput(batch.node_ids, batch.is_direct) for batch in plan.batches],
             restarts={node_id: list(daemons) for node_id, daemons in plan.restarts.items()},
             together=dict(plan.together_reasons),

@@ -54,6 +54,11 @@ class OptionChecker:
             source = self.source or find_last_source(self.session, self.environment_id)
         except SettingsError:
             return None
+        return get_provider(source).get_services(self.bus_session)
+
+    @property
+    def bus_session(self) -> Session:
+        """The session with the time limits that apply to the bus."""
         settings = self.session.settings
         if not self.is_patient:
             settings = replace(
@@ -62,7 +67,7 @@ class OptionChecker:
                 mco_connect_limit=min(settings.mco_connect_limit, _CONNECT_SECONDS),
                 mco_timeout=min(settings.mco_timeout, _REPLY_SECONDS),
             )
-        return get_provider(source).get_services(replace(self.session, settings=settings))
+        return replace(self.session, settings=settings)
 
     @cached_property
     def surveyor(self) -> OptionSurveyor | None:

@@ -7,7 +7,7 @@ from collections.abc import Callable, Collection, Iterator
 from contextlib import AbstractContextManager, closing, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
-from functools import partial
+from functools import cache, partial
 from pathlib import Path
 
 from configdb_sync.api.wiring.option_check import OptionChecker
@@ -15,8 +15,9 @@ from configdb_sync.api.wiring.option_edits import check_option_edits
 from configdb_sync.api.wiring.override_access import open_editor, open_view
 from configdb_sync.api.wiring.readers import load_reader_map
 from configdb_sync.api.wiring.rollout_findings import check_interrupted_batch, check_stages, notify_fuel
+from configdb_sync.api.wiring.runs import build_run_options, open_run
 from configdb_sync.api.wiring.session import Session
-from configdb_sync.api.wiring.sources import get_provider
+from configdb_sync.api.wiring.sources import find_last_source, get_provider
 from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE
@@ -30,6 +31,7 @@ from configdb_sync.core.deploy.interruption import Interruption
 from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.deploy.plan import BatchSize, NodeCondition, PlanOptions, RolloutPlan
 from configdb_sync.core.deploy.prepare.changed_keys import ChangeFinder
+from configdb_sync.core.deploy.prepare.hand_edits import HandEditFinder
 from configdb_sync.core.deploy.prepare.option_questions import PlanOptionCheck
 from configdb_sync.core.deploy.report import RolloutReport
 from configdb_sync.core.deploy.runner import run_rollout
@@ -42,6 +44,7 @@ from configdb_sync.core.overrides.blocking import NOTHING_BLOCKED, BlockedChange
 from configdb_sync.core.overrides.editor import AttemptRequest
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.sync.report.outcome import Report
+from configdb_sync.core.sync.run import Run
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.fuel.nailgun.roster import FAILED_STATUSES
 from configdb_sync.fuel.plugin.fuel_settings import build_no_nailgun_error
@@ -158,7 +161,7 @@ def deploy(
             probe=CommandProbe(safeguards.check_command, request.environment_id) if safeguards.check_command else None,
             allow_degraded=safeguards.allow_degraded,
             allow_saved_changes=safeguards.allow_saved_changes,
-            sync=sync_nodes,
+            sync=lambda node_ids: target.edit_finder.note_sync(sync_nodes(node_ids)),
             masker=masker,
             confirm=confirm,
             listener=listener,
@@ -253,10 +256,21 @@ def _open_target(
             finder,
             transactions,
             option_check,
+            HandEditFinder(partial(_open_planning_run, checker), cache(load_masker)),
             open_view=partial(open_view, session, environment_id),
             change_attempts=partial(_change_attempts, session, environment_id),
             refresh=partial(_refresh, session, finder, journal),
         )
+
+
+def _open_planning_run(checker: OptionChecker, node_ids: Collection[str]) -> AbstractContextManager[Run]:
+    """Open a run that reads some nodes as the rollout's syncs will. Raises ``SettingsError`` if there are no files."""
+    session, environment_id = checker.bus_session, checker.environment_id
+    source = checker.source or find_last_source(session, environment_id)
+    if not get_provider(source).supports_writes:
+        raise SettingsError(f"a sync from {source} reads no files on the nodes", hint="set `source` to mcollective")
+    options = replace(build_run_options(session.settings, environment_id), nodes=tuple(node_ids))
+    return open_run(session, source, options)
 
 
 def _refresh(session: Session, finder: ChangeFinder, journal: RolloutJournal) -> None:

@@ -17,6 +17,7 @@ from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.option_values import WantedOption
 from configdb_sync.core.overrides.rules import FailedValue
 from configdb_sync.core.overrides.service_options import OptionTexts, ServiceOption, is_file_option, is_known_option
+from configdb_sync.core.sync.diff import LeafChange
 from configdb_sync.errors import SettingsError
 
 if TYPE_CHECKING:
@@ -162,6 +163,20 @@ class PlannedValue:
         return self.before.kind == self.after.kind and is_json_equal(self.before.value, self.after.value)
 
 
+class HandEdit(NamedTuple):
+    """A change that was made to a Hiera file on a node since its last sync (U42).
+
+    Attributes:
+        file: The path below ``/etc/hiera``.
+        change: The key and its values, with secrets masked.
+        is_discarded: The key is overridden, so a sync undoes the edit instead of accepting it.
+    """
+
+    file: str
+    change: LeafChange
+    is_discarded: bool = False
+
+
 class SecretDigests(NamedTuple):
     """The digests of a secret on one node: of Fuel's values, and of the values with the overrides."""
 
@@ -209,6 +224,7 @@ class NodeChanges:
         missing_types: The resource types of the services that it lacks.
         reset_keys: The deployed keys whose daemons Fuel's tasks restart with its own value. See ``task_effects``.
         awaits_agent_tasks: A rollout has changed ``neutron.conf`` since the tasks of Neutron's agents last ran.
+        edits: The hand edits that the rollout has found on it so far.
     """
 
     node: Node
@@ -232,6 +248,7 @@ class NodeChanges:
     missing_types: frozenset[str] = frozenset()
     reset_keys: tuple[ChangedKey, ...] = ()
     awaits_agent_tasks: bool = False
+    edits: tuple[HandEdit, ...] = ()
 
     @property
     def file_options(self) -> dict[ServiceOption, OptionTexts]:
@@ -294,6 +311,7 @@ class RolloutPlan(NoTruthValue):
         interruptions: What the cloud's users may notice, even if all goes well. ``warnings`` has everything else.
         settled: The keys that need no batch, because the daemons already run with their options (U40).
         values: The old and new values, by ID of the nodes in the batches (U40).
+        edits: The hand edits that its syncs will find, by ID of the nodes that have any (U42).
     """
 
     _truth_hint = "`batches` or `errors`"
@@ -318,6 +336,7 @@ class RolloutPlan(NoTruthValue):
     interruptions: tuple[str, ...] = ()
     settled: Batch = field(default_factory=lambda: Batch({}))
     values: Mapping[str, tuple[PlannedValue, ...]] = field(default_factory=dict)
+    edits: Mapping[str, tuple[HandEdit, ...]] = field(default_factory=dict)
 
     @property
     def runs_tasks(self) -> bool:
@@ -336,7 +355,7 @@ class RolloutPlan(NoTruthValue):
         return {*(self.batches[0].keys if self.batches else ()), *(self.pending_ids - self.keys.keys())}
 
     def exceeds(self, confirmed: RolloutPlan) -> bool:
-        """Return whether this plan has a change, a kind of batch or a caveat that a confirmed one lacks."""
+        """Return whether this plan has a change, an edit, a kind of batch or a caveat that a confirmed one lacks."""
         new_caveats = {*self.interruptions, *self.warnings} - {*confirmed.interruptions, *confirmed.warnings}
         return bool(new_caveats or self._list_effects() - confirmed._list_effects())
 
@@ -344,4 +363,6 @@ class RolloutPlan(NoTruthValue):
         kinds: set[tuple[str, object]] = {
             (node_id, batch.is_direct) for batch in self.batches for node_id in batch.keys
         }
-        return kinds.union((node_id, key.effect) for node_id, keys in self.keys.items() for key in keys)
+        changes = {(node_id, key.effect) for node_id, keys in self.keys.items() for key in keys}
+        edits = {(node_id, edit) for node_id, node_edits in self.edits.items() for edit in node_edits}
+        return kinds.union(changes, edits)

@@ -15,7 +15,7 @@ from dataclasses import replace
 
 from configdb_sync.basics.common.names import format_names, natural_sort_key
 from configdb_sync.basics.common.wording import describe_outage, format_node_ids, group_by_line
-from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.basics.hiera.option_files import OPTION_FILES
 from configdb_sync.core.deploy.clusters import CLUSTERS, CONTROL_PLANE, list_peers
 from configdb_sync.core.deploy.execute.admission import (
@@ -295,6 +295,12 @@ def _check_unchanged(rollout: Rollout, batch: Batch) -> None:
             raise PlanChangedError(
                 f"the overrides or the status of node {node_id} have changed since the plan was confirmed",
                 hint=RETRY_HINT,
+            )
+        if new_edits := set(changes.edits).difference(rollout.report.plan.edits.get(node_id, ())):
+            names = format_names(sorted(f"{format_key(edit.change.path)} in {edit.file}" for edit in new_edits))
+            raise PlanChangedError(
+                f"node {node_id} has hand edits that the confirmed plan did not list: {names}",
+                hint=f"undo them with `configdb-sync node restore --node {node_id}`, or keep them; then {RETRY_HINT}",
             )
 
 

@@ -12,6 +12,7 @@ from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
 from configdb_sync.core.deploy.plan import Admission, NodeChanges, NodeCondition, PlanOptions, RolloutPlan
 from configdb_sync.core.deploy.prepare.batching import build_plan
 from configdb_sync.core.deploy.prepare.changed_keys import ChangeFinder
+from configdb_sync.core.deploy.prepare.hand_edits import HandEditFinder
 from configdb_sync.core.deploy.prepare.option_questions import PlanOptionCheck
 from configdb_sync.core.deploy.prepare.service_starts import announce_starts
 from configdb_sync.core.deploy.show.way_back import find_causes
@@ -30,6 +31,7 @@ class RolloutSelection:
     finder: ChangeFinder
     transactions: FuelTransactions | None
     option_check: PlanOptionCheck
+    edit_finder: HandEditFinder
     open_view: Callable[[], AbstractContextManager[OverrideView]]
     change_attempts: Callable[[AttemptRequest], BlockedChanges]
     refresh: Callable[[], None]
@@ -47,12 +49,15 @@ class RolloutSelection:
         environment_id = self.finder.tracker.environment_id
         build = partial(build_plan, environment_id, selected_ids=self.node_ids, options=self.options)
         plan = self.option_check.plan(list(nodes.values()), build, self.options)
-        return announce_starts(plan, nodes, self.option_check.services)
+        return announce_starts(self.edit_finder.add_edits(plan), nodes, self.option_check.services)
 
     def find_changes(self, node_ids: Collection[str]) -> Mapping[str, NodeChanges]:
         """Return what is left to deploy on some nodes, by node ID. A failed change counts only where it is admitted."""
         nodes = self._find_changes(node_ids, replace(self.options, is_retry=False).admission)
-        return {node_id: self.option_check.hide_skipped_keys(changes) for node_id, changes in nodes.items()}
+        return {
+            node_id: replace(self.option_check.hide_skipped_keys(changes), edits=self.edit_finder.get_edits(node_id))
+            for node_id, changes in nodes.items()
+        }
 
     def _find_changes(
         self, node_ids: Collection[str] | None, admission: Admission, **options: bool

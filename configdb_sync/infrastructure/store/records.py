@@ -57,6 +57,7 @@ class Record:
         restored: The record comes from a backup, so the file may have changed since.
         values_before_edits: The earlier value of each leaf that was changed outside a deployment, and uploaded (U36).
         awaits_regeneration: For ``globals``: a deployment has changed the base files, and has not reached ``main`` yet.
+        has_kept_changes: The file has changes that the run did not upload, although it matches ``file_digests`` (U42).
     """
 
     values_digest: str
@@ -69,6 +70,7 @@ class Record:
     restored: bool = False
     values_before_edits: Mapping[KeyPath, JsonOrAbsent] = field(default_factory=dict, repr=False)
     awaits_regeneration: bool = False
+    has_kept_changes: bool = False
 
     @property
     def is_plain(self) -> bool:
@@ -112,6 +114,7 @@ class _StoredRecord(msgspec.Struct, omit_defaults=True, forbid_unknown_fields=Tr
     restored: bool = False
     values_before_edits: list[tuple[KeyPath, list[Json]]] = []
     awaits_regeneration: bool = False
+    has_kept_changes: bool = False
 
 
 def encode_record(record: Record) -> bytes:
@@ -135,6 +138,7 @@ def encode_record(record: Record) -> bytes:
         ambiguous_keys=record.ambiguous_keys,
         restored=record.restored,
         awaits_regeneration=record.awaits_regeneration,
+        has_kept_changes=record.has_kept_changes,
         values_before_edits=[(path, _wrap_optional(value)) for path, value in record.values_before_edits.items()],
     )
     return compress_json(add_checksum(msgspec.to_builtins(stored_record)))
@@ -168,6 +172,7 @@ def _build_record(stored_record: _StoredRecord) -> Record:
         ambiguous_keys=stored_record.ambiguous_keys,
         restored=stored_record.restored,
         awaits_regeneration=stored_record.awaits_regeneration,
+        has_kept_changes=stored_record.has_kept_changes,
         values_before_edits={path: _unwrap_optional(value) for path, value in stored_record.values_before_edits},
     )
 

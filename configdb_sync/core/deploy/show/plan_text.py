@@ -12,11 +12,12 @@ from configdb_sync.basics.common.names import Note, format_names, sanitize_line
 from configdb_sync.basics.common.value_format import format_distinct_values
 from configdb_sync.basics.common.wording import format_count, format_node_ids, group_by_line
 from configdb_sync.basics.hiera.keys import KeyPath, format_key, format_option_key
-from configdb_sync.core.deploy.plan import Batch, ChangedKey, PlannedValue, RolloutPlan, ShownValue
+from configdb_sync.core.deploy.plan import Batch, ChangedKey, HandEdit, PlannedValue, RolloutPlan, ShownValue
 from configdb_sync.core.deploy.prepare.old_and_new_values import group_values
 from configdb_sync.core.overrides.literal_keys import is_path_like
 from configdb_sync.core.overrides.rules import FailedValue
 from configdb_sync.core.overrides.warnings import describe_failure
+from configdb_sync.core.sync.report.plan_lines import format_leaf_change
 
 _WIDTH = 80
 _MIN_VALUE_LENGTH = 60
@@ -37,6 +38,9 @@ _Variants = list[tuple[PlannedValue, list[str]]]
 def render_rollout_plan(plan: RolloutPlan) -> Iterator[str]:
     """Yield the lines of a plan, wrapped to 80 columns. Each change is listed once, with its nodes."""
     for line in _iter_plan_lines(plan):
+        if line.lstrip().startswith("configdb-sync "):
+            yield line  # A command that is wrapped cannot be copied.
+            continue
         indent = " " * (len(line) - len(line.lstrip()) + 4)
         parts = textwrap.wrap(sanitize_line(line), _WIDTH, subsequent_indent=indent, break_on_hyphens=False) or [""]
         yield from map(Note, parts) if isinstance(line, Note) else parts
@@ -45,6 +49,7 @@ def render_rollout_plan(plan: RolloutPlan) -> Iterator[str]:
 def _iter_plan_lines(plan: RolloutPlan) -> Iterator[str]:
     yield _summarize(plan)
     yield from _render_section("Changes:", _describe_changes(plan))
+    yield from _render_section("Hand edits on the nodes:", _describe_edits(plan))
     yield from _render_section("Batches:", _describe_batches(plan))
     yield from _render_section("Expect interruptions:", (f"! {line}" for line in _merge_keys(plan.interruptions)))
     yield from _render_section("Notes:", _describe_notes(plan))
@@ -164,6 +169,27 @@ def _explain_key(
             node_ids_by_line[line].append(node_id)
     for line, node_ids in node_ids_by_line.items():
         yield line if len(node_ids) == len(keys) else f"{line} ({format_node_ids(node_ids)})"
+
+
+def _describe_edits(plan: RolloutPlan) -> Iterator[str]:
+    """Yield each edit once with its nodes, and then what becomes of the edits (U42)."""
+    files: dict[str, dict[HandEdit, list[str]]] = defaultdict(lambda: defaultdict(list))
+    for node_id, edits in plan.edits.items():
+        for edit in edits:
+            files[edit.file][edit].append(node_id)
+    for file, node_ids_by_edit in files.items():
+        yield f"{file}:"
+        for edit, node_ids in islice(node_ids_by_edit.items(), _MAX_LISTED_KEYS):
+            fate = "; discarded, because the key is overridden" if edit.is_discarded else ""
+            yield f"  {format_leaf_change(edit.change)} ({format_node_ids(node_ids)}){fate}"
+        if (count := len(node_ids_by_edit) - _MAX_LISTED_KEYS) > 0:
+            yield f"  ... and {count} more; --format json lists all"
+    if edited_ids := [node_id for node_id, edits in plan.edits.items() if not all(edit.is_discarded for edit in edits)]:
+        yield (
+            "The rollout accepts these edits. The next tasks on a node use them, unless Fuel rewrites the file. To"
+            " undo them first, run:"
+        )
+        yield f"  configdb-sync node restore --env {plan.environment} --node {','.join(edited_ids)}"
 
 
 def _describe_batches(plan: RolloutPlan) -> Iterator[str]:

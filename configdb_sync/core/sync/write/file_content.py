@@ -69,6 +69,7 @@ def prepare_write(decision: Decision, inherited_marks: Mapping[str, Json]) -> Pr
         ambiguous_keys=decision.ambiguous_keys,
         values_before_edits=decision.node_values.values_before_edits,
         awaits_regeneration=decision.node_values.awaits_regeneration,
+        has_kept_changes=decision.node_values.kept_values is not None,
     )
     pending_record = confirmed_record
     if action is not FileAction.NONE:

@@ -1,0 +1,124 @@
+"""Find the edits of Hiera files that a rollout would take along (U42).
+
+A rollout syncs its nodes, and a sync accepts what was changed on them. So the plan asks what that sync would find. It
+does not rely on the findings, because it would then depend on when the watch last ran.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Collection, Iterator, Mapping
+from contextlib import AbstractContextManager
+from dataclasses import dataclass, field, replace
+
+from configdb_sync.basics.common.masking import Masker
+from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.basics.common.wording import group_by_line
+from configdb_sync.core.deploy.plan import HandEdit, RolloutPlan
+from configdb_sync.core.sync.attribute.hand_edits import format_masked_keys
+from configdb_sync.core.sync.plan import NodePlan
+from configdb_sync.core.sync.report.outcome import Report
+from configdb_sync.core.sync.run import Run
+from configdb_sync.errors import ConfigDBSyncError, NodeError
+from configdb_sync.fuel.nodes.node_files import NodeSnapshot, SkippedNode
+from configdb_sync.infrastructure.store.records import Record, RecordStore
+
+_UNCHECKED = "not checked for hand edits"
+
+
+@dataclass
+class _NodeEdits:
+    """What is known about one node. ``accepted_keys`` names the keys whose edits an earlier sync has uploaded."""
+
+    edits: tuple[HandEdit, ...] = ()
+    accepted_keys: str = ""
+    warnings: list[str] = field(default_factory=list)
+
+
+@dataclass
+class HandEditFinder:
+    """Collects the edits for one rollout. It reads each node once, and learns the rest from the rollout's syncs.
+
+    Attributes:
+        open_run: Opens a run of the nodes with these IDs, which is only used for planning.
+    """
+
+    open_run: Callable[[Collection[str]], AbstractContextManager[Run]]
+    load_masker: Callable[[], Masker]
+    _nodes: dict[str, _NodeEdits] = field(default_factory=dict, init=False)
+
+    def add_edits(self, plan: RolloutPlan) -> RolloutPlan:
+        """Return the plan with the edits on the nodes that it syncs. A node that cannot be read gets a warning."""
+        if new_ids := {*plan.keys, *plan.pending_ids} - self._nodes.keys():
+            self._nodes |= {node_id: _NodeEdits() for node_id in sorted(new_ids, key=natural_sort_key)}
+            try:
+                self._read_nodes(sorted(new_ids, key=natural_sort_key))
+            except ConfigDBSyncError as error:
+                for node_id in new_ids:
+                    self._nodes[node_id].warnings.append(f"{_UNCHECKED}: {error.message}")
+        edits = {node_id: node.edits for node_id, node in self._nodes.items() if node.edits}
+        return replace(plan, edits=edits, warnings=(*plan.warnings, *group_by_line(self._iter_warnings(plan))))
+
+    def note_sync(self, report: Report) -> Report:
+        """Add the edits that a sync has found on the planned nodes, and return its report."""
+        for node in report.nodes:
+            if known := self._nodes.get(node.plan.node):
+                known.edits = tuple(dict.fromkeys([*known.edits, *_iter_edits(node.plan)]))
+        return report
+
+    def get_edits(self, node_id: str) -> tuple[HandEdit, ...]:
+        """Return the edits that have been found on a node so far."""
+        return self._nodes.get(node_id, _NodeEdits()).edits
+
+    def _read_nodes(self, node_ids: list[str]) -> None:
+        with self.open_run(node_ids) as run:
+            store = RecordStore(run.database, run.nodes.location, run.options.environment, run.run_id)
+            suspect_ids = []
+            for snapshot in run.nodes.read(node_ids):
+                if isinstance(snapshot, NodeError):
+                    self._nodes[snapshot.node or ""].warnings.append(f"{_UNCHECKED}: {snapshot.message}")
+                    continue
+                node, records = self._nodes[snapshot.node_id], store.load(snapshot.node_id)
+                if keys := {key for record in records.values() for key in record.values_before_edits}:
+                    node.accepted_keys = format_masked_keys(sorted(keys), self.load_masker())
+                if isinstance(snapshot, SkippedNode):
+                    node.warnings.append(f"{_UNCHECKED}: {snapshot.reason}")
+                elif _may_have_edits(snapshot, records):
+                    suspect_ids.append(snapshot.node_id)
+            if suspect_ids:
+                self._plan_sync(replace(run, options=replace(run.options, nodes=tuple(suspect_ids))))
+
+    def _plan_sync(self, run: Run) -> None:
+        for node_plan in run.plan().nodes:
+            node = self._nodes[node_plan.node]
+            node.edits = tuple(_iter_edits(node_plan))
+            node.warnings += (
+                f"{problem.file or 'the node'} cannot be synced as it is: {problem.message}; see `configdb-sync plan`"
+                for problem in node_plan.problems
+            )
+
+    def _iter_warnings(self, plan: RolloutPlan) -> Iterator[tuple[str, str]]:
+        task_ids = {node_id for batch in plan.batches if not batch.is_direct for node_id in batch.keys}
+        for node_id, node in self._nodes.items():
+            yield from ((node_id, warning) for warning in node.warnings)
+            if node.accepted_keys and node_id in task_ids:
+                warning = (
+                    f"the tasks may read the hand edits of {node.accepted_keys}, which an earlier sync has accepted;"
+                    " `configdb-sync node restore` shows them, and can undo them"
+                )
+                yield node_id, warning
+
+
+def _may_have_edits(snapshot: NodeSnapshot, records: Mapping[str, Record]) -> bool:
+    """Return False if the files are as the last sync left them. That is far cheaper to check than planning a sync."""
+    if snapshot.errors or any(record.has_kept_changes for record in records.values()):
+        return True
+    recorded_digests = Counter(digest for record in records.values() for digest in record.file_digests)
+    return recorded_digests != Counter(file.sha256 for file in snapshot.files.values())
+
+
+def _iter_edits(plan: NodePlan) -> Iterator[HandEdit]:
+    for change in plan.changes:
+        uploaded_leaves = set(change.value_changes)
+        for leaf in change.node_changes:
+            yield HandEdit(change.path, leaf, is_discarded=leaf not in uploaded_leaves)
