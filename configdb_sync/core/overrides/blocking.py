@@ -28,6 +28,7 @@ from configdb_sync.core.overrides.rules import (
     Rule,
     RuleSet,
     StableOverrides,
+    TriedLeaf,
     TriedValue,
     select_active_rules,
 )
@@ -46,6 +47,7 @@ class NodeOverrides:
     node: Node
     rules: Sequence[Rule]
     raw: Sequence[RawOverride]
+    _setters: dict[KeyPath, dict[TriedLeaf, list[Override]]] = field(default_factory=dict, init=False, repr=False)
 
     @classmethod
     def from_rules(cls, data: NodeData, rules: Iterable[Rule], now: datetime) -> NodeOverrides:
@@ -75,8 +77,21 @@ class NodeOverrides:
 
     def list_setters(self, value: TriedValue) -> list[Override]:
         """Return the overrides that set the leaves of a value, or an empty list unless all leaves are set."""
-        setters = [list(filter(leaf.is_set_by, self.list_deciding(leaf.key))) for leaf in value.leaves]
-        return [override for overrides in setters for override in overrides] if all(setters) else []
+        setters: list[Override] = []
+        for leaf in value.leaves:
+            leaf_setters = self._index_setters(leaf.key).get(leaf)
+            if leaf_setters is None:
+                return []
+            setters += leaf_setters
+        return setters
+
+    def _index_setters(self, key: KeyPath) -> Mapping[TriedLeaf, list[Override]]:
+        """Return the deciding overrides of a key by their value. One attempt may ask for a thousand values."""
+        if key not in self._setters:
+            self._setters[key] = {}
+            for override in self.list_deciding(key):
+                self._setters[key].setdefault(TriedLeaf.from_override(key, override), []).append(override)
+        return self._setters[key]
 
     def has(self, value: TriedValue) -> bool:
         """Return whether these overrides set a value or, if it is a removal, leave its key alone."""

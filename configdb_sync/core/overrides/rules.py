@@ -283,11 +283,14 @@ class TriedLeaf(NamedTuple):
             value = list(format_option_texts(value))
         return cls(key, compute_digest(value))
 
+    @classmethod
+    def from_override(cls, key: KeyPath, override: Rule | RawOverride) -> TriedLeaf:
+        """Identify the value that an override gives to a key, which must be its own key or lie below it."""
+        return cls.build(key, get_value(override.target, key[len(override.key) :]))
+
     def is_set_by(self, override: Rule | RawOverride) -> bool:
         """Return whether an override gives the leaf this value, either directly or as part of a mapping."""
-        if not is_prefix(override.key, self.key):
-            return False
-        return self == self.build(self.key, get_value(override.target, self.key[len(override.key) :]))
+        return is_prefix(override.key, self.key) and self == self.from_override(self.key, override)
 
 
 @dataclass(frozen=True)

@@ -90,6 +90,9 @@ class StableFinder:
         if key in self.blocked_keys[data.node.id]:
             return self._get_recorded(data, key)
         entry = self.get_entry(data, key)
+        if entry is None and not any(is_overlapping(synced.key, key) for synced in data.ledger.synced):
+            # This is the usual case of a key that is overridden for the first time, which needs no search.
+            return StableOverrides(key=key)
         if entry is None:
             in_files = (version for version in self._versions.iter_versions(data, key) if version.is_in_files)
             return self._choose_version(data, key, in_files)
@@ -119,6 +122,8 @@ class StableFinder:
         recorded_entries = self.after.get_stable(data.node)
         recorded = NodeOverrides.from_stable(data, recorded_entries.values())
         for version in versions:
+            if version.overrides == recorded_entries.get(key):
+                break
             entries = recorded_entries | {key: version.overrides}
             overrides = NodeOverrides.from_stable(data, entries.values())
             if not any(overrides.introduces(value, recorded) for value in values):

@@ -332,7 +332,7 @@ def test_failure_names_node_and_task_stops_the_rollout_and_can_be_retried(fuel: 
     assert (report.exit_code, report.unstarted_ids, fuel.list_batches()) == (ExitCode.PARTIAL, ["3"], ["2"])
     assert fuel.nailgun.get_node("2")["status"] == "error"
     fuel.engine.failing.clear()
-    fuel.deploy()
+    fuel.deploy(retry=True)
     assert (fuel.list_remaining(), fuel.nailgun.get_node("2")["status"]) == ([], "ready")
 
 
@@ -348,7 +348,9 @@ def test_failure_after_fuel_has_rewritten_the_files_restores_the_overrides(
     fuel.engine.failing.add(failing_task)
     (error,) = fuel.env.deploy().errors
     assert failing_task[1] in error.message
-    assert fuel.cloud.read(2, "globals")["neutron_config"]["database"]["passwd"] == NEW_PASSWORD
+    # A task that fails on the node counts against the change, which is then blocked there (U39).
+    password = NEW_PASSWORD if failing_task[0] == "master" else OLD_PASSWORD
+    assert fuel.cloud.read(2, "globals")["neutron_config"]["database"]["passwd"] == password
     assert fuel.list_remaining() == ["2"]
 
 

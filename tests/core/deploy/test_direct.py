@@ -371,7 +371,7 @@ class TestInterruption:
         with interrupt, pytest.raises(KeyboardInterrupt):
             fuel.env.deploy()
         fuel.env.deploy(check="false")
-        assert [status.progress.split()[0] for status in fuel.env.overrides.list()] == ["synced"]
+        assert [status.progress.split()[0] for status in fuel.env.overrides.list()] == ["blocked"]
 
     @pytest.mark.parametrize("missing", ["peer", "check", "consent"])
     def test_batch_stays_open_until_it_is_safe(self, fuel: FuelCloud, missing: str) -> None:
@@ -472,7 +472,7 @@ class TestNewNodes:
         with mock.patch.object(type(fuel.env), "finish_new_nodes"):
             self.install(fuel, 6)
         assert NEW_OPTION not in fuel.read_nova(6)
-        assert "checked the services of node 6" in fuel.cloud.cli("admin", "finish-nodes").out
+        assert "checked the services of nodes 1, 2, 3, 4, 5, 6" in fuel.cloud.cli("admin", "finish-nodes").out
         assert fuel.read_nova(6)[NEW_OPTION] == "long"
 
     def test_node_is_no_longer_new_if_its_deployment_ended_early(self, fuel: FuelCloud) -> None:

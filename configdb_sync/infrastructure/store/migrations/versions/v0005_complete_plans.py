@@ -1,4 +1,8 @@
-"""Keep earlier releases away from sync records with ``has_kept_changes``, which they would take for damaged."""
+"""Mark the changes in the JSON of sync records, tracked nodes and rollouts since 0.1.2.
+
+The old rows still load. The revision keeps earlier releases away, which would take a sync record with
+``has_kept_changes`` for damaged, and would drop the untried changes of a tracked node.
+"""
 
 from __future__ import annotations
 
