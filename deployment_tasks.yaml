@@ -1,6 +1,8 @@
 # Astute runs three tasks on the master. docs/design/plugin.md explains their position in the graph.
 # They are no shell tasks, which two environments cannot safely run at once; see deployment_scripts/stage.pp.
 # `timeout` includes the wait for the master's Puppet, which lasts up to `puppet_start_timeout`.
+# `retries` is one more than Fuel's default, because another environment's task may delete the result of a good try.
+# A real failure uses up all the retries, so each further one would delay its report by a whole try.
 # A string must contain no braces except {CLUSTER_ID}, or Nailgun expands nothing in it.
 # `requires` and `required_for` must name tasks that exist in every release, or Nailgun cannot draw the graph.
 # Only the cross relations accept regular expressions.
@@ -16,7 +18,7 @@
     puppet_manifest: /var/www/nailgun/plugins/configdb-sync-0.1/deployment_scripts/stage.pp
     puppet_modules: /var/www/nailgun/plugins/configdb-sync-0.1/stage/pre/{CLUSTER_ID}
     cwd: /var/www/nailgun/plugins/configdb-sync-0.1
-    retries: 2
+    retries: 3
     puppet_start_timeout: 1800
     timeout: 3600
 
@@ -44,7 +46,7 @@
     puppet_manifest: /var/www/nailgun/plugins/configdb-sync-0.1/deployment_scripts/stage.pp
     puppet_modules: /var/www/nailgun/plugins/configdb-sync-0.1/stage/main/{CLUSTER_ID}
     cwd: /var/www/nailgun/plugins/configdb-sync-0.1
-    retries: 2
+    retries: 3
     puppet_start_timeout: 1800
     timeout: 3600
 
@@ -59,7 +61,7 @@
     puppet_manifest: /var/www/nailgun/plugins/configdb-sync-0.1/deployment_scripts/stage.pp
     puppet_modules: /var/www/nailgun/plugins/configdb-sync-0.1/stage/post/{CLUSTER_ID}
     cwd: /var/www/nailgun/plugins/configdb-sync-0.1
-    retries: 2
+    retries: 3
     puppet_start_timeout: 1800
     timeout: 3600
 

@@ -12,6 +12,11 @@ if "${settings::modulepath}" =~ /^(\/[\w.\/-]+)\/stage\/(pre|main|post)\/([0-9]+
   fail("the module path ${settings::modulepath} does not end in /stage/STAGE/ENVIRONMENT")
 }
 
+# Fuel 9 reads Puppet's summary first, and only then checks whether Puppet still runs. If Puppet writes the summary and
+# exits in between, the task counts as failed (Launchpad bug 1593166). So Puppet stays for a second after writing it.
+# No resource can do that, because the summary is written after the last one.
+$exit_delay = inline_template('<% at_exit { sleep 1 } %>')
+
 Exec {
   path => '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin',
 }

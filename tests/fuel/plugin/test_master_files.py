@@ -148,6 +148,13 @@ def test_master_task_runs_the_launcher_with_its_stage_and_environment(task: dict
     assert parameters["timeout"] >= parameters["puppet_start_timeout"] + get_stage_limit("9.2")
 
 
+def test_every_stage_has_one_spare_retry() -> None:
+    """F10: another environment's task may delete a good result, but each retry also repeats a real failure."""
+    fuel_default = 2
+    retries = {task["parameters"]["retries"] for task in TASKS if task["role"] == ["master"]}
+    assert retries == {fuel_default + 1}
+
+
 @pytest.mark.parametrize("option", ["--update", "--downgrade"])
 def test_guide_has_nailgun_reload_the_tasks_after_a_change_of_version(option: str) -> None:
     """With these options, the client sends only ``metadata.yaml``, so Nailgun keeps the other version's tasks."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import subprocess
+import time
 from pathlib import Path
 
 import pytest
@@ -40,7 +41,8 @@ def apply_stage(plugin: Path, stage: str, environment: str) -> subprocess.Comple
     directories = [
         f"--{name}={plugin.parent}/puppet-{name}" for name in ("confdir", "vardir", "codedir", "logdir", "rundir")
     ]
-    command = ["puppet", "apply", manifest, f"--modulepath={modules}", *directories]
+    summary_option = f"--lastrunfile={plugin.parent}/summary.yaml"
+    command = ["puppet", "apply", manifest, f"--modulepath={modules}", summary_option, *directories]
     return subprocess.run(command, capture_output=True, text=True, check=False)
 
 
@@ -49,6 +51,14 @@ def test_stage_gets_its_environment_and_its_failure_fails_the_task(plugin: Path)
     process = apply_stage(plugin, "main", "12")
     assert "ok: --stage main --env 12" in process.stdout
     assert "returned 1 instead of" in process.stderr
+
+
+def test_puppet_outlives_its_summary(plugin: Path) -> None:
+    """F10: Fuel 9 reports a failure if Puppet exits right after its summary. A slow machine only widens the gap."""
+    process = apply_stage(plugin, "pre", "7")
+    summary_age = time.time() - (plugin.parent / "summary.yaml").stat().st_mtime
+    assert process.returncode == 0
+    assert summary_age >= 1
 
 
 def test_last_stage_ends_before_the_new_nodes_are_finished(plugin: Path) -> None:
