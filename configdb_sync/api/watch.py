@@ -21,8 +21,10 @@ from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.sources import MCOLLECTIVE, find_last_source, get_provider, read_environment_ids
 from configdb_sync.api.wiring.tracking import refresh_deployments
 from configdb_sync.basics.common.clock import generate_run_id
+from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
 from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.deploy.verify.health import HealthMonitor
+from configdb_sync.core.deploy.verify.untried_changes import UntriedChecker
 from configdb_sync.core.overrides.tracking.recorders import log_tracking_errors
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.overrides.view import OverrideView
@@ -175,15 +177,26 @@ class Watcher:
         return open_view(self.session.for_environment(environment_id), environment_id)
 
     def _check_outages(self, database: Database, environment_id: int) -> list[Finding]:
-        """Ask the nodes on which a rollout has left something down. If that fails, the findings stay (U37)."""
+        """Ask the nodes on which something is down, or that Fuel has left with an unchecked change (U37, U42).
+
+        If that fails, the findings stay.
+        """
         session, journal = self.session.for_environment(environment_id), RolloutJournal(database, environment_id)
         store = FindingStore(database, session.clock)
         try:
-            if journal.load().stopped_services and (nailgun := session.connect_nailgun(fail_fast=True)):
+            tracker, down = DeploymentTracker(database, environment_id), journal.load().stopped_services
+            unchecked = {node_id: change for node_id, change in tracker.list_untried().items() if not change.is_checked}
+            if (down or unchecked) and (nailgun := session.connect_nailgun(fail_fast=True)):
                 with nailgun:
                     is_online = {node.uid: node.online for node in nailgun.list_nodes(environment_id)}
+                    if unchecked and FuelTransactions(nailgun, environment_id, journal, session.clock).is_deploying():
+                        unchecked = {}
                 services = get_provider(self._get_source(environment_id)).get_services(session)
-                HealthMonitor(services, session.clock).recheck_outages(journal, is_online)
+                health = HealthMonitor(services, session.clock)
+                health.recheck_outages(journal, is_online)
+                if due_ids := [node_id for node_id in unchecked if is_online.get(node_id) and node_id not in down]:
+                    checker = UntriedChecker(tracker, journal, health)
+                    checker.record_outages({node_id: unchecked[node_id] for node_id in due_ids})
             record_outages(store, journal)
         except ConfigDBSyncError as error:
             _LOG.warning("cannot check the services of environment %s: %s", environment_id, error)

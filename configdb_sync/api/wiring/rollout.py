@@ -40,8 +40,10 @@ from configdb_sync.core.deploy.verify.health import MAX_WAIT_SECONDS, HealthMoni
 from configdb_sync.core.deploy.verify.probe import CommandProbe
 from configdb_sync.core.inventory.nodes import select_nodes
 from configdb_sync.core.inventory.selection import Names, Selection, parse_names
+from configdb_sync.core.overrides.attempts import AttemptEditor
 from configdb_sync.core.overrides.blocking import NOTHING_BLOCKED, BlockedChanges
 from configdb_sync.core.overrides.editor import AttemptRequest
+from configdb_sync.core.overrides.tracking.recorders import log_tracking_errors
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.sync.report.outcome import Report
 from configdb_sync.core.sync.run import Run
@@ -189,6 +191,9 @@ def _record_findings_at_exit(session: Session, database: Database, environment_i
 
 def finish_new_nodes(session: Session, environment_id: int, source: str | Path) -> list[str]:
     """See ``Environment.finish_new_nodes``."""
+    # The deployment may have added or removed the only nodes on which a change is blocked.
+    with log_tracking_errors():
+        _change_attempts(session, environment_id, AttemptRequest(AttemptEditor.update))
     with closing(session.open_database()) as database:
         tracker, journal = DeploymentTracker(database, environment_id), RolloutJournal(database, environment_id)
         node_ids = set(tracker.pop_new_nodes())
@@ -211,7 +216,7 @@ def finish_new_nodes(session: Session, environment_id: int, source: str | Path) 
         try:
             with _lock_rollout(session, database, environment_id):
                 # A change that has broken the deployed nodes must not be activated on the new ones.
-                checked_ids = finisher.check_untried(untried, node_ids)
+                checked_ids = finisher.check_untried(untried)
                 with open_view(session, environment_id) as view:
                     nodes = ChangeFinder(tracker, None, None).find(view, dict.fromkeys(node_ids, NodeCondition()))
                 return [*checked_ids, *finisher.finish({changes.node.id: changes for changes in nodes})]

@@ -243,7 +243,7 @@ class SyncJob:
         # A node that could not be read may be silent, and the stage must not wait for it a second time.
         node_ids = {node.plan.node for node in report.nodes if node.plan.examined_sources}
         with log_tracking_errors(), open_tracker(self._session, self._options.environment) as tracker:
-            if any(entry.is_untried for keys in tracker.list_keys().values() for entry in keys):
+            if any(node.untried or any(entry.is_untried for entry in node.keys) for node in tracker.load().values()):
                 # Most stages have nothing to announce, and should not wait for the code of the health checks.
                 from configdb_sync.api.wiring.untried_changes import announce_untried_changes
 

@@ -89,6 +89,7 @@ class ChangedKey:
         is_pending: The change has not been synced yet.
         was_read: Fuel's tasks have had this override before, although no rollout has confirmed it.
         was_deployed: This is what the node last had deployed, before a change that has been taken back.
+        is_in_use: The daemons of a healthy node were seen to run with its options already.
         options: The service options under the key.
         dropped_options: The service options to take out of the services' files.
     """
@@ -103,6 +104,7 @@ class ChangedKey:
     dropped_options: frozenset[ServiceOption] = frozenset()
     was_read: bool = False
     was_deployed: bool = False
+    is_in_use: bool = False
 
     @property
     def effect(self) -> tuple[object, ...]:

@@ -21,6 +21,7 @@ from configdb_sync.core.deploy.clusters import CLUSTERS, CONTROL_PLANE, list_pee
 from configdb_sync.core.deploy.execute.admission import (
     admit_batch,
     begin_attempt,
+    block_untried,
     check_retry,
     end_attempt,
     remove_from_files,
@@ -130,13 +131,28 @@ def _finish_earlier_rollout(rollout: Rollout) -> None:
         is_online = {node_id: node.is_online for node_id, node in rollout.transactions.find_conditions().items()}
         rollout.health.recheck_outages(rollout.transactions.journal, is_online)
         rollout.target.refresh()
-    if untried := rollout.tracker.list_untried():
-        # A daemon may have died of Fuel's change after the background job, or that job may never have run.
-        conditions = rollout.transactions.find_conditions()
-        idle_ids = [node_id for node_id, condition in conditions.items() if not condition.obstacle]
-        checker = UntriedChecker(rollout.tracker, rollout.transactions.journal, rollout.health)
-        if checker.record_outages({node_id: untried[node_id] for node_id in idle_ids if node_id in untried}):
-            rollout.target.refresh()
+    _check_untried_changes(rollout)
+
+
+def _check_untried_changes(rollout: Rollout) -> None:
+    """Record the daemons that have died of a change which Fuel has deployed, so that the plan repairs them (U42)."""
+    untried, transactions = rollout.tracker.list_untried(), rollout.transactions
+    if not untried or transactions.is_deploying():
+        return
+    conditions, selected_ids = transactions.find_conditions(), rollout.target.node_ids
+    unchecked, checked = {}, {}
+    for node_id, change in untried.items():
+        if node_id not in conditions or conditions[node_id].obstacle:
+            continue
+        if not change.is_checked:
+            unchecked[node_id] = change
+        elif selected_ids is None or node_id in selected_ids:
+            checked[node_id] = change
+    checker = UntriedChecker(rollout.tracker, transactions.journal, rollout.health)
+    block_untried(checker, unchecked, rollout.target.change_attempts)
+    # A daemon that has passed the first check may have been stopped on purpose since, so nothing is blamed for it.
+    checker.record_outages(checked)
+    rollout.target.refresh()
 
 
 def _run_batches(rollout: Rollout, first_ids: set[str], unsynced_ids: Collection[str]) -> None:

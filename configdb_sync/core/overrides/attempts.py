@@ -108,15 +108,15 @@ class AttemptEditor:
             attempts.append(replace(attempt, started_ids=sort_ids(admitted_ids)))
         return replace(self.after, attempts=tuple(attempts))
 
-    def fail(self, failure: Failure, withdrawn_ids: Collection[str], given_by_fuel: KeyDigests) -> RuleSet:
+    def fail(self, failure: Failure, withdrawn_ids: Collection[str], given: KeyDigests, untried: KeyDigests) -> RuleSet:
         """Record that a batch has failed, and block its change again on ``withdrawn_ids``, which have not passed.
 
-        If the batch brought nothing new to the failed nodes, it has only activated what Fuel had already written there.
-        The failure then belongs to the keys in ``given_by_fuel``.
+        ``given`` are the keys that the failed nodes had in their files before the rollout. Those of them that are
+        ``untried`` are blocked with the rest of the change. If the batch brought nothing else, all of them are.
         """
         started = [entry for entry in self.after.attempts if set(entry.started_ids).intersection(failure.node_ids)]
         if not started:
-            return self.block(failure, given_by_fuel)
+            return self.block(failure, given)
         failed = started[-1]
         failed_ids = set(failed.started_ids).intersection(failure.node_ids)
         if failed.failure:
@@ -130,30 +130,22 @@ class AttemptEditor:
             )
             for attempt in self.after.attempts
         ]
-        return replace(self.after, attempts=tuple(attempts))
+        _, previous = self._revoke(untried)
+        return self._finder.record(attempts, previous, revoked_keys={key for _, key in previous})
 
-    def block(self, failure: Failure, keys: KeyDigests) -> RuleSet:
+    def block(self, failure: Failure, keys: KeyDigests, new_ids: Collection[str] = ()) -> RuleSet:
         """Record the failure of ``keys`` that Fuel has given to nodes without a rollout (U42).
 
-        The nodes get their previous overrides again, except those others on which the keys count as deployed.
+        The nodes get their previous overrides again, except those others on which the keys count as deployed. The nodes
+        with ``new_ids`` have just been installed and have no previous ones, so they get what a later node would.
         """
-        values: dict[TriedValue, None] = {}
-        previous: dict[tuple[str, KeyPath], StableOverrides] = {}
-        failed_versions = {pair for digests in keys.values() for pair in digests.items()}
-        for data in self.nodes:
-            tracked = (entry for entry in self.deployments.get(data.node.id, ()) if entry.state.is_outstanding)
-            undeployed = {(entry.key, digest) for entry in tracked for digest in entry.read_digests}
-            for key, digest in sorted((undeployed & failed_versions).union(keys.get(data.node.id, {}).items())):
-                # The stable version of a blocked key is not a change, so it cannot have failed as one.
-                if key not in self._finder.blocked_keys[data.node.id] and (
-                    version := self._finder.identify(data, key, digest)
-                ):
-                    previous[data.node.id, key] = self._finder.find_previous(data, key, digest)
-                    new = NodeOverrides(data.node, version.rendering.rules, version.rendering.data.visible_raw)
-                    values |= dict.fromkeys(self._iter_values(data, previous[data.node.id, key], new))
-
-        new_attempts = [Attempt(values=tuple(values), failure=failure)] if values else []
-        return self._assess(self._finder.record([*self.after.attempts, *new_attempts], previous)).release()
+        values, previous = self._revoke(keys)
+        attempts = list(self.after.attempts)
+        if values:
+            attempts = [attempt for attempt in attempts if set(attempt.values) != set(values)]
+            attempts.append(Attempt(values=values, failure=failure))
+        finder = replace(self._finder, nodes=[data for data in self.nodes if data.node.id not in new_ids])
+        return self._assess(finder.record(attempts, previous, revoked_keys={key for _, key in previous})).release()
 
     def end(
         self,
@@ -171,14 +163,9 @@ class AttemptEditor:
             open_ids: The nodes of a batch that is still open. They stay admitted.
             unfinished_ids: The nodes that have got a part of the change. They stay admitted unless it has failed.
         """
-        started_ids = {node_id for attempt in self.after.attempts for node_id in attempt.started_ids}
-        ended_ids = started_ids.difference(open_ids)
-        deployed = {
-            (data.node.id, key): version.overrides
-            for key in list_concerned_keys(self.after.attempts, self.after, self.nodes)
-            for data in self.nodes
-            if data.node.id in ended_ids and (version := self._finder.find_deployed(data, key))
-        }
+        deployed: dict[tuple[str, KeyPath], StableOverrides] = {}
+        for attempt in self.after.attempts:
+            deployed |= self._find_deployed(attempt, set(attempt.started_ids).difference(open_ids))
         rule_set = self._finder.record(self.after.attempts, deployed)
         progress = self._assess(rule_set)
         attempts = []
@@ -188,7 +175,9 @@ class AttemptEditor:
                 failure = None if progress.has_passed_retry(attempt) else attempt.failure
                 admitted_ids = sort_ids(kept_ids.intersection(attempt.started_ids))
                 attempts.append(replace(attempt, started_ids=admitted_ids, failure=failure))
-        return self._assess(replace(rule_set, attempts=tuple(attempts))).release(passed)
+        rule_set = self._assess(replace(rule_set, attempts=tuple(attempts))).release(passed)
+        # Once no node is waiting for a key, the nodes that are added later get what the others run now.
+        return replace(self, before=rule_set, after=rule_set).update()
 
     def summarize(self, rule_set: RuleSet) -> BlockedChanges:
         """Return the values that a rule set keeps from at least one node."""
@@ -203,6 +192,35 @@ class AttemptEditor:
 
     def _assess(self, rule_set: RuleSet) -> _AttemptProgress:
         return _AttemptProgress(rule_set, self.nodes, self.now)
+
+    def _find_deployed(self, attempt: Attempt, node_ids: Collection[str]) -> dict[tuple[str, KeyPath], StableOverrides]:
+        """Return the overrides of those nodes on which all keys of an attempt are deployed, by node ID and key."""
+        keys = list_concerned_keys([attempt], self.after, self.nodes)
+        deployed: dict[tuple[str, KeyPath], StableOverrides] = {}
+        for data in self.nodes:
+            if data.node.id not in node_ids:
+                continue
+            versions = {key: version for key in keys if (version := self._finder.find_deployed(data, key))}
+            if all(value.key in versions for value in attempt.values):
+                deployed |= {(data.node.id, key): version.overrides for key, version in versions.items()}
+        return deployed
+
+    def _revoke(self, keys: KeyDigests) -> tuple[tuple[TriedValue, ...], dict[tuple[str, KeyPath], StableOverrides]]:
+        """Return the values of keys that Fuel has given to nodes, and what each node ran before, by node ID and key."""
+        values: dict[TriedValue, None] = {}
+        previous = {}
+        failed_versions = {pair for digests in keys.values() for pair in digests.items()}
+        for data in self.nodes:
+            tracked = (entry for entry in self.deployments.get(data.node.id, ()) if entry.state.is_outstanding)
+            undeployed = {(entry.key, digest) for entry in tracked for digest in entry.read_digests}
+            for key, digest in sorted((undeployed & failed_versions).union(keys.get(data.node.id, {}).items())):
+                version = self._finder.identify(data, key, digest)
+                # What a node keeps in place of a blocked value is not a change, so it cannot have failed as one.
+                if version is not None and not self._finder.is_fallback(data, key, digest):
+                    previous[data.node.id, key] = self._finder.find_previous(data, key, digest)
+                    new = NodeOverrides(data.node, version.rendering.rules, version.rendering.data.visible_raw)
+                    values |= dict.fromkeys(self._iter_values(data, previous[data.node.id, key], new))
+        return tuple(values), previous
 
     def _iter_planned_values(self, keys: KeyDigests, *, is_retry: bool) -> Iterator[TriedValue]:
         """Yield the values that a plan deploys. Returning a node to its stable overrides is not part of the change."""
@@ -254,10 +272,13 @@ class _AttemptProgress:
         """Return the rules without the attempts that no longer protect a node. See ``AttemptEditor.end``."""
         attempts = []
         for old in self.rule_set.attempts:
-            abandoned = tuple(value for value in old.values if not self._is_wanted(value))
+            abandoned = self._list_abandoned(old)
             attempt = replace(old, is_corrected=bool(abandoned))
-            blocked_values = {value for values in self.find_blocked_values(attempt).values() for value in values}
+            values_by_node = self.find_blocked_values(attempt)
+            blocked_values = {value for values in values_by_node.values() for value in values}
             has_passed = all(self._has_passed(value, passed or {}) for value in blocked_values)
+            if attempt.failure and not values_by_node.keys().isdisjoint(attempt.failure.node_ids):
+                has_passed = False  # A success on other nodes says nothing about those on which it has failed.
             if attempt.needs_retry or attempt.started_ids or not has_passed:
                 attempts.append(attempt)
             elif attempt.failure:
@@ -266,8 +287,13 @@ class _AttemptProgress:
         stable = tuple(entry for entry in self.rule_set.stable if entry.key in keys)
         return replace(self.rule_set, attempts=tuple(attempts), stable=stable)
 
-    def _is_wanted(self, value: TriedValue) -> bool:
-        return any(wanted.has(value) for wanted in self._wanted.values())
+    def _list_abandoned(self, attempt: Attempt) -> tuple[TriedValue, ...]:
+        """Return the values that no node's overrides have any longer. An expiry since a failure is no correction."""
+        overrides = list(self._wanted.values())
+        if attempt.failure:
+            rules, failed_at = self.rule_set.rules, attempt.failure.time
+            overrides += [NodeOverrides.from_rules(data, rules, failed_at) for data in self.nodes]
+        return tuple(value for value in attempt.values if not any(wanted.has(value) for wanted in overrides))
 
     def _has_passed(self, value: TriedValue, passed: KeyDigests) -> bool:
         return any(

@@ -45,17 +45,28 @@ class StableFinder:
     now: datetime
     iter_raw_versions: Callable[[RawAddress], Iterable[Json]]
 
-    def record(self, attempts: Sequence[Attempt], known: Mapping[tuple[str, KeyPath], StableOverrides]) -> RuleSet:
+    def record(
+        self,
+        attempts: Sequence[Attempt],
+        known: Mapping[tuple[str, KeyPath], StableOverrides],
+        revoked_keys: Collection[KeyPath] = (),
+    ) -> RuleSet:
         """Return the rules with these attempts, and with each node's stable overrides for their keys.
 
-        ``known`` has the entries that the caller has decided, by node ID and key.
+        ``known`` has the entries that the caller has decided, by node ID and key. For the ``revoked_keys``, what
+        counted as stable until now has failed.
         """
         entries = []
         for key in sorted(list_concerned_keys(attempts, self.after, self.nodes)):
             stable_by_node = {
                 data.node.id: known.get((data.node.id, key)) or self.find_stable(data, key) for data in self.nodes
             }
-            default = self._choose_default(key, stable_by_node.values(), attempts)
+            if key not in revoked_keys and any(key in keys for keys in self._blocked_keys.values()):
+                # The nodes that have passed meanwhile must not make the change the default.
+                defaults = (entry for entry in self.after.stable if entry.key == key and not entry.node_ids)
+                default = next(defaults, StableOverrides(key=key))
+            else:
+                default = self._choose_default(key, stable_by_node.values(), attempts)
             node_ids_by_stable = defaultdict(list)
             for data in self.nodes:
                 if stable_by_node[data.node.id] != default.select(data.node):
@@ -68,10 +79,6 @@ class StableFinder:
         self, key: KeyPath, entries: Collection[StableOverrides], attempts: Sequence[Attempt]
     ) -> StableOverrides:
         """Return the stable overrides for nodes that are added later, given the ``entries`` of the present ones."""
-        if any(key in keys for keys in self.blocked_keys.values()):
-            # The nodes that have passed meanwhile must not make the change the default.
-            defaults = (entry for entry in self.after.stable if entry.key == key and not entry.node_ids)
-            return next(defaults, StableOverrides(key=key))
         values = [value for attempt in attempts for value in attempt.values]
         node_counts = Counter(rule for entry in entries for rule in entry.rules if rule.scope.kind != "node")
         rules: dict[RuleID, Rule] = {}
@@ -87,7 +94,7 @@ class StableFinder:
     def find_stable(self, data: NodeData, key: KeyPath) -> StableOverrides:
         """Return the overrides of a key that a node runs, apart from the values of attempts that it has not passed."""
         # A blocked key cannot change, and its record is more reliable than a tracker that may have lost its state.
-        if key in self.blocked_keys[data.node.id]:
+        if key in self._blocked_keys[data.node.id]:
             return self._get_recorded(data, key)
         entry = self.get_entry(data, key)
         if entry is None and not any(is_overlapping(synced.key, key) for synced in data.ledger.synced):
@@ -115,6 +122,12 @@ class StableFinder:
             return next((version for version in self._versions.iter_versions(data, key) if version.is_in_files), None)
         is_deployed = entry.repeats_fuel or not entry.state.is_outstanding
         return self.identify(data, key, entry.digest) if is_deployed else None
+
+    def is_fallback(self, data: NodeData, key: KeyPath, digest: str) -> bool:
+        """Return whether a key is blocked on a node, and the version with this digest is not the one that is set."""
+        return (
+            key in self._blocked_keys[data.node.id] and next(self._versions.iter_versions(data, key)).digest != digest
+        )
 
     def _choose_version(self, data: NodeData, key: KeyPath, versions: Iterable[OverrideVersion]) -> StableOverrides:
         """Return the first version that introduces no value of an attempt, or else what is on record for the node."""
@@ -147,7 +160,7 @@ class StableFinder:
         return next((entry for entry in self.deployments.get(data.node.id, ()) if entry.key == key), None)
 
     @cached_property
-    def blocked_keys(self) -> Mapping[str, Collection[KeyPath]]:
+    def _blocked_keys(self) -> Mapping[str, Collection[KeyPath]]:
         """The keys whose change each node had yet to pass before the event, by node ID."""
         attempts = tuple(replace(attempt, started_ids=()) for attempt in self.before.attempts)
         rule_set = replace(self.before, attempts=attempts)

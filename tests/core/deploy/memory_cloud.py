@@ -287,6 +287,10 @@ class MemoryCloud:
 
     # The methods of a RolloutTarget
 
+    @property
+    def node_ids(self) -> Collection[str] | None:
+        return self.selected_ids
+
     def plan(self) -> RolloutPlan:
         conditions = self.transactions.find_conditions()
         nodes = self.finder.find(self.view, conditions, admission=self.options.admission, with_values=True)

@@ -74,6 +74,10 @@ class Observer(RolloutListener):
 CHANGES: dict[str, tuple[dict[str, Any], dict[str, Any]]] = {
     "option": ({OPTION: 4}, {OPTION: 5, OTHER_OPTION: 6}),
     "removed option": ({OPTION: 4}, {OPTION: None}),
+    "option moved into a mapping": (
+        {OPTION: 4},
+        {OPTION: None, "configuration.nova_config": {TITLE: {"value": 4}, OTHER_TITLE: {"value": 6}}},
+    ),
     "removal and new key": ({"workers": 4}, {"workers": None, "debug": True}),
     "leaf of a mapping": ({"limits": {"GET": 1, "PUT": 1}, "limits.PUT": 2}, {"limits.PUT": 3}),
     "mapping around a leaf": ({"limits": {"GET": 1, "PUT": 1}, "limits.PUT": 2}, {"limits": {"GET": 5, "PUT": 5}}),
@@ -166,6 +170,13 @@ class TestKeysThatWereTriedTogether:
         assert deploy_values(controllers, {key: 5}) == ExitCode.OK
         controllers.deploy_in_fuel()
         assert (controllers.list_values(title), controllers.list_values(OTHER_TITLE)) == ([5] * 3, ["audit"] * 3)
+
+    def test_are_not_released_by_another_node(self, controllers: MemoryCloud, title: str) -> None:
+        controllers.nodes["3"].bad_values.clear()
+        controllers.selected_ids = ["3"]
+        assert deploy_values(controllers, {OTHER_OPTION: "other"}, allow_degraded=True) == ExitCode.OK
+        controllers.deploy_in_fuel()
+        assert controllers.list_values(title) == [4, 4, BAD]
 
     def test_do_not_block_another_key(self, controllers: MemoryCloud, title: str) -> None:
         assert deploy_values(controllers, {"nova.conf:DEFAULT/third": 7}) == ExitCode.PARTIAL

@@ -188,6 +188,24 @@ def test_rollout_that_is_killed_between_batches_is_shown_until_it_is_continued(f
     assert change.revision == 2
 
 
+def test_new_node_gets_a_value_that_all_nodes_run_but_the_one_on_which_it_failed(fuel: FuelCloud) -> None:
+    fuel.get_node(2).bad_values = {BAD: NOVA}
+    fuel.env.overrides.set(KEY, BAD, role="compute")
+    fuel.env.deploy()
+    fuel.env.overrides.set(KEY, 600, node=2)
+    fuel.deploy(retry=True)
+    assert list_values_after_scale_out(fuel) == [600, BAD, BAD]
+
+
+def test_expiry_of_another_key_is_no_correction(fuel: FuelCloud) -> None:
+    break_nova_with(fuel, BAD)
+    fuel.env.overrides.set("nova.conf:DEFAULT/other", 1, role="compute", duration="1h")
+    fuel.env.overrides.set(KEY, BAD, role="compute")
+    fuel.env.deploy()
+    fuel.cloud.clock.advance(7200)
+    assert [fuel.env.deploy().plan.batches for _ in range(2)] == [(), ()]
+
+
 def test_failure_that_0_1_2_has_stored_keeps_blocking_until_a_retry(fuel: FuelCloud) -> None:
     fuel.env.overrides.set(KEY, 600, role="compute")
     fuel.deploy()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from typing import Any
+from unittest import mock
 
 import pytest
 
@@ -86,6 +87,35 @@ def test_daemon_that_dies_at_a_later_restart_is_repaired(controllers: MemoryClou
         node.restart(SERVICE)
     controllers.override(OPTION, 5, "123")
     assert (controllers.deploy().exit_code, controllers.list_values()) == (ExitCode.OK, [5, 5, 5])
+
+
+def test_rollout_blocks_the_change_if_the_job_has_not_run(controllers: MemoryCloud) -> None:
+    deploy_untried(controllers, "workers", BAD)
+    assert (controllers.deploy().exit_code, controllers.list_values("workers")) == (ExitCode.PARTIAL, [2, 2, 2])
+
+
+def test_daemon_that_is_stopped_later_on_an_unselected_node_is_no_outage(computes: MemoryCloud) -> None:
+    deploy_untried(computes, OPTION, 5)
+    run_job(computes)
+    computes.nodes["3"].stop(SERVICE)
+    computes.selected_ids = ["1"]
+    assert (computes.deploy().exit_code, computes.journal.stopped_services) == (ExitCode.OK, {})
+
+
+def test_failed_rollout_blocks_what_fuel_has_only_written(computes: MemoryCloud) -> None:
+    computes.override(OPTION, BAD, "123")
+    run_stage(computes)
+    computes.engine.deploy_changes(force=True)
+    computes.override("nova.conf:DEFAULT/other", 1, "123")
+    computes.deploy()
+    assert list_blocked(computes) == ["nova.conf:DEFAULT/other = 1", f'{OPTION} = "bad"']
+
+
+def test_failed_rollout_spares_an_option_that_was_in_use(computes: MemoryCloud) -> None:
+    deploy_untried(computes, "nova.conf:DEFAULT/other", 1)
+    computes.override(OPTION, BAD, "123")
+    computes.deploy()
+    assert list_blocked(computes) == [f'{OPTION} = "bad"']
 
 
 def test_option_that_has_passed_a_check_is_not_blocked_with_a_new_one(computes: MemoryCloud) -> None:
@@ -196,3 +226,27 @@ class TestWithStages:
         fuel.deploy()
         assert [fuel.read_nova(node_id)[MANAGED_OPTION] for node_id in node_ids] == [7, 7, 7]
         assert fuel.cloud.cli("status", "--exit-code").code == ExitCode.OK
+
+    def test_watch_finds_the_crash_if_the_deployment_fails_before_the_job(self, fuel: FuelCloud) -> None:
+        fuel.env.overrides.set("workers", 4, role="compute")
+        fuel.deploy()
+        node_ids = (2, 3, fuel.add_new_node("compute"))
+        for node_id in node_ids:
+            fuel.get_node(node_id).bad_values = {666: NOVA}
+        fuel.env.overrides.set("workers", 666, role="compute")
+        with mock.patch.object(type(fuel.env), "finish_new_nodes"):
+            fuel.engine.deploy_changes(force=True)
+        assert "service-down" in fuel.cloud.cli("watch").out
+        assert fuel.env.deploy().exit_code == ExitCode.PARTIAL
+        assert [fuel.read_nova(node_id)[MANAGED_OPTION] for node_id in node_ids] == [4, 4, 4]
+
+    def test_new_node_blames_only_the_untried_option_which_stays_under_observation(self, fuel: FuelCloud) -> None:
+        fuel.env.overrides.set(self.KEY, 4, role="compute")
+        fuel.deploy()
+        for node_id in (2, 3, fuel.add_new_node("compute")):
+            fuel.get_node(node_id).bad_values = {666: NOVA}
+        fuel.env.overrides.set(OPTION, 666, role="compute")
+        fuel.engine.deploy_changes(force=True)
+        assert [failure.label for failure in fuel.env.plan_rollout().failures] == [f"{OPTION} = 666"]
+        fuel.engine.deploy_changes(force=True)  # This restarts the daemons, whose files still have the line.
+        assert "failed on nodes 2, 3" in str(self.list_messages(fuel))

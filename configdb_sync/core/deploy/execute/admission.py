@@ -6,20 +6,22 @@ fails or never runs, the change stays blocked on all nodes whose batch has not s
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import replace
 from datetime import datetime
 
-from configdb_sync.basics.common.names import format_names
+from configdb_sync.basics.common.names import format_names, natural_sort_key
 from configdb_sync.basics.common.wording import format_node_ids
 from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.core.deploy.execute.rollout import Rollout
 from configdb_sync.core.deploy.plan import Batch, ChangedKey, RolloutPlan
 from configdb_sync.core.deploy.report import RETRY_HINT, RolloutFailedError
 from configdb_sync.core.deploy.verify.probe import MISSING_PROBE_HINT, PROBE_ITEM
+from configdb_sync.core.deploy.verify.untried_changes import UntriedChecker, find_likely_causes
 from configdb_sync.core.overrides.attempts import KeyDigests
 from configdb_sync.core.overrides.editor import AttemptRequest
 from configdb_sync.core.overrides.rules import Failure
+from configdb_sync.core.overrides.tracking.states import UntriedChange
 from configdb_sync.errors import ConfigDBSyncError, UnsafeError
 
 
@@ -35,7 +37,9 @@ def begin_attempt(rollout: Rollout, plan: RolloutPlan) -> None:
     """Block the change of a confirmed plan on all nodes except its ``first_ids``. Raises ``ConfigDBSyncError``."""
     if plan.is_noop:
         return
-    keys = index_digests(plan.keys)
+    # A key that needs no batch may depend on one that does, as when a mapping replaces the rule on one of its options.
+    settled = plan.settled.keys
+    keys = index_digests({node_id: (*node_keys, *settled.get(node_id, ())) for node_id, node_keys in plan.keys.items()})
     request = AttemptRequest(
         lambda editor: editor.begin(rollout.id, keys, plan.first_ids, is_retry=plan.is_retry), _list_top_level(keys)
     )
@@ -100,8 +104,18 @@ def record_failure(
         node_id: [key for key in batch.keys[node_id] if key.was_read and not key.was_deployed]
         for node_id in failure.node_ids
     }
-    keys, withdrawn_ids = index_digests(given_by_fuel), batch.keys.keys() - passed_ids
-    request = replace(build_block_request(failure, keys), edit=lambda editor: editor.fail(failure, withdrawn_ids, keys))
+    # A key that the daemons were running with before the batch has been tried, and is unlikely to be the cause.
+    staged_keys = {
+        (node_id, key.key) for node_id, change in rollout.tracker.list_untried().items() for key in change.keys
+    }
+    untried = {
+        node_id: {key.path: key.digest for key in keys if (node_id, key.path) in staged_keys and not key.is_in_use}
+        for node_id, keys in given_by_fuel.items()
+    }
+    given, withdrawn_ids = index_digests(given_by_fuel), batch.keys.keys() - passed_ids
+    request = replace(
+        build_block_request(failure, given), edit=lambda editor: editor.fail(failure, withdrawn_ids, given, untried)
+    )
     try:
         blocked = rollout.target.change_attempts(request)
     except ConfigDBSyncError as error:
@@ -111,7 +125,7 @@ def record_failure(
     failures = tuple(value for value in blocked.failures if value.time == failure.time)
     rollout.report = replace(rollout.report, failures=failures)
     rollout.services.notes += [
-        (node_id, f"{format_key(key.key)} is not blocked, because Fuel had already given it to the nodes")
+        (node_id, f"{format_key(key.key)} is not blocked, because the nodes had it before this rollout")
         for node_id, node_keys in given_by_fuel.items()
         for key in node_keys
         if all(value.key != key.path for value in blocked.values)
@@ -143,10 +157,26 @@ def build_failure(
     return Failure(node_ids=tuple(reasons), reason=first_reason, time=now, has_failed_command=has_failed_command)
 
 
-def build_block_request(failure: Failure, keys: KeyDigests) -> AttemptRequest:
-    """Return the request that blocks keys which have failed after Fuel gave them to the nodes."""
+def build_block_request(failure: Failure, keys: KeyDigests, new_ids: Collection[str] = ()) -> AttemptRequest:
+    """Return the request for ``AttemptEditor.block``, which blocks keys that Fuel has given to the nodes."""
     reason = f"a change failed on {format_node_ids(failure.node_ids)}"
-    return AttemptRequest(lambda editor: editor.block(failure, keys), _list_top_level(keys), failure_reason=reason)
+    return AttemptRequest(
+        lambda editor: editor.block(failure, keys, new_ids), _list_top_level(keys), failure_reason=reason
+    )
+
+
+def block_untried(
+    checker: UntriedChecker, changes: Mapping[str, UntriedChange], change_attempts: Callable[[AttemptRequest], object]
+) -> Failure | None:
+    """Check the nodes that have untried ``changes``. If a daemon is down, block the likely cause and say why (U42)."""
+    down = checker.record_outages(changes)
+    failure = build_failure(sorted(down, key=natural_sort_key), down, checker.health.clock.now())
+    if failure is not None:
+        reason = f"{failure.reason}; Fuel deployed this change untried, so it is the likely cause"
+        causes = find_likely_causes(changes, down)
+        change_attempts(build_block_request(replace(failure, reason=reason), causes, checker.tracker.list_new_ids()))
+        checker.tracker.record_untried(dict.fromkeys(down))
+    return failure
 
 
 def index_digests(keys: Mapping[str, Iterable[ChangedKey]]) -> KeyDigests:

@@ -36,7 +36,14 @@ from configdb_sync.errors import (
 from configdb_sync.fuel.nailgun.client import NailgunClient
 from configdb_sync.fuel.nailgun.model import MASTER_UID, NailgunNode
 from configdb_sync.fuel.nailgun.roster import FAILED_STATUSES, READY, get_skip_reason
-from configdb_sync.fuel.nailgun.transactions import PARENT_NAME, TaskStatus, Transaction, get_next_id, was_stopped
+from configdb_sync.fuel.nailgun.transactions import (
+    PARENT_NAME,
+    TaskStatus,
+    Transaction,
+    find_running_id,
+    get_next_id,
+    was_stopped,
+)
 
 PENDING_SECONDS = 900.0
 """How long a transaction may wait for its start. Nailgun needs some minutes to prepare one for a large cloud."""
@@ -110,6 +117,10 @@ class FuelTransactions:
             )
             for node in self.nailgun.list_nodes(self.environment_id)
         }
+
+    def is_deploying(self) -> bool:
+        """Return whether Fuel is running a deployment in the environment."""
+        return bool(find_running_id(self.nailgun.list_transactions(self.environment_id)))
 
     def find_last_id(self) -> int:
         """Return the ID of the newest transaction, or 0."""

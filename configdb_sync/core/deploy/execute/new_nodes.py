@@ -10,19 +10,20 @@ The same background job checks the deployed nodes that got an untried change. Se
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Collection, Mapping
-from dataclasses import dataclass, replace
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
 
 from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.core.deploy.clusters import CONTROL_PLANE
-from configdb_sync.core.deploy.execute.admission import build_block_request, build_failure, index_digests
+from configdb_sync.core.deploy.execute.admission import block_untried, build_block_request, build_failure, index_digests
 from configdb_sync.core.deploy.execute.service_restarts import ServiceSupervisor
 from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.deploy.plan import Batch, NodeChanges
 from configdb_sync.core.deploy.prepare.direct_or_tasks import find_key_obstacle
 from configdb_sync.core.deploy.report import RolloutFailedError, ServiceStoppedError
 from configdb_sync.core.deploy.verify.health import HealthMonitor
-from configdb_sync.core.deploy.verify.untried_changes import UntriedChecker, find_likely_causes
+from configdb_sync.core.deploy.verify.untried_changes import UntriedChecker
+from configdb_sync.core.overrides.attempts import KeyDigests
 from configdb_sync.core.overrides.editor import AttemptRequest
 from configdb_sync.core.overrides.tracking.states import UntriedChange
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
@@ -40,18 +41,13 @@ class NewNodeFinisher:
     health: HealthMonitor
     change_attempts: Callable[[AttemptRequest], object]
 
-    def check_untried(self, changes: Mapping[str, UntriedChange], new_ids: Collection[str] = ()) -> list[str]:
+    def check_untried(self, changes: Mapping[str, UntriedChange]) -> list[str]:
         """Check the deployed nodes to which Fuel has given untried changes, and return those that respond (U42).
 
         If a daemon crashes or has died, this blocks the change and raises ``ServiceStoppedError``. It restarts nothing.
-        ``new_ids`` are the nodes that the same deployment has installed.
         """
-        down = UntriedChecker(self.tracker, self.journal, self.health).record_outages(changes, new_ids)
-        if failure := build_failure(sorted(down, key=natural_sort_key), down, self.health.clock.now()):
-            reason = f"{failure.reason}; Fuel deployed this change untried, so it is the likely cause"
-            self.change_attempts(
-                build_block_request(replace(failure, reason=reason), find_likely_causes(changes, down))
-            )
+        checker = UntriedChecker(self.tracker, self.journal, self.health)
+        if failure := block_untried(checker, changes, self.change_attempts):
             raise ServiceStoppedError(
                 f"Fuel has deployed an untried change, which failed {failure.circumstances}",
                 hint="`configdb-sync status` names the change. Correct it, and run `configdb-sync deploy`",
@@ -90,6 +86,16 @@ class NewNodeFinisher:
         if not errors:
             self.tracker.record_options(batch.select(batch.keys.keys() - stopped.keys()).keys, unread)
         if failure := build_failure(batch.node_ids, down, self.health.clock.now()):
-            self.change_attempts(build_block_request(failure, index_digests(batch.select(down).keys)))
+            self.change_attempts(build_block_request(failure, self._select_suspects(batch.select(down)), down))
         if errors := [*self.health.describe_stopped(stopped), *errors]:
             raise errors[0]
+
+    def _select_suspects(self, batch: Batch) -> KeyDigests:
+        """Return the keys of failed nodes that are not deployed on any other node or, if there are none, all keys."""
+        entries = (entry for keys in self.tracker.list_keys().values() for entry in keys)
+        proven = {(entry.key, entry.deployed_digest) for entry in entries}
+        suspects = {
+            node_id: [key for key in keys if (key.path, key.digest) not in proven] or keys
+            for node_id, keys in batch.keys.items()
+        }
+        return index_digests(suspects)

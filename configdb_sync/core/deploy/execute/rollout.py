@@ -48,6 +48,10 @@ class RolloutListener:
 class RolloutTarget(Protocol):
     """The selected nodes of an environment."""
 
+    @property
+    def node_ids(self) -> Collection[str] | None:
+        """Their IDs, or None for all nodes."""
+
     def plan(self) -> RolloutPlan:
         """Return what is left to deploy."""
 

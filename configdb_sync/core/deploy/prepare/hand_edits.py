@@ -93,7 +93,8 @@ class HandEditFinder:
             node = self._nodes[node_plan.node]
             node.edits = tuple(_iter_edits(node_plan))
             node.warnings += (
-                f"{problem.file or 'the node'} cannot be synced as it is: {problem.message}; see `configdb-sync plan`"
+                f"{problem.file or 'the node'} cannot be synced as it is: {problem.message}; see `configdb-sync plan`,"
+                " or undo an edit with `configdb-sync node restore`"
                 for problem in node_plan.problems
             )
 

@@ -52,7 +52,9 @@ def judge_changes(
     changes: NodeChanges, facts: NodeFacts, options: PlanOptions
 ) -> tuple[NodeChanges, tuple[ChangedKey, ...], tuple[ChangedKey, ...]]:
     """Return the changes that a node's batch must make, the keys that need no batch, and those that have no effect."""
-    settled = _find_settled_keys(changes, facts) if options.allows_direct else ()
+    in_use = _find_keys_in_use(changes, facts)
+    changes = replace(changes, keys=tuple(replace(key, is_in_use=key in in_use) for key in changes.keys))
+    settled = _find_settled_keys(changes) if options.allows_direct else ()
     ignored = _find_ignored_keys(changes, facts)
     return _add_facts(drop_keys(changes, settled + ignored), facts), settled, ignored
 
@@ -171,17 +173,22 @@ def _is_in_use(facts: OptionFacts, texts: OptionTexts) -> bool:
     return is_readable and _has_texts(facts, texts) and not list_outdated_readers(facts)
 
 
-def _find_settled_keys(changes: NodeChanges, facts: NodeFacts) -> tuple[ChangedKey, ...]:
+def _find_keys_in_use(changes: NodeChanges, facts: NodeFacts) -> tuple[ChangedKey, ...]:
     """Return the keys with whose options a node's daemons already run."""
     condition = changes.condition
-    if condition.has_failed or condition.has_unchecked_lines or changes.failures:
+    if condition.has_failed or condition.has_unchecked_lines:
         return ()
-    settled_options = {
+    used_options = {
         option for option, texts in _find_new_texts(changes, facts).items() if _is_in_use(facts[option], texts)
     } - _find_ignored_options(changes, facts)
-    # A value that only Fuel's tasks have brought still needs its health check.
-    keys = (key for key in _iter_option_keys(changes) if key.was_deployed or not key.was_read)
-    return tuple(key for key in keys if key.known_options <= settled_options)
+    return tuple(key for key in _iter_option_keys(changes) if key.known_options <= used_options)
+
+
+def _find_settled_keys(changes: NodeChanges) -> tuple[ChangedKey, ...]:
+    """Return the keys that need no batch. A value that only Fuel's tasks have brought still needs its health check."""
+    if changes.failures:
+        return ()
+    return tuple(key for key in changes.keys if key.is_in_use and (key.was_deployed or not key.was_read))
 
 
 def _find_ignored_keys(changes: NodeChanges, facts: NodeFacts) -> tuple[ChangedKey, ...]:

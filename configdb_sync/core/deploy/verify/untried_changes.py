@@ -4,6 +4,7 @@ Fuel's deployments apply every override that is not blocked. So that this never 
 
 1. The stage ``main`` notes which daemons are running, in one request, and the operator is notified.
 2. The background job after the stage ``post`` compares the daemons with that, and blocks the change if one is down.
+   If the deployment fails before that stage, the watch reports the outage, and ``deploy`` blocks the change.
 3. ``deploy`` compares them again before it plans, because a daemon may read an option only when it restarts days later.
 """
 
@@ -34,12 +35,16 @@ from configdb_sync.fuel.nodes.health import get_program, is_daemon
 
 def list_untried_keys(node: TrackedNode) -> list[UntriedKey]:
     """Return the changes that Fuel's tasks are about to read on a node, unless this is its first deployment."""
-    known_keys = {(key.key, key.digest): key for key in (node.untried.keys if node.untried else ())}
-    return [
-        known_keys.get((entry.key, entry.digest)) or UntriedKey(entry.key, entry.digest, _list_readers(entry))
-        for entry in node.keys
-        if entry.is_untried and not node.is_new
-    ]
+    known_keys = {key.key: key for key in (node.untried.keys if node.untried else ())}
+    keys = []
+    for entry in () if node.is_new else node.keys:
+        known = known_keys.get(entry.key)
+        if entry.is_untried and (known is None or known.digest != entry.digest):
+            keys.append(UntriedKey(entry.key, entry.digest, _list_readers(entry)))
+        elif known and (entry.is_untried or entry.dropped_options):
+            # Fuel never removes an option's line, so a daemon can still read one that has been unset or blocked.
+            keys.append(known)
+    return keys
 
 
 def _list_readers(entry: KeyDeployment) -> frozenset[str] | None:
@@ -117,18 +122,17 @@ class UntriedChecker:
             changes[node_id] = UntriedChange(tuple(node_keys), _select_daemons(node_keys, marks))
         self.tracker.record_untried(changes)
 
-    def record_outages(
-        self, changes: Mapping[str, UntriedChange], new_ids: Collection[str] = ()
-    ) -> dict[str, frozenset[str]]:
+    def record_outages(self, changes: Mapping[str, UntriedChange]) -> dict[str, frozenset[str]]:
         """Check the daemons of some nodes. Add those that crash or have died to the journal, and return them.
 
-        Both mappings are by node ID. A node that does not respond keeps its record, and is checked the next time.
-        The nodes with ``new_ids`` had no daemons before, so they are searched only for those that the others have lost.
+        Both mappings are by node ID. Only a healthy node counts as checked. The nodes that Fuel has just installed had
+        no daemons before, so they are searched only for those that the others have lost.
         """
         results = self.health.find_crashed({node_id: change.daemons for node_id, change in changes.items()})
         down = {node_id: items for node_id, items in results.items() if not isinstance(items, NodeError)}
         outages = dict(down)
         if lost_items := frozenset(item for items in down.values() for item in items):
+            new_ids = self.tracker.list_new_ids()
             self.health.begin_watching(new_ids)
             stopped = {node_id: self.health.get_sample(node_id).stopped & lost_items for node_id in new_ids}
             outages |= {node_id: items for node_id, items in stopped.items() if items}
@@ -141,7 +145,7 @@ class UntriedChecker:
             node_id: self._build_checked_change(node_id, tracked.get(node_id, TrackedNode()))
             for node_id in changes.keys() - results.keys()
         }
-        self.tracker.record_untried(checked | dict.fromkeys(down))
+        self.tracker.record_untried(checked)
         return down
 
     def _build_checked_change(self, node_id: str, node: TrackedNode) -> UntriedChange | None:

@@ -201,6 +201,10 @@ class DeploymentTracker:
         self._update(node_ids, lambda _, keys: tuple(replace(entry, is_initial=False) for entry in keys))
         return node_ids
 
+    def list_new_ids(self) -> list[str]:
+        """Return the nodes that Fuel's latest deployment has installed, as far as they have overrides."""
+        return [node_id for node_id, node in self.load().items() if node.is_new]
+
     def list_untried(self) -> dict[str, UntriedChange]:
         """Return the changes that Fuel has given to deployed nodes without a rollout, by node ID (U42)."""
         return {node_id: node.untried for node_id, node in self.load().items() if node.untried}
