@@ -17,7 +17,7 @@ from typing import TypeAlias
 from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import KeyPath
-from configdb_sync.core.inventory.keys import is_prefix
+from configdb_sync.core.inventory.keys import is_overlapping, is_prefix
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.ledger import compute_digest
 from configdb_sync.core.overrides.node_data import NodeData, RawAddress, RawOverride
@@ -176,8 +176,29 @@ def find_blocked_changes(data: NodeData, rule_set: RuleSet, now: datetime) -> Bl
         values |= dict.fromkeys(new_values, attempt)
         keys |= {value.key: attempt for value in attempt.values} | {override.key: attempt for override in setters}
         raw |= {override.address: attempt for override in setters if isinstance(override, RawOverride)}
+    for override, attempt in _find_uncovered_overrides(wanted, stable, rule_set.attempts, keys):
+        keys.setdefault(override.key, attempt)
+        if isinstance(override, RawOverride):
+            raw.setdefault(override.address, attempt)
     stable_rules = [rule for rule in stable.rules if rule.key in keys]
     return BlockedChanges([attempt for attempt, _ in blocking], values, keys, raw, stable_rules)
+
+
+def _find_uncovered_overrides(
+    wanted: NodeOverrides, stable: NodeOverrides, attempts: Sequence[Attempt], keys: Mapping[KeyPath, Attempt]
+) -> list[tuple[Override, Attempt]]:
+    """Return the new overrides that would give a node a tried value once the rules on the blocked ``keys`` are gone.
+
+    For example, a raw override may have the same bad value as the blocked rule that hides it.
+    """
+    overrides: list[Override] = [raw for raw in wanted.raw if raw not in stable.raw]
+    overrides += [rule for rule in wanted.rules if rule.key not in keys and rule not in stable.rules]
+    uncovered = []
+    for override in overrides:
+        cause = next((attempt for key, attempt in keys.items() if is_overlapping(key, override.key)), None)
+        if cause and any(value.is_partly_set_by(override) for attempt in attempts for value in attempt.values):
+            uncovered.append((override, cause))
+    return uncovered
 
 
 def describe_cause(attempt: Attempt) -> str:

@@ -124,6 +124,13 @@ def test_stage_that_fails_on_the_master_needs_no_retry(computes: MemoryCloud) ->
     assert (computes.deploy().exit_code, computes.list_values("workers")) == (ExitCode.OK, [9, 9, 9])
 
 
+def test_block_does_not_uncover_the_same_value_in_a_mapping(computes: MemoryCloud) -> None:
+    deploy_values(computes, {OPTION: BAD})
+    computes.override("configuration.nova_config", {TITLE: {"value": BAD}}, "123")
+    computes.deploy_in_fuel()
+    assert computes.list_values() == [None] * 3
+
+
 class TestFailedRemoval:
     @pytest.fixture(autouse=True)
     def _fail(self, controllers: MemoryCloud) -> None:

@@ -257,6 +257,13 @@ class TestRawOverride:
         assert fuel.env.deploy().rolled_back_ids == ("2",)
         assert list_values_after_scale_out(fuel) == [600] * 3
 
+    def test_is_not_uncovered_by_the_block_of_a_rule(self, fuel: FuelCloud) -> None:
+        break_nova_with(fuel, BAD)
+        fuel.env.overrides.set(KEY, BAD, role="compute")
+        fuel.env.deploy()
+        self.set_raw(fuel, BAD)
+        assert list_values_after_scale_out(fuel) == [None] * 3
+
     def test_of_a_node_cannot_be_held_back_and_says_so(self, fuel: FuelCloud) -> None:
         fail_value(fuel)
         result = self.set_raw(fuel, BAD, "--node", "3")
