@@ -18,7 +18,7 @@ COMMANDS: CommandTable = {
         "services": ("admin.services.services", "Manage the systemd services on this machine."),
         "keystone": ("admin.keystone.keystone", "Register ConfigDB in Keystone."),
         "hiera-backend": ("admin.hiera_backend.hiera_backend", "Manage the Hiera backend on the nodes."),
-        "finish-nodes": ("admin.new_nodes.finish_nodes", "Have newly installed nodes read their service options."),
+        "finish-nodes": ("admin.new_nodes.finish_nodes", "Check the nodes after a deployment by Fuel."),
     },
 }
 

@@ -18,7 +18,7 @@ from configdb_sync.operations.findings.store import FindingStore
 
 _MAX_TEXT_LENGTH = 160
 _MAX_FAILED_VALUES = 3
-_MAX_FAILURE_LENGTH = 400
+_MAX_FAILURE_LENGTH = 350
 _DELAYS = dict.fromkeys((FindingKind.NOT_DEPLOYED, FindingKind.ROLLOUT_UNFINISHED), timedelta(hours=1))
 """How long a finding must last before it is posted. It is normal for a rollout to take some time."""
 
