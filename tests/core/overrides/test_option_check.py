@@ -212,9 +212,10 @@ def test_a_stage_neither_asks_nor_waits(
 
     monkeypatch.setattr(NodeServices, "describe_options", describe_during_a_stage)
     assert set_options(cloud, {QUOTA: 5}) == []
-    nodes.contacted_ids.clear()
+    # The stage lists the daemons, because the option is untried (U42), but it imports no service.
+    nodes.asked_ids.clear()
     cloud.sync(stage=Stage.MAIN)
-    assert (len(reports), nodes.contacted_ids) == (1, set())
+    assert (len(reports), nodes.asked_ids) == (1, [])
 
 
 def test_a_warning_lasts_until_a_check_clears_it(cloud: Cloud, nodes: InstalledServices) -> None:
