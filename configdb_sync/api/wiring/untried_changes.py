@@ -53,7 +53,9 @@ def _notify(session: Session, environment_id: int, keys: Mapping[str, Collection
         with open_view(session, environment_id) as view:
             rule_set = view.read_rules()
             node_keys = [(node, key) for node in view.inventory.nodes for key in keys.get(node.id, ())]
-            text = describe_untried_keys(node_keys, rule_set, view.load_masker(rule_set))
+            # The text has no values, so the stage need not scan a node's documents for secrets a second time.
+            masker = view.storage.load_masker(view.base_masker, rule_set)
+            text = describe_untried_keys(node_keys, rule_set, masker)
         _LOG.warning("%s", text)
         if nailgun := session.connect_nailgun(fail_fast=True):
             with nailgun:
