@@ -245,7 +245,7 @@ class SyncJob:
         with log_tracking_errors(), open_tracker(self._session, self._options.environment) as tracker:
             if any(node.untried or any(entry.is_untried for entry in node.keys) for node in tracker.load().values()):
                 # Most stages have nothing to announce, and should not wait for the code of the health checks.
-                from configdb_sync.api.wiring.untried_changes import announce_untried_changes
+                from configdb_sync.api.wiring.stage_notifications import announce_untried_changes
 
                 announce_untried_changes(self._session, tracker, source, node_ids)
 

@@ -12,7 +12,7 @@ from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
 from configdb_sync.core.deploy.plan import Admission, NodeChanges, NodeCondition, PlanOptions, RolloutPlan
 from configdb_sync.core.deploy.prepare.batching import build_plan
 from configdb_sync.core.deploy.prepare.changed_keys import ChangeFinder
-from configdb_sync.core.deploy.prepare.hand_edits import HandEditFinder
+from configdb_sync.core.deploy.prepare.edited_files import HandEditFinder
 from configdb_sync.core.deploy.prepare.option_questions import PlanOptionCheck
 from configdb_sync.core.deploy.prepare.service_starts import announce_starts
 from configdb_sync.core.deploy.show.way_back import find_causes
