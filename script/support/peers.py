@@ -81,10 +81,16 @@ PEERS: dict[str, tuple[Program, ...]] = {
     "browser": (Program("chromium", "chromium"), Program("chromedriver", "chromium-driver")),
     "containers": CONTAINER_PROGRAMS,
     "curl": (Program("curl", "curl"),),
+    "dnsmasq": (Program("dnsmasq", "dnsmasq-base", "usr/sbin", relocatable=False),),
     "ext4": (Program("mkfs.ext4", "e2fsprogs", "usr/sbin", relocatable=False),),
     "groff": (Program("groff", "groff-base", relocatable=False),),
     "haproxy": (Program("haproxy", "haproxy", "usr/sbin"),),
     "logrotate": (Program("logrotate", "logrotate", "usr/sbin", relocatable=False),),
+    # The server's package depends on Galera.
+    "mariadb": (
+        Program("mariadbd", "mariadb-server", "usr/sbin", relocatable=False),
+        Program("mariadb", "mariadb-client", relocatable=False),
+    ),
     # MCollective itself is in MCOLLECTIVE_FILES.
     "mcollective": (
         Program("rabbitmq-server", "rabbitmq-server", "usr/sbin", relocatable=False),

@@ -13,7 +13,7 @@ FILE = Path("/usr/sbin/policy-rc.d")
 SYSTEMD_DIRECTORY = Path("/etc/systemd/system")
 # The lab and the tests run private instances of these. Other new units, such as systemd's own, are not ours to disable.
 _PEER_SERVICES = {
-    *("apache2", "corosync", "epmd", "haproxy", "logd", "mcollective", "nginx", "pacemaker"),
+    *("apache2", "corosync", "epmd", "haproxy", "logd", "mariadb", "mcollective", "nginx", "pacemaker"),
     *("postgresql", "prometheus", "puppet", "rabbitmq-server"),
 }
 _VARIABLE = "TESTS_DENY_SERVICE_STARTS"

@@ -14,6 +14,7 @@ from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.errors import SettingsError
 from configdb_sync.fuel.nodes.health import OSD_PREFIX, HealthSample
+from configdb_sync.fuel.nodes.readiness import GALERA_ITEM, is_hosted
 
 
 class ClusterKind(NamedTuple):
@@ -125,9 +126,14 @@ def find_weak_items(
     on all controllers blocks nothing, and can be repaired. If it is down on nodes 1 and 2, only node 3 is refused.
     """
     weak_items = set(peer.unhealthy - own.unhealthy - own.unstable)
+    # Most large clouds have a broken router or network somewhere, which says nothing about the node that hosts it.
+    weak_items = {item for item in weak_items if not is_hosted(item)}
     # No two nodes share an OSD's item, but a node without a working OSD has none to lose either.
     if not any(item.startswith(OSD_PREFIX) for item in own.healthy):
         weak_items = {item for item in weak_items if not item.startswith(OSD_PREFIX)}
+    # A database that keeps losing its sync is not reported as unhealthy.
+    if GALERA_ITEM in own.healthy and GALERA_ITEM in peer.unstable:
+        weak_items.add(GALERA_ITEM)
     # A daemon that was simply stopped is not reported as unhealthy. It only shows in a comparison of like nodes.
     for cluster in CLUSTERS:
         roles = own_roles.intersection(cluster.roles)

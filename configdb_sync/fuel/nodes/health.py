@@ -1,4 +1,4 @@
-"""The checks of a node's health, and the parsers of their untrusted output (U37). No I/O.
+"""The checks of a node's health, and the parsers of their untrusted output (U37, U43). No I/O.
 
 To add a check, write ``remote/scripts/health-NAME.sh`` and add an entry to ``CHECKS``. The script prints nothing on a
 node to which it does not apply.
@@ -10,13 +10,22 @@ import csv
 import json
 import re
 from collections import defaultdict
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from http import HTTPStatus
 
+from configdb_sync.basics.common.names import format_names, sanitize_line
 from configdb_sync.basics.hiera.option_files import KNOWN_PROGRAMS
 from configdb_sync.errors import NodeError
 from configdb_sync.fuel.nodes.pacemaker import get_resource_program, parse_cluster
+from configdb_sync.fuel.nodes.readiness import (
+    DATABASE_PROGRAMS,
+    GALERA_ITEM,
+    HOSTING_AGENTS,
+    SERVICE_APIS,
+    get_item_kind,
+    is_hosted,
+)
 from configdb_sync.fuel.nodes.remote.command_output import (
     CommandOutput,
     describe_command_failure,
@@ -40,6 +49,12 @@ _REQUEST_SECONDS = 20
 _STOPPED = "stopped "
 _NUMBER_AND_NAME = re.compile(r"(?P<number>[0-9]{1,20}) (?P<name>[ -~]{1,256})")
 _OSD = re.compile(r"osd\.(?P<id>[0-9]{1,10}) (?P<state>(up|down) (in|out)) (?P<up_from>[0-9]{1,10})")
+_PROBE_RESULT = re.compile(
+    r"listed (?P<kind>dhcp|router)"
+    r"|(?P<state>up|down|unknown) (?P<item>(bridge|database|dhcp|router|volume):\S{1,256})( (?P<reason>[ -~]{1,200}))?"
+)
+_API_TABLE = json.dumps([api._asdict() for api in SERVICE_APIS])
+_API_REJECTIONS = {api.name: api.rejection for api in SERVICE_APIS}
 _BACKEND = re.compile(r"[\w.:-]{1,256}", re.ASCII)
 _BACKEND_PROGRAMS = {
     "ceilometer": "ceilometer-api",
@@ -49,6 +64,13 @@ _BACKEND_PROGRAMS = {
     "neutron": "neutron-server",
     "nova-metadata-api": "nova-api",
     "sahara": "sahara-api",
+}
+_PROGRAMS_BY_KIND = {
+    **HOSTING_AGENTS,
+    "bridge": "neutron-l3-agent",
+    "galera": "mysqld",
+    "mongodb": "mongodb",
+    "volume": "cinder-volume",
 }
 _CONNECTED_PROGRAMS = (
     *("ceilometer-agent-notification", "ceilometer-collector"),
@@ -66,16 +88,20 @@ class HealthSample:
     """One sample of a node's health. An item in a doubtful state is neither healthy nor unhealthy.
 
     An item is the name of an init service, ``pacemaker:PRIMITIVE``, ``haproxy:BACKEND``, ``apache:APPLICATION``,
-    ``rabbitmq:PROGRAM``, ``ceph:osd.ID``, ``ceph:mon``, ``ceph:connection`` or ``mongodb:member``.
+    ``rabbitmq:PROGRAM``, ``ceph:osd.ID``, ``ceph:mon``, ``ceph:connection`` or ``mongodb:member``. The items for
+    readiness (U43) are ``api:NAME``, ``database:PROGRAM``, ``router:ID``, ``dhcp:NETWORK_ID``, ``bridge:external``,
+    ``volume:BACKEND`` and ``galera:synced``.
 
     Attributes:
         healthy: For each item that works, a mark that stays equal while it is stable, such as a process ID.
         unhealthy: The items that their supervisor says should work on this node, but that do not.
-        checked: The titles of the checks that applied and ran.
+        checked: The titles of the checks that ran and found an item.
         unchecked: Why a check could not run, by title. A peer that is not on the node is not listed.
         unstable: In a sample that stands for several, the items that came, went or changed their mark meanwhile.
         stopped: The init system's services that it neither runs nor is about to start.
         unmanaged: The programs that Pacemaker has started on this node, but must leave alone, as in maintenance mode.
+        reasons: What is wrong with an item, such as ``HTTP 503``, if its check can tell.
+        listed_kinds: The kinds of hosted item, such as ``router``, of which the sample has all that belong on the node.
     """
 
     healthy: Mapping[str, str] = field(default_factory=dict)
@@ -85,6 +111,19 @@ class HealthSample:
     unstable: frozenset[str] = frozenset()
     stopped: frozenset[str] = frozenset()
     unmanaged: frozenset[str] = frozenset()
+    reasons: Mapping[str, str] = field(default_factory=dict)
+    listed_kinds: frozenset[str] = frozenset()
+
+    def list_unassigned(self, items: Iterable[str]) -> frozenset[str]:
+        """Return the routers and DHCP servers among some items that are deleted, disabled or on other nodes (U43)."""
+        listed = frozenset(item for item in items if get_item_kind(item) in self.listed_kinds)
+        return listed.difference(self.healthy, self.unhealthy)
+
+    def describe(self, items: Iterable[str]) -> str:
+        """Return some items as a text, each with its reason, as in ``api:glance-api (HTTP 503), nova-api``."""
+        # A long list is cut off, and hundreds of routers must not hide the daemon that has failed.
+        ordered = sorted(items, key=lambda item: (is_hosted(item), item))
+        return format_names([f"{item} ({self.reasons[item]})" if item in self.reasons else item for item in ordered])
 
 
 @dataclass(frozen=True)
@@ -111,16 +150,14 @@ def get_program(item: str) -> str:
     match item.split(":", 1):
         case ["pacemaker", primitive]:
             return get_resource_program(primitive)
-        case ["haproxy", backend]:
+        case ["haproxy" | "api", backend]:
             return _BACKEND_PROGRAMS.get(backend, backend)
-        case ["apache" | "rabbitmq", program]:
+        case ["apache" | "database" | "rabbitmq", program]:
             return program
         case ["ceph", daemon]:
             return f"ceph-{daemon.partition('.')[0]}"
-        case ["mongodb", _]:
-            return "mongodb"
         case _:
-            return item
+            return _PROGRAMS_BY_KIND.get(get_item_kind(item), item)
 
 
 def is_daemon(item: str) -> bool:
@@ -134,6 +171,8 @@ def parse_health(outputs: Mapping[str, CommandOutput]) -> HealthSample:
     unhealthy: set[str] = set()
     stopped: set[str] = set()
     unmanaged: set[str] = set()
+    reasons: dict[str, str] = {}
+    listed_kinds: set[str] = set()
     checked: list[str] = []
     unchecked: dict[str, str] = {}
     for check in CHECKS:
@@ -150,7 +189,9 @@ def parse_health(outputs: Mapping[str, CommandOutput]) -> HealthSample:
             stopped |= result.stopped
             unmanaged |= result.unmanaged
             unchecked |= result.unchecked
-            if not result.unchecked:
+            reasons |= result.reasons
+            listed_kinds |= result.listed_kinds
+            if not result.unchecked and (result.healthy or result.unhealthy or check.is_required):
                 checked.append(check.title)
     # Ironic's single nova-compute may move to another controller, and takes its connections along.
     if "pacemaker:p_nova_compute_ironic" in healthy:
@@ -162,6 +203,8 @@ def parse_health(outputs: Mapping[str, CommandOutput]) -> HealthSample:
         unchecked,
         stopped=frozenset(stopped),
         unmanaged=frozenset(unmanaged),
+        reasons=reasons,
+        listed_kinds=frozenset(listed_kinds),
     )
 
 
@@ -283,6 +326,39 @@ def _parse_mongodb(lines: list[str]) -> HealthSample:
     return HealthSample(unhealthy=frozenset({_MONGODB_MEMBER}))
 
 
+def _parse_apis(lines: list[str]) -> HealthSample:
+    healthy, unhealthy, reasons = {}, set(), {}
+    for name, statuses in _group_numbers(lines).items():
+        item, status = f"api:{name}", max(statuses)
+        if status == _API_REJECTIONS.get(name):
+            healthy[item] = ""
+        else:
+            reasons[item] = f"HTTP {status}" if status else "no response"
+            if status >= HTTPStatus.INTERNAL_SERVER_ERROR:
+                unhealthy.add(item)
+    return HealthSample(healthy, frozenset(unhealthy), reasons=reasons)
+
+
+def _parse_probe_results(lines: list[str]) -> HealthSample:
+    results = match_lines(_PROBE_RESULT, [sanitize_line(line) for line in lines])
+    reasons = {result["item"]: result["reason"] for result in results if result["reason"]}
+    return HealthSample(
+        # If two daemons have a backend of the same name, both must work.
+        {result["item"]: "" for result in results if result["state"] == "up" and result["item"] not in reasons},
+        frozenset(result["item"] for result in results if result["state"] == "down"),
+        reasons=reasons,
+        listed_kinds=frozenset(result["kind"] for result in results if result["kind"]),
+    )
+
+
+def _parse_galera(lines: list[str]) -> HealthSample:
+    status = {name: value for name, _, value in (line.partition("\t") for line in lines)}
+    state = f"{status.get('wsrep_local_state_comment')}, {status.get('wsrep_cluster_status')}"
+    if state == "Synced, Primary":
+        return HealthSample({GALERA_ITEM: ""})
+    return HealthSample(unhealthy=frozenset({GALERA_ITEM}), reasons={GALERA_ITEM: sanitize_line(state)})
+
+
 CHECKS = (
     Check("init", "services", _parse_init, is_required=True),
     Check(
@@ -298,4 +374,9 @@ CHECKS = (
     Check("rabbitmq", "connections to RabbitMQ", _parse_rabbitmq, lambda _: _CONNECTED_PROGRAMS),
     Check("ceph", "Ceph's daemons", _parse_ceph, unhealthy_on_failure=frozenset({"ceph:connection"})),
     Check("mongodb", "MongoDB's replicas", _parse_mongodb, unhealthy_on_failure=frozenset({_MONGODB_MEMBER})),
+    Check("apis", "APIs", _parse_apis, lambda _: [str(_REQUEST_SECONDS), _API_TABLE]),
+    Check("databases", "database credentials", _parse_probe_results, lambda _: DATABASE_PROGRAMS),
+    Check("networks", "routers and DHCP servers", _parse_probe_results),
+    Check("volumes", "volume backends", _parse_probe_results),
+    Check("galera", "Galera's members", _parse_galera, unhealthy_on_failure=frozenset({GALERA_ITEM})),
 )

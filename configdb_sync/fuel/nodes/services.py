@@ -34,6 +34,7 @@ from configdb_sync.fuel.nodes.remote.programs import (
     UPLOAD_FILE,
     build_call_arguments,
     build_daemons_arguments,
+    build_probes_program,
     parse_reply,
 )
 from configdb_sync.fuel.nodes.service_files import (
@@ -259,7 +260,7 @@ class NodeServices:
 def _build_check_arguments(checks: Mapping[str, Sequence[str]]) -> list[str]:
     """Return the arguments of ``health.sh``, given those of each check by its name."""
     builder = CommandBuilder(CHECK_SECONDS)
-    words = build_daemons_arguments()
+    words = [*build_daemons_arguments(), build_probes_program()]
     for name, arguments in checks.items():
         words += [name, builder.build_command(f"health-{name}", *arguments)]
     return words

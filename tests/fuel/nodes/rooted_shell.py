@@ -30,6 +30,8 @@ FIXED_PATHS = (
     "/var/log/puppet.log",
     "/etc/init/",
     "/etc/nova/",
+    "/etc/cinder/",
+    "/etc/wsrepclustercheckrc",
     "/etc/heat/",
     "/etc/keystone/",
     "/etc/neutron/",

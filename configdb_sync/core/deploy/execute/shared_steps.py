@@ -42,7 +42,7 @@ class Verdict(NamedTuple):
 def take_baseline(rollout: Rollout, batch: Batch) -> dict[str, frozenset[str]]:
     """Return the health items that must be healthy after a batch, by node ID."""
     down = rollout.transactions.journal.load().stopped_services
-    baseline = rollout.health.take_baseline(batch.node_ids, down)
+    baseline = rollout.health.take_baseline(batch.node_ids, down, is_direct=batch.is_direct)
     if batch.is_control_plane:
         members = rollout.report.plan.members
         peer_ids = [

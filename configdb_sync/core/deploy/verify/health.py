@@ -1,4 +1,4 @@
-"""Compare the nodes' health before and after a batch, and with that of their peers (U34, U37).
+"""Compare the nodes' health before and after a batch, and with that of their peers (U34, U37, U43).
 
 Fuel calls a deployment successful if every task has ended well, even if a service is down. So the nodes are observed.
 ``fuel.nodes.health`` describes each as a set of *items*, such as ``nova-api`` or ``haproxy:keystone-1``. This module
@@ -32,6 +32,7 @@ from configdb_sync.core.deploy.report import (
 from configdb_sync.core.deploy.verify.stability import SETTLE_SECONDS, SUSPECT_SETTLE_SECONDS, HealthHistory
 from configdb_sync.errors import NodeError
 from configdb_sync.fuel.nodes.health import HealthSample, get_program, is_daemon
+from configdb_sync.fuel.nodes.readiness import GALERA_ITEM, HOSTING_AGENTS, get_item_kind, is_hosted
 from configdb_sync.fuel.nodes.services import NodeServices
 
 MAX_WAIT_SECONDS = 150.0
@@ -45,6 +46,9 @@ _MAX_WAIT_BEFORE_SECONDS = 2 * SETTLE_SECONDS
 
 PAUSE_SECONDS = 2.0
 """The time between the end of a sample and the next one."""
+
+_TASK_ONLY_ITEMS = frozenset({GALERA_ITEM})
+"""A direct batch cannot harm these. So a backup that desyncs a database must neither hold it up nor roll it back."""
 
 _TRANSIENT_SERVICES = ("user@*", "*getty*", "tty[0-9]*", "systemd-*named", "systemd-localed", "systemd-timedated")
 """These start and stop with logins and requests."""
@@ -101,21 +105,24 @@ class HealthMonitor:
         """Take a first sample of some nodes. What is still the same at their turn then needs no wait."""
         self._record([node_id for node_id in node_ids if node_id not in self._histories])
 
-    def take_baseline(self, node_ids: Collection[str], down: Mapping[str, frozenset[str]]) -> dict[str, frozenset[str]]:
+    def take_baseline(
+        self, node_ids: Collection[str], down: Mapping[str, frozenset[str]], *, is_direct: bool = False
+    ) -> dict[str, frozenset[str]]:
         """Return the items that must be healthy after a batch, by node ID. Raises ``RolloutFailedError``.
 
         They are those that are healthy now, and those that an earlier rollout has left ``down``.
         """
         baseline = {}
         for node_id, health in unwrap_results(self._observe(node_ids), "list the services").items():
-            if expected := self.drop_ignored({*health.healthy, *down.get(node_id, ())}):
+            at_risk = health.healthy.keys() - (_TASK_ONLY_ITEMS if is_direct else ())
+            if expected := self.drop_ignored({*at_risk, *down.get(node_id, ())}):
                 baseline[node_id] = expected
             self.unchecked += [
                 (node_id, f"{title} were not checked: {reason}") for title, reason in health.unchecked.items()
             ]
             self.unstable[node_id] = self.drop_ignored(health.unstable - expected)
-            if broken := self.drop_ignored(health.unhealthy - health.unstable - expected):
-                self.unchecked.append((node_id, f"already unhealthy, so not checked: {format_names(sorted(broken))}"))
+            if broken := self.drop_ignored(health.unhealthy.union(health.reasons) - health.unstable - expected):
+                self.unchecked.append((node_id, f"already unhealthy, so not checked: {health.describe(broken)}"))
         return baseline
 
     def take_peer_baseline(
@@ -176,22 +183,40 @@ class HealthMonitor:
         A node's wait ends when all its items are stable, when one has clearly failed, or after the ``timeout``.
         ``check_interruption`` is called throughout, and may raise ``RolloutInterruptedError``. That then tells which
         items were not well.
+
+        A router or DHCP server is expected only where Neutron wants it now: on another of these nodes if it has been
+        moved there, and nowhere if a user has deleted it (U43).
         """
         if self.nodes is None or not expected:
             return dict.fromkeys(expected, NodeError("that needs MCollective"))
         required = {node_id: self.drop_ignored(items) for node_id, items in expected.items()}
+        samples_before = {node_id: self.get_sample(node_id) for node_id in required}
         # Only what is seen after the batch counts, because a mark need not change when its daemon is restarted.
         histories = {node_id: self._histories[node_id].start_over() for node_id in required}
         self._histories.update(histories)
 
+        def list_required(node_id: str) -> frozenset[str]:
+            return required[node_id] - self.get_sample(node_id).list_unassigned(required[node_id])
+
+        def find_problem(node_id: str) -> frozenset[str] | NodeError:
+            history, items = histories[node_id], list_required(node_id)
+            return history.list_failed(items) or history.error or items - history.stable
+
         def list_awaited(node_id: str) -> frozenset[str] | None:
-            history, items = histories[node_id], required[node_id]
-            has_passed = not history.error and items <= history.stable
-            return None if has_passed or history.list_failed(items) else items - history.stable
+            history, items = histories[node_id], list_required(node_id)
+            return items - history.stable if find_problem(node_id) and not history.list_failed(items) else None
 
         began = self.clock.monotonic()
         try:
             self._timed_out_ids = self._watch(required, list_awaited, self.timeout, check_interruption)
+            departed = {item for node_id, items in required.items() for item in items - list_required(node_id)}
+            if departed and not any(map(find_problem, required)):
+                # The peers may have passed before Neutron moved anything to them, so they are sampled again.
+                for node_id in required:
+                    kinds = self.get_sample(node_id).listed_kinds | samples_before[node_id].listed_kinds
+                    arrivals = {item for item in departed if get_item_kind(item) in kinds}
+                    required[node_id] |= arrivals - samples_before[node_id].unhealthy
+                self._timed_out_ids = self._watch(required, list_awaited, self.timeout, check_interruption)
         except RolloutInterruptedError as error:
             self._record([node_id for node_id in required if list_awaited(node_id) is not None])
             # Who raises the limit expects a slower start.
@@ -199,15 +224,20 @@ class HealthMonitor:
             error.unwell = {
                 node_id: items
                 for node_id, history in histories.items()
-                if not history.is_silent and (items := history.list_unwell(required[node_id], is_starting=is_starting))
+                if not history.is_silent
+                and (items := history.list_unwell(list_required(node_id), is_starting=is_starting))
             }
             raise
         stopped = {}
         for node_id, history in histories.items():
-            if result := history.list_failed(required[node_id]) or history.error or required[node_id] - history.stable:
-                stopped[node_id] = result
+            if problem := find_problem(node_id):
+                stopped[node_id] = problem
             elif node_id in batch_ids:  # A peer has passed only a part.
                 self.checked.append((node_id, ", ".join(history.latest.checked)))
+                self.unchecked += [
+                    (node_id, f"whether {agent} works, because Neutron has assigned nothing to it")
+                    for agent in _list_idle_agents(samples_before[node_id], history.latest)
+                ]
         return stopped
 
     def describe_stopped(
@@ -219,7 +249,7 @@ class HealthMonitor:
             if isinstance(result, NodeError):
                 yield build_node_error(node_id, "check the services", result)
             else:
-                node_ids_by_items[result].append(node_id)
+                node_ids_by_items[self.get_sample(node_id).describe(result)].append(node_id)
         remark = "even after the rollback" if is_rollback else "but healthy before the deployment"
         for items, node_ids in node_ids_by_items.items():
             advice = "If the stop is intended, name it in `allow_stop`, and add `retry`"
@@ -231,7 +261,7 @@ class HealthMonitor:
             if self._timed_out_ids.intersection(node_ids):
                 advice += f". If it needs more than {self.timeout:.0f} seconds, give `health_timeout` and `retry`"
             yield ServiceStoppedError(
-                f"down on {format_node_ids(node_ids)}, {remark}: {format_names(sorted(items))}",
+                f"down on {format_node_ids(node_ids)}, {remark}: {items}",
                 hint=f"see the service's log there. {advice}",
             )
 
@@ -247,6 +277,7 @@ class HealthMonitor:
         for node_id in node_ids:
             if not self._histories[node_id].error:
                 down[node_id] -= self._histories[node_id].stable
+                down[node_id] -= self.get_sample(node_id).list_unassigned(down[node_id])
         journal.replace_stopped(entry, {node_id: items for node_id, items in down.items() if items})
 
     def find_crashed(self, marks: Mapping[str, Mapping[str, str]]) -> dict[str, frozenset[str] | NodeError]:
@@ -297,7 +328,8 @@ class HealthMonitor:
                 problems[peer_id] = "offline"
             elif items := self.drop_ignored(_drop_programs(conditions[peer_id].down, conditions[node_id].down)):
                 problems[peer_id] = f"unhealthy: {format_names(sorted(items))}"
-        problems = problems or self._find_weak_peers(pairs, members)
+        direct_ids = {node_id for batch in batches if batch.is_direct for node_id in batch.keys}
+        problems = problems or self._find_weak_peers(pairs, members, direct_ids)
         if problems:
             refused_ids = list(dict.fromkeys(node_id for node_id, peer_id in pairs if peer_id in problems))
             raise DegradedClusterError(
@@ -308,9 +340,9 @@ class HealthMonitor:
             )
 
     def _find_weak_peers(
-        self, pairs: Sequence[tuple[str, str]], members: Mapping[str, frozenset[str]]
+        self, pairs: Sequence[tuple[str, str]], members: Mapping[str, frozenset[str]], direct_ids: Collection[str]
     ) -> dict[str, str]:
-        """Return what is wrong with each peer that cannot stand in for its node."""
+        """Return what is wrong with each peer that cannot stand in for its node. The ``direct_ids`` run no tasks."""
         samples = self._observe({node_id for pair in pairs for node_id in pair})
         # A daemon that crashes on a peer may do the same on the node, only more slowly. Then the node may go on.
         suspects: dict[str, frozenset[str]] = defaultdict(frozenset)
@@ -331,8 +363,12 @@ class HealthMonitor:
                 continue  # That stops the node's own batch, when its baseline is taken.
             if isinstance(peer, NodeError):
                 problems[peer_id] = f"unreachable: {peer.message}"
-            elif items := self.drop_ignored(find_weak_items(own, members[node_id], peer, members[peer_id])):
-                problems[peer_id] = f"unhealthy: {format_names(sorted(items))}"
+                continue
+            items = self.drop_ignored(find_weak_items(own, members[node_id], peer, members[peer_id]))
+            if node_id in direct_ids:
+                items -= _TASK_ONLY_ITEMS
+            if items:
+                problems[peer_id] = f"unhealthy: {peer.describe(items)}"
         return problems
 
     def _observe(self, node_ids: Collection[str]) -> Mapping[str, HealthSample | NodeError]:
@@ -362,8 +398,14 @@ class HealthMonitor:
         began, ended = self._record(node_ids)
         # The limit is counted like an item's time, so that slow samples cannot use it up before there is evidence.
         start = ended
+        fewest_hosted = None
         while True:
             awaited = {node_id: items for node_id in node_ids if (items := list_awaited(node_id)) is not None}
+            # An agent needs many minutes for hundreds of routers, and a rollback would make it start again. So the
+            # limit starts over as long as it makes progress.
+            hosted_count = sum(is_hosted(item) for items in awaited.values() for item in items)
+            if hosted_count and (fewest_hosted is None or hosted_count < fewest_hosted):
+                start, fewest_hosted = ended, hosted_count
             if not awaited or began >= start + limit:
                 return set(awaited)
             self.on_wait(self._describe_wait(awaited, ended - start, limit))
@@ -423,6 +465,13 @@ class HealthMonitor:
     def drop_ignored(self, items: Iterable[str]) -> frozenset[str]:
         """Return the items without those that may stop."""
         return frozenset(item for item in items if not self.may_stop(item))
+
+
+def _list_idle_agents(before: HealthSample, after: HealthSample) -> list[str]:
+    """Return Neutron's agents that were restarted between two samples, but have nothing that shows that they work."""
+    restarted = {get_program(item) for item, _ in after.healthy.items() - before.healthy.items() if is_daemon(item)}
+    idle_kinds = after.listed_kinds.difference(map(get_item_kind, (*after.healthy, *after.unhealthy)))
+    return sorted(restarted.intersection(HOSTING_AGENTS[kind] for kind in idle_kinds))
 
 
 def _drop_programs(items: Iterable[str], other_items: Iterable[str]) -> frozenset[str]:

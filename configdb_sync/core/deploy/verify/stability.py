@@ -1,4 +1,4 @@
-"""Judge a node's health items by a series of timed samples (U37). No I/O.
+"""Judge a node's health items by a series of timed samples (U37, U43). No I/O.
 
 A daemon that crashes and is started again looks healthy in most single samples. So an item is *stable* only once it has
 kept its mark, such as its process ID, for ``SETTLE_SECONDS``. It has *failed* only on evidence that a daemon with good
@@ -7,11 +7,14 @@ settings never gives. Anything between the two needs more samples.
 
 from __future__ import annotations
 
+import math
+import re
 from collections.abc import Collection
 from dataclasses import dataclass, field, replace
 
 from configdb_sync.errors import NodeError
 from configdb_sync.fuel.nodes.health import HealthSample, get_program, is_daemon
+from configdb_sync.fuel.nodes.readiness import get_item_kind, is_hosted
 
 SETTLE_SECONDS = 22.0
 """How long an item must stay healthy. A daemon that crashes on a bad setting runs for a moment after each start, and
@@ -23,6 +26,15 @@ reach the bad setting (U42)."""
 
 GRACE_SECONDS = 15.0
 """How long a daemon may keep crashing, or its job stay stopped. What it depends on may have been restarted too."""
+
+ERROR_SECONDS = 30.0
+"""How long a service may keep reporting an error, such as HTTP 500, although what it depends on is healthy (U43)."""
+
+_KINDS_WITH_ERRORS = frozenset({"apache", "api", "bridge", "database", "volume"})
+"""These items are unhealthy only after an explicit error. A router or a row in HAProxy also is while it starts."""
+
+_DEPENDENCY = re.compile("haproxy|keystone|memcached|mysql|vip_")
+"""The start of the programs without which a service with good settings reports errors too."""
 
 
 @dataclass
@@ -107,6 +119,9 @@ class HealthHistory:
         return frozenset(item for item in self._tracks if self._last_at < self._get_settling_time(item))
 
     def _get_settling_time(self, item: str) -> float:
+        if is_hosted(item):
+            # Users change their networks all the time, so a busy cloud would never settle. The agents still have to.
+            return -math.inf
         track = self._tracks[item]
         is_suspect = item in self.suspects and track.mark is not None
         return track.since + (SUSPECT_SETTLE_SECONDS if is_suspect else SETTLE_SECONDS)
@@ -145,13 +160,28 @@ class HealthHistory:
     def list_failed(self, items: frozenset[str]) -> frozenset[str]:
         """Return what is down of some items if one of them has clearly failed, and otherwise nothing."""
         pending = items - self.stable
-        programs = {get_program(item) for item in pending if self._has_stopped(item) or self._is_crash_looping(item)}
+        programs = {
+            get_program(item)
+            for item in pending
+            if self._has_stopped(item) or self._is_crash_looping(item) or self._has_steady_error(item, pending)
+        }
         if not programs:
             return frozenset()
         return self.list_unwell(items).union(item for item in pending if get_program(item) in programs)
 
     def _has_stopped(self, item: str) -> bool:
         return item in self._stopped_since and self._last_at >= self._stopped_since[item] + GRACE_SECONDS
+
+    def _has_steady_error(self, item: str, pending: Collection[str]) -> bool:
+        """Return whether an item keeps reporting an error that none of the other ``pending`` items can explain.
+
+        For example, Glance responds with 503 until HAProxy has taken the only Keystone back, which takes a minute.
+        """
+        if get_item_kind(item) not in _KINDS_WITH_ERRORS or item not in self.latest.unhealthy:
+            return False
+        own_service = get_program(item).partition("-")[0]
+        awaited_services = {match[0] for other in pending if (match := _DEPENDENCY.match(get_program(other)))}
+        return awaited_services <= {own_service} and self._last_at >= self._tracks[item].since + ERROR_SECONDS
 
     def _is_crash_looping(self, item: str) -> bool:
         """Return whether a daemon has ended at least twice, and once after the ``GRACE_SECONDS``."""

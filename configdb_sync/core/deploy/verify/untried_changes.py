@@ -31,6 +31,7 @@ from configdb_sync.core.overrides.tracking.states import KeyDeployment, TrackedN
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.errors import NodeError
 from configdb_sync.fuel.nodes.health import get_program, is_daemon
+from configdb_sync.fuel.nodes.readiness import get_item_kind
 
 
 def list_untried_keys(node: TrackedNode) -> list[UntriedKey]:
@@ -55,8 +56,9 @@ def _list_readers(entry: KeyDeployment) -> frozenset[str] | None:
 
 
 def _may_affect(key: UntriedKey, item: str) -> bool:
-    is_process = is_daemon(item) or item.startswith("apache:")
-    return is_process and (key.programs is None or get_program(item) in key.programs)
+    # The items for database credentials and bridges are left out. They judge a file, which no daemon may have read yet.
+    is_service = is_daemon(item) or get_item_kind(item) in {"apache", "api", "dhcp", "router", "volume"}
+    return is_service and (key.programs is None or get_program(item) in key.programs)
 
 
 def _select_daemons(keys: Collection[UntriedKey], marks: Mapping[str, str]) -> dict[str, str]:

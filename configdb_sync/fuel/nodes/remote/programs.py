@@ -60,7 +60,7 @@ def build_node_layout() -> dict[str, Any]:
     """Return what ``daemons.py`` needs to know about a node, as a JSON object (U41).
 
     ``services`` has each service by the name of its user, with the programs whose names do not begin with that name
-    and a hyphen. The other entries are the paths at which the processes and their supervisors are found.
+    and a hyphen. The other entries are the paths at which processes, supervisors and network namespaces are found.
     """
     services: dict[str, list[str]] = {file.project: [] for file in OPTION_FILES.values()}
     for file in OPTION_FILES.values():
@@ -72,12 +72,18 @@ def build_node_layout() -> dict[str, Any]:
         "upstart": "/etc/init/",
         "cib": "/var/lib/pacemaker/cib/cib.xml",
         "apache": "/var/run/apache2/apache2.pid",
+        "namespaces": "/var/run/netns",
     }
 
 
 def build_daemons_arguments() -> list[str]:
     """Return the first arguments of ``health.sh`` and ``restart.sh``, with which they run ``daemons.py`` (U41)."""
     return [_build_program(("texts", "daemons"), "module.main()"), json.dumps(build_node_layout())]
+
+
+def build_probes_program() -> str:
+    """Return the argument with which ``health.sh`` runs ``probes.py`` (U43)."""
+    return _build_program(("texts", "safe_files", "ini_file", "daemons", "read_files", "probes"), "module.main()")
 
 
 def build_call_arguments(action: str, requests: Iterable[object], inbox: str = "") -> list[str]:

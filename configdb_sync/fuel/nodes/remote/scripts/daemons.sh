@@ -6,9 +6,17 @@
 #   apache                    Apache's main process
 #   processes PROGRAM...      the main process of each daemon, the oldest first
 #   connections PROGRAM...    0 for each daemon, and the inode of each of its connections to a broker
-query_daemons() (
+query_daemons() { run_program "$daemons_program" "$@"; }
+
+# Run probes.py, which only health.sh has.
+run_probes() { run_program "$probes_program" "$@"; }
+
+run_program() (
+    source=$1
+    shift
     python=$(command -v python2.7 || command -v python3) || { echo 'Python is not installed' >&2; exit 1; }
-    printf %s "$daemons_program" | base64 -d | gzip -d | "$python" -B - "$node_layout" "$@"
+    # Python imports modules from the working directory, so that must be one to which only root can write.
+    cd / && printf %s "$source" | base64 -d | gzip -d | "$python" -B - "$node_layout" "$@"
 )
 
 # These print process IDs, and fail if there are none.

@@ -1,7 +1,7 @@
-# Arguments: DAEMONS_PROGRAM NODE_LAYOUT [NAME COMMAND]...
+# Arguments: DAEMONS_PROGRAM NODE_LAYOUT PROBES_PROGRAM [NAME COMMAND]...
 # Run the commands at once. Print "NAME out LINE" and "NAME err LINE" for their output, and "NAME exit CODE".
-export daemons_program="$1" node_layout="$2"
-shift 2
+export daemons_program="$1" node_layout="$2" probes_program="$3"
+shift 3
 add_prefix() {
     while IFS= read -r line || [ -n "$line" ]; do printf '%s %s\n' "$1" "$line"; done
 }

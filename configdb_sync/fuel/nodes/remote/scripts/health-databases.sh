@@ -1,0 +1,3 @@
+# Arguments: PROGRAM...
+# Print "up database:PROGRAM" or "down database:PROGRAM REASON" for each running program that has MySQL credentials.
+run_probes databases "$@"

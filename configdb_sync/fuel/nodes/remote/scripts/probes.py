@@ -1,0 +1,354 @@
+"""Find out whether a node's running services can do their work (U43). This runs on a node, under Python 2.7 or 3.
+
+Each probe belongs to a ``health-NAME.sh``, which documents its output. No probe changes anything or logs in to
+OpenStack. ``docs/design/readiness.md`` explains why each one looks where it does.
+
+A service's user controls its files, and a database URL can make a client library load code. So files, logs and
+databases are read only in a child process that has become that user for good.
+"""
+
+import collections
+import contextlib
+import ctypes
+import functools
+import json
+import os
+import pwd
+import re
+import socket
+import struct
+import sys
+import time
+
+from daemons import find_users, list_open_files, read_processes, read_text, scan_processes
+from read_files import list_config_paths
+from texts import RefusalError, decode, encode
+
+try:
+    from http.client import HTTPConnection, HTTPException
+except ImportError:
+    from httplib import HTTPConnection, HTTPException
+
+CLONE_NEWNET = 0x40000000
+TCP_LISTEN = "0A"
+DNSMASQ_PORTS = {53, 67, 547}
+"""DNS, DHCP and DHCPv6. For a network that only has SLAAC, dnsmasq serves only the first."""
+PORT_ID_LENGTH = 11
+"""How much of a port's ID is in the name of its interface, such as ``qr-029e9d24-9b``."""
+LOG_TAIL_BYTES = 2000000
+CONNECT_SECONDS = 5
+
+ROUTERS_QUERY = """
+SELECT r.id, p.id FROM routers r
+JOIN routerl3agentbindings b ON b.router_id = r.id
+JOIN agents a ON a.id = b.l3_agent_id
+LEFT JOIN ports p ON p.device_id = r.id AND p.admin_state_up AND p.device_owner IN (
+    'network:router_gateway', 'network:router_interface',
+    'network:router_interface_distributed', 'network:ha_router_replicated_interface')
+WHERE a.host = :host AND a.admin_state_up AND r.admin_state_up
+"""
+NETWORKS_QUERY = """
+SELECT DISTINCT n.id FROM networks n
+JOIN networkdhcpagentbindings b ON b.network_id = n.id
+JOIN agents a ON a.id = b.dhcp_agent_id
+JOIN subnets s ON s.network_id = n.id
+WHERE a.host = :host AND a.admin_state_up AND n.admin_state_up AND s.enable_dhcp
+"""
+HEARTBEATS_QUERY = "SELECT host FROM services WHERE `binary` = 'cinder-volume' AND NOT deleted AND updated_at >= :since"
+BACKEND_ERROR = re.compile(
+    r" (?P<pid>\d+) ERROR cinder\S* .*(?:Manager for service cinder-volume|Volume service) (?P<host>\S+)"
+    r" (?:is reporting problems|failed to start)"
+)
+
+LocalSocket = collections.namedtuple("LocalSocket", "address port state uid")
+NetworkNamespace = collections.namedtuple("NetworkNamespace", "interfaces udp_ports")
+
+
+def list_sockets(layout, protocol):
+    """Yield the sockets of this process's network namespace. ``protocol`` is ``tcp`` or ``udp``."""
+    for table in (protocol, protocol + "6"):
+        for line in read_text(os.path.join(layout["proc"], "net", table)).splitlines()[1:]:
+            fields = line.split()
+            address, port = fields[1].split(":")
+            yield LocalSocket(address, int(port, 16), fields[3], int(fields[7]))
+
+
+def format_address(digits):
+    """Return the IP address at which to reach a socket. The kernel lists it as 32-bit words in the host's order."""
+    if not int(digits, 16):
+        return "127.0.0.1"
+    packed = b"".join(struct.pack("=I", int(word, 16)) for word in re.findall(".{8}", digits))
+    return socket.inet_ntop(socket.AF_INET if len(packed) == struct.calcsize("=I") else socket.AF_INET6, packed)
+
+
+def list_interfaces(layout):
+    """Return the names of the interfaces in this process's network namespace."""
+    return re.findall(r"(?m)^ *([^\s:]+):", read_text(os.path.join(layout["proc"], "net", "dev")))
+
+
+def enter_namespace(stream):
+    """Move this process to the network namespace of an open file. Raises ``OSError``."""
+    if ctypes.CDLL(None, use_errno=True).setns(stream.fileno(), CLONE_NEWNET):
+        raise OSError(ctypes.get_errno(), "setns failed")
+
+
+def read_namespaces(layout):
+    """Return the named network namespaces. ``ip netns exec`` would take too long for hundreds of them."""
+    namespaces = {}
+    if not os.path.isdir(layout["namespaces"]):
+        return namespaces
+    with open(os.path.join(layout["proc"], "self", "ns", "net")) as own_namespace:
+        for name in os.listdir(layout["namespaces"]):
+            try:
+                with open(os.path.join(layout["namespaces"], name)) as stream:
+                    enter_namespace(stream)
+            except EnvironmentError:
+                continue  # It is being created or deleted.
+            udp_ports = {entry.port for entry in list_sockets(layout, "udp")}
+            namespaces[name] = NetworkNamespace(list_interfaces(layout), udp_ports)
+        enter_namespace(own_namespace)
+    return namespaces
+
+
+class DaemonConfig(object):
+    """The options in a daemon's files, as oslo.config reads them."""
+
+    def __init__(self, daemon, layout):
+        from oslo_config import cfg
+
+        self._create_option = cfg.StrOpt
+        self._options = cfg.ConfigOpts()
+        paths = list_config_paths(daemon, layout) or None
+        self._options([], project=get_service(daemon), prog=daemon.program, default_config_files=paths)
+
+    def get(self, title, default=""):
+        """Return the text of ``SECTION/OPTION``, or ``default`` if it is missing or blank."""
+        section, _, name = title.rpartition("/")
+        group = None if section == "DEFAULT" else section
+        self._options.register_opt(self._create_option(name), group)
+        values = self._options[group] if group else self._options
+        return (values[name] or "").strip() or default
+
+    @property
+    def host(self):
+        """The name under which the daemon is in its service's database."""
+        return self.get("DEFAULT/host", socket.gethostname())
+
+    def query(self, statement, section="database", **parameters):
+        """Return the rows of a query in the daemon's database. Raises ``RefusalError``."""
+        import sqlalchemy
+
+        url = self.get(section + "/connection")
+        try:
+            engine = sqlalchemy.create_engine(
+                url,
+                # This pool closes the connection properly. MySQL would otherwise log an aborted one for each sample.
+                poolclass=sqlalchemy.pool.NullPool,
+                connect_args={"connect_timeout": CONNECT_SECONDS} if url.startswith("mysql") else {},
+            )
+            with engine.connect() as connection:
+                return connection.execute(sqlalchemy.text(statement), parameters).fetchall()
+        except Exception as error:
+            raise RefusalError("a query with %s/connection failed with %s" % (section, type(error).__name__))
+
+
+def get_service(daemon):
+    """Return the name of a daemon's service, which is also that of its user."""
+    return daemon.program.partition("-")[0]
+
+
+def find_daemons(layout, programs):
+    """Return the running daemons of some programs."""
+    daemons, _ = scan_processes(layout)
+    return [daemon for daemon in daemons if daemon.program in programs]
+
+
+def probe_api(api, address, seconds):
+    """Yield the line for an API's response to made-up credentials."""
+    # keystonemiddleware caches a rejection, and would repeat it without asking Keystone. So no name is used twice.
+    name = "configdb-sync-probe-%016x" % struct.unpack("Q", os.urandom(8))
+    if api["user"] == "keystone":
+        user = {"name": name, "password": name, "domain": {"id": "default"}}
+        body = json.dumps({"auth": {"identity": {"methods": ["password"], "password": {"user": user}}}})
+        method, headers = "POST", {"Content-Type": "application/json"}
+    else:
+        # Without X-Auth-User, Heat's AWS-compatible APIs would not look at the token.
+        method, body, headers = "GET", None, {"X-Auth-Token": name, "X-Auth-User": name}
+    headers["User-Agent"] = "configdb-sync-probe"
+    try:
+        with contextlib.closing(HTTPConnection(address, api["port"], timeout=seconds)) as connection:
+            connection.request(method, api["path"], body, headers)
+            response = connection.getresponse()
+            response.read(65536)  # The server would log a traceback if nobody took its reply.
+        status = response.status
+    except (EnvironmentError, HTTPException):
+        status = 0
+    yield "%d %s" % (status, api["name"])
+
+
+def plan_apis(layout, seconds, apis):
+    """Yield the user and the probe for each API that listens. ``apis`` is a JSON list of ``ServiceApi`` objects."""
+    listeners = [entry for entry in list_sockets(layout, "tcp") if entry.state == TCP_LISTEN]
+    for api in json.loads(apis):
+        service_uids = find_users([api["user"]])
+        for listener in listeners if service_uids else ():
+            # Any user can listen on a free port, and must not be able to fail a rollout that way (U41).
+            if listener.port == api["port"] and (listener.uid == 0 or listener.uid in service_uids):
+                yield None, functools.partial(probe_api, api, format_address(listener.address), int(seconds))
+                break
+
+
+def probe_databases(daemon, layout):
+    """Yield the line that says whether a daemon's MySQL credentials work, if it has any."""
+    config = DaemonConfig(daemon, layout)
+    sections = [name for name in ("database", "api_database") if config.get(name + "/connection").startswith("mysql")]
+    try:
+        for section in sections:
+            config.query("SELECT 1", section)
+    except RefusalError as error:
+        yield "down database:%s %s" % (daemon.program, error)
+        return
+    if sections:
+        yield "up database:" + daemon.program
+
+
+def plan_databases(layout, *programs):
+    """Yield the user and the probe for each running daemon of some programs."""
+    for daemon in find_daemons(layout, programs):
+        yield get_service(daemon), functools.partial(probe_databases, daemon, layout)
+
+
+def probe_routers(daemon, layout, namespaces):
+    """Yield the lines for the routers that Neutron has assigned to an L3 agent."""
+    config = DaemonConfig(daemon, layout)
+    # The agent ignores all routers without this bridge. That must also show on a node that has no router yet.
+    bridge = config.get("DEFAULT/external_network_bridge")
+    if bridge and bridge not in list_interfaces(layout):
+        yield "down bridge:external external_network_bridge names no existing bridge"
+    else:
+        yield "up bridge:external"
+    if config.get("DEFAULT/agent_mode") == "dvr":
+        return  # A compute has no access to the database, and its routers come and go with its instances.
+
+    ports_by_router = collections.defaultdict(set)
+    for router_id, port_id in config.query(ROUTERS_QUERY, host=config.host):
+        ports_by_router[router_id].update([port_id[:PORT_ID_LENGTH]] if port_id else [])
+    yield "listed router"
+    for router_id, ports in ports_by_router.items():
+        names = [name for name in ("qrouter-" + router_id, "snat-" + router_id) if name in namespaces]
+        plugged = {interface.partition("-")[2] for name in names for interface in namespaces[name].interfaces}
+        if not names:
+            yield "down router:%s its namespace is missing" % router_id
+        elif ports - plugged:
+            yield "down router:%s one of its interfaces is missing" % router_id
+        else:
+            yield "up router:" + router_id
+
+
+def probe_dhcp_servers(daemon, layout, namespaces):
+    """Yield the lines for the networks that Neutron has assigned to a DHCP agent."""
+    config = DaemonConfig(daemon, layout)
+    rows = config.query(NETWORKS_QUERY, host=config.host)
+    yield "listed dhcp"
+    for (network_id,) in rows:
+        namespace = namespaces.get("qdhcp-" + network_id)
+        if namespace and namespace.udp_ports & DNSMASQ_PORTS:
+            yield "up dhcp:" + network_id
+        else:
+            yield "down dhcp:%s dnsmasq is not running" % network_id
+
+
+def plan_networks(layout):
+    """Yield the user and the probe for each of Neutron's L3 and DHCP agents."""
+    probes = {"neutron-l3-agent": probe_routers, "neutron-dhcp-agent": probe_dhcp_servers}
+    agents = find_daemons(layout, probes)
+    namespaces = read_namespaces(layout) if agents else {}
+    for agent in agents:
+        yield "neutron", functools.partial(probes[agent.program], agent, layout, namespaces)
+
+
+def list_failed_backends(daemon, log_paths):
+    """Yield the ``HOST@BACKEND`` of each backend for which a running process of the daemon has logged a fault."""
+    for path in log_paths:
+        try:
+            with open(path, "rb") as stream:
+                stream.seek(max(0, os.path.getsize(path) - LOG_TAIL_BYTES))
+                tail = decode(stream.read(LOG_TAIL_BYTES))
+        except EnvironmentError:
+            continue  # The log has been rotated.
+        for match in BACKEND_ERROR.finditer(tail):
+            if int(match.group("pid")) in daemon.pids:
+                yield match.group("host")
+
+
+def probe_backends(daemon, layout, log_paths):
+    """Yield the lines for the backends of a ``cinder-volume``."""
+    config = DaemonConfig(daemon, layout)
+    hosts = {}
+    for name in config.get("DEFAULT/enabled_backends").replace(",", " ").split():
+        hosts[name] = "%s@%s" % (config.get(name + "/backend_host") or config.get(name + "/host", config.host), name)
+
+    # The daemon touches a backend's row before it starts the worker, whether or not the driver will work. A real
+    # heartbeat comes one interval later at the earliest. The database may drop the fraction of a second.
+    workers = read_processes(layout, set(daemon.pids) - {daemon.process.pid}).values()
+    started = min([worker.started for worker in workers] or [time.time()])
+    interval = int(config.get("DEFAULT/report_interval", "10"))
+    max_age = max(int(config.get("DEFAULT/service_down_time", "60")), 2.5 * interval)
+    since = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(max(started + interval, time.time() - max_age)))
+    reporting_hosts = {host for (host,) in config.query(HEARTBEATS_QUERY, since=since)}
+
+    # With Ceph, all controllers share one row. Then only the log tells that this node's heartbeats are missing.
+    failed_hosts = set(list_failed_backends(daemon, log_paths))
+    for name, host in (hosts or {"DEFAULT": config.host}).items():
+        if host in failed_hosts:
+            yield "down volume:%s its driver has failed to start" % name
+        elif host in reporting_hosts:
+            yield "up volume:" + name
+        else:
+            yield "unknown volume:%s it sends no heartbeat" % name
+
+
+def plan_volumes(layout):
+    """Yield the user and the probe for each ``cinder-volume``. With VMware, a node has several."""
+    for daemon in find_daemons(layout, ["cinder-volume"]):
+        log_paths = {path for path in list_open_files(layout, daemon.process.pid) if path.endswith(".log")}
+        yield "cinder", functools.partial(probe_backends, daemon, layout, log_paths)
+
+
+def run_probe(user, probe):
+    """Become a user, if one is given, and print the lines of a probe. Return the exit code."""
+    try:
+        if user and os.geteuid() == 0:
+            account = pwd.getpwnam(user)
+            os.initgroups(user, account.pw_gid)
+            os.setgid(account.pw_gid)
+            os.setuid(account.pw_uid)
+        for line in probe():
+            os.write(1, encode(line + "\n"))  # One write per line keeps the lines of several probes apart.
+    except Exception as error:
+        message = str(error) if isinstance(error, RefusalError) else "the probe failed with " + type(error).__name__
+        os.write(2, encode(message + "\n"))
+        return 1
+    return 0
+
+
+def main():
+    """Run probes in parallel. The arguments are the layout, the kind of probe, and those of that kind."""
+    layout, kind = json.loads(sys.argv[1]), sys.argv[2]
+    plan = {"apis": plan_apis, "databases": plan_databases, "networks": plan_networks, "volumes": plan_volumes}[kind]
+    try:
+        probes = list(plan(layout, *sys.argv[3:]))
+        if any(user for user, _ in probes):
+            # These take most of the time, so the children share them.
+            for module in ("oslo_config.cfg", "sqlalchemy", "sqlalchemy.dialects.mysql"):
+                __import__(module)
+    except (RefusalError, ImportError) as error:
+        sys.exit(str(error))
+    pids = []
+    for user, probe in probes:
+        pid = os.fork()
+        if not pid:
+            os._exit(run_probe(user, probe))
+        pids.append(pid)
+    statuses = [os.waitpid(pid, 0)[1] for pid in pids]
+    sys.exit(1 if any(statuses) else 0)
