@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+from configdb_sync.fuel.nodes.readiness import HOSTING_AGENTS
 import itertools
 import posixpath
 import re
@@ -72,6 +73,7 @@ class ServiceNode:
         starting: The services whose job has not stopped while they have no process.
         crashing: The services that the init system keeps starting again.
         items: The health items apart from the init system's. Each is healthy while its program runs.
+        broken_items: Those of the ``items`` that are unhealthy whatever the options are.
         bad_values: What each of these option values breaks: an item, or a daemon, which then does not start.
         fatal_values: The daemon that starts with each of these option values, but keeps crashing and being restarted.
         is_respawning: Says whether such a daemon is between two starts, and so absent, when it is sampled.
@@ -93,6 +95,7 @@ class ServiceNode:
     _started_names: set[str] = field(default_factory=set, init=False)
     crashing: set[str] = field(default_factory=set)
     items: set[str] = field(default_factory=set)
+    broken_items: set[str] = field(default_factory=set)
     bad_values: dict[Any, str] = field(default_factory=dict)
     fatal_values: dict[str, str] = field(default_factory=dict)
     is_respawning: Callable[[], bool] = lambda: False
@@ -139,14 +142,15 @@ class ServiceNode:
             for item in self.items | (self.processes.keys() - outside_init - self.unmanaged)
             if (process := self.processes.get(get_program(item)))
             and get_program(item) not in absent
-            and item not in self._list_broken(process.options)
+            and item not in self._list_broken(process.options) | self.broken_items
         }
         if self.quorum_policy == "stop":
             healthy[QUORUM_ITEM] = ""
         unhealthy = frozenset(item for item in self.items - healthy.keys() if not item.startswith("rabbitmq:"))
         stopped = frozenset(self._started_names - self.processes.keys() - outside_init - self.unmanaged - self.starting)
         unmanaged = frozenset(get_program(item) for item in healthy if item.startswith("pacemaker:")) & self.unmanaged
-        return HealthSample(healthy, unhealthy, checked=("services",), stopped=stopped, unmanaged=unmanaged)
+        kinds = frozenset(kind for kind, agent in HOSTING_AGENTS.items() if agent in self.processes)
+        return HealthSample(healthy, unhealthy, ("services",), stopped=stopped, unmanaged=unmanaged, listed_kinds=kinds)
 
     def restart_supervised(self, names: Collection[str]) -> frozenset[str]:
         """Restart or start those of the daemons that have a supervisor, and return them."""

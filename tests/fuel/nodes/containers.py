@@ -37,7 +37,7 @@ for directory in /dev/shm /var/lib /var/log /etc/apache2/sites-enabled; do
     [ ! -d $directory ] || mount -t tmpfs -o mode=755 none $directory
 done
 uid=64000
-for user in ceilometer heat keystone murano neutron nova sahara; do
+for user in ceilometer cinder glance heat keystone murano neutron nova sahara; do
     uid=$((uid + 1))
     sed -i "/^$user:/d" /etc/passwd /etc/group
     echo "$user:x:$uid:$uid::/:/bin/false" >>/etc/passwd
