@@ -41,6 +41,7 @@ nodelist {
 """
 AGENT = """#!/bin/bash
 program=$OCF_RESKEY_program
+echo $1 >>/run/$program.actions
 case $1 in
 meta-data) echo '<resource-agent name="daemon"><version>1.0</version><parameters/><actions/></resource-agent>' ;;
 monitor) [ -e /run/$program.pid ] || exit 7 ;;
@@ -160,6 +161,19 @@ def test_daemon_that_cannot_start_is_an_error_and_can_be_repaired(cluster: list[
     node.run("crm_resource --wait; rm /run/murano-engine.broken")
     assert node.restart("murano-engine") == {"murano-engine"}
     wait_for_all(node)
+
+
+def test_old_failure_is_cleaned_up_before_the_start(cluster: list[Container]) -> None:
+    """U37: a cleanup that races with the start can fail other resources. The probe shows when the cleanup ran."""
+    node = cluster[2]
+    node.run("crm_resource --wait; crm_resource --resource p_heat-engine --node host3.test --fail")
+    node.wait_for_command("crm_mon -1 | grep 'p_heat-engine.*asyncmon'")
+    node.run("crm_resource --wait; rm /run/heat-engine.actions")
+    assert node.restart("heat-engine") == {"heat-engine"}
+    actions = node.run("crm_resource --wait; grep -v meta-data /run/heat-engine.actions").split()
+    assert actions[-1] == "start"
+    assert sorted(actions) == ["monitor", "start", "stop"]
+    assert "asyncmon" not in node.run("crm_mon -1 | grep p_heat-engine")
 
 
 @pytest.mark.parametrize("signal", ["TERM", "KILL"])

@@ -228,6 +228,18 @@ def test_services_are_restarted_in_order_until_one_fails(shell: RootedShell, ini
     assert restarts == ["restart|nova-api", "restart|a b; $(c)", "restart|broken"]
 
 
+def test_pacemakers_cleanup_precedes_the_ban(shell: RootedShell) -> None:
+    """U37: a cleanup after the ban would race with the start. ``test_pacemaker.py`` has the real Pacemaker."""
+    log = shell.root / "pacemaker.log"
+    for program in ("cibadmin", "crm_resource"):
+        shell.install(program, f'echo "$*" >>{log}; echo "running on: other-node"')
+    step = ("pacemaker", "heat-engine", "p_heat-engine", "", "this-node", "cleanup")
+    with mock.patch("configdb_sync.fuel.nodes.services.plan_restart", return_value=step):
+        assert shell.services.restart({NODE: ["heat-engine"]}) == {NODE: frozenset({"heat-engine"})}
+    changes = [word for word in log.read_text().split() if word in {"--cleanup", "--create", "--delete"}]
+    assert changes == ["--cleanup", "--delete", "--create", "--delete"]
+
+
 def test_stopped_service_is_started_unless_that_makes_a_second_copy(shell: RootedShell, init_log: Path) -> None:
     program = "nova-down"
     shell.processes.add(20, "nobody", program)

@@ -105,12 +105,14 @@ restart_with_pacemaker() {
         crm_resource --resource "$name" --meta --get-parameter target-role 2>/dev/null | grep -qix stopped && return
     done
     old_pids=$(find_processes "$program" | head -n 1)
+    # The cleanup must come first. Lifting a ban starts the resource, and a cleanup at that moment can make
+    # Pacemaker drop its connection to the executor, which fails the monitors of all other resources on the node.
+    # Old versions can wait for more replies than they get, so only the outcome counts.
+    [ -z "$cleanup" ] || silence timeout 10 crm_resource --resource "$resource" --node "$node" --cleanup
     # A node that lost power during a restart has left its ban.
     clear_ban_at_end_of_input </dev/null
     error=$({ stop_resource | clear_ban_at_end_of_input; } 2>&1) || fail "${error:-cannot remove the constraint $ban}"
     [ -z "$error" ] || fail "$error"
-    # Old versions can wait for more replies than they get, so only the outcome counts.
-    [ -z "$cleanup" ] || silence timeout 10 crm_resource --resource "$resource" --node "$node" --cleanup
     wait_until has_started || fail "Pacemaker did not start $program in $seconds seconds; see its log and crm_mon -1"
     printf '%s\n' "$program"
 }
