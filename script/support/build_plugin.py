@@ -50,6 +50,7 @@ REQUIRED_FILES = (
     *("deployment_scripts/upload_data_to_configdb", "deployment_scripts/configdb-sync", "deployment_scripts/stage.pp"),
     *("deployment_scripts/hiera_backend", "deployment_scripts/puppet/configdb/lib/configdb_hiera.rb"),
     *("configdb_sync/cli/main.py", "vendor/click/__init__.py", "vendor/psycopg/__init__.py"),
+    *("services/checks/real-requests", "services/checks/real_requests.py"),
     *("runtime/bin/python3", "bom.cdx.json", "licenses"),
     *(f"share/{path}" for path in (man_page.MAN_PAGE_PATH, man_page.COMPLETION_PATH)),
 )

@@ -53,6 +53,7 @@ TOOLS = {
     "openssl": (Program("openssl", "openssl"),),
     "ruby": (RUBY,),
     "ruby-parse": (RUBY, Program("ruby-parse", "ruby-whitequark-parser")),
+    "ss": (Program("ss", "iproute2"),),
 }
 """The small programs that a test of either suite may ask ``ensure_tool`` for, and what each of them needs."""
 

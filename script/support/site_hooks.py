@@ -17,6 +17,7 @@ PUBLISHED_FILES = (
     "LICENSE",
     "docs/**/*.*",
     "examples/*.*",
+    "services/checks/*",
     "services/monitoring/*",
     "configdb_sync/**/overrides.schema.json",
 )
