@@ -219,7 +219,7 @@ class NodeChanges:
         restarts: The daemons that will restart to read the options, or None if that is unknown.
         direct_obstacle: Why writing those options would not replace Fuel's tasks. See ``direct_or_tasks``.
         data_obstacle: Why those tasks may not write them either.
-        unread_types: The resource types of those options whose file the node has, but of whose readers none runs.
+        unused_options: Those options whose file the node has, but which no running daemon uses.
         failures: The failed values that its overrides have, unless it runs them. Only a retry has them in ``keys``.
         has_failed_value_in_files: It needs a sync to lose one of them.
         values: The old and new values of ``keys``, if they were asked for.
@@ -243,7 +243,7 @@ class NodeChanges:
     restarts: tuple[str, ...] | None = None
     direct_obstacle: str | None = None
     data_obstacle: str | None = None
-    unread_types: frozenset[str] = frozenset()
+    unused_options: frozenset[ServiceOption] = frozenset()
     failures: tuple[FailedValue, ...] = ()
     has_failed_value_in_files: bool = False
     values: tuple[PlannedValue, ...] = ()

@@ -16,7 +16,7 @@ from dataclasses import replace
 from configdb_sync.basics.common.names import format_names, natural_sort_key
 from configdb_sync.basics.common.wording import describe_outage, format_node_ids, group_by_line
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
-from configdb_sync.basics.hiera.option_files import OPTION_FILES
+from configdb_sync.basics.hiera.option_users import list_affected_programs
 from configdb_sync.core.deploy.clusters import CLUSTERS, CONTROL_PLANE, list_peers
 from configdb_sync.core.deploy.execute.admission import (
     admit_batch,
@@ -207,9 +207,9 @@ def _check_canary_stable(rollout: Rollout, batch: Batch) -> None:
 
 
 def _list_readers(keys: Collection[ChangedKey]) -> set[str]:
-    """Return the programs that may read the options of some keys."""
-    option_types = {name for key in keys for name in key.option_types} & OPTION_FILES.keys()
-    return {program for name in option_types for program in OPTION_FILES[name].programs}
+    """Return the programs that may use the options of some keys."""
+    options = {option for key in keys for option in key.known_options}
+    return {program for option in options for program in list_affected_programs(*option)}
 
 
 def _explain_maintenance(rollout: Rollout, batch: Batch) -> None:

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, NamedTuple, TypeAlias, TypeVar
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json, JsonOrAbsent
 from configdb_sync.basics.hiera.option_files import OPTION_FILES, OptionOrigin
+from configdb_sync.basics.hiera.option_users import list_unaffected_programs
 from configdb_sync.errors import ConfigDBSyncError, NodeError
 from configdb_sync.fuel.nodes.option_descriptions import OptionDescription, OptionQuestion
 from configdb_sync.fuel.nodes.service_files import Daemon, OptionName, ServiceFile, group_titles
@@ -47,7 +48,8 @@ class OptionFacts:
     """What is known about the option ``title`` on one node.
 
     Attributes:
-        file: None if the node was not asked, has not replied, or ``lacks_file``.
+        file: The option's file, without the daemons that are known not to use the option. It is None if the node was
+            not asked, has not replied, or ``lacks_file``.
         problem: Why the node or its service could not be asked.
         lacks_file: The node has replied that it does not have the file.
     """
@@ -80,7 +82,7 @@ class OptionFacts:
 
     @property
     def readers(self) -> tuple[Daemon, ...]:
-        """The running daemons that read the named file."""
+        """The running daemons that read the named file, and may use the option."""
         return self.file.readers if self.file else ()
 
     def list_lines(self, reader: Daemon | None) -> list[OptionLines]:
@@ -222,6 +224,7 @@ class OptionSurveyor:
                 if isinstance(files, NodeError):
                     result[node_id][question] = replace(facts, file=None, problem=files.message)
                 elif file := files.get(question.resource_type):
+                    file = file.exclude_programs(list_unaffected_programs(*question.name))
                     result[node_id][question] = replace(facts, file=file, problem=file.own.problem)
                 else:
                     problem = f"{OPTION_FILES[question.resource_type].path} does not exist"

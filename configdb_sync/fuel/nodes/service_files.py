@@ -91,6 +91,19 @@ class ServiceFile(msgspec.Struct, frozen=True):
         sources = {source.path: source for source in (self.own, *self.others)}
         return [sources[path] for path in reversed(reader.paths)] if reader else [self.own]
 
+    def exclude_programs(self, programs: Collection[str]) -> ServiceFile:
+        """Return the file without the processes of some programs, and without the files that only they read."""
+        if not programs:
+            return self
+        readers = tuple(reader for reader in self.readers if reader.program not in programs)
+        paths = {path for reader in readers for path in reader.paths}
+        return msgspec.structs.replace(
+            self,
+            readers=readers,
+            others=tuple(source for source in self.others if source.path in paths),
+            unsupervised=tuple(program for program in self.unsupervised if program not in programs),
+        )
+
     def is_outdated(self, reader: Daemon) -> bool:
         """Return whether a reader started before the file last changed."""
         return self.own.path in reader.changed_paths

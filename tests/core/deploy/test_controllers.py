@@ -234,7 +234,7 @@ class TestWeakCluster:
 
 def test_routing_agent_is_restarted_only_with_consent(fuel: FuelCloud) -> None:
     agent = fuel.get_node(1).processes["neutron-l3-agent"]
-    fuel.env.overrides.set("neutron.conf:DEFAULT/agent_down_time", 90, role="controller")
+    fuel.env.overrides.set("neutron.conf:DEFAULT/dhcp_lease_duration", 90, role="controller")
     result = fuel.cloud.cli("deploy", "--yes")
     assert (result.code, fuel.list_batches()) == (ExitCode.PARTIAL, ["1"])
     assert "needs `configdb-sync deploy --allow-agent-restart" in result.out

@@ -183,7 +183,7 @@ def test_other_keys_removals_and_older_releases_run_tasks(fuel: FuelCloud) -> No
 
 
 def test_unsafe_rollout_is_refused_before_any_write(fuel: FuelCloud) -> None:
-    fuel.env.overrides.set("neutron.conf:DEFAULT/agent_down_time", 90, role="controller")
+    fuel.env.overrides.set("neutron.conf:DEFAULT/dhcp_lease_duration", 90, role="controller")
     result = fuel.cloud.cli("deploy", "--yes")
     assert (result.code, "--allow-agent-restart" in result.err) == (ExitCode.UNSAFE, True)
     set_online(fuel, 3, is_online=False)
@@ -375,7 +375,7 @@ class TestInterruption:
 
     @pytest.mark.parametrize("missing", ["peer", "check", "consent"])
     def test_batch_stays_open_until_it_is_safe(self, fuel: FuelCloud, missing: str) -> None:
-        fuel.env.overrides.set("neutron.conf:DEFAULT/agent_down_time", 90, node=1)
+        fuel.env.overrides.set("neutron.conf:DEFAULT/dhcp_lease_duration", 90, node=1)
         interrupt_after(fuel, "ensure_options", check="true", allow_agent_restart=True)
         processes = dict(fuel.get_node(1).processes)
         set_online(fuel, 3, is_online=missing != "peer")

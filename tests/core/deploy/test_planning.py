@@ -63,7 +63,8 @@ def plan_order(nodes: list[NodeChanges]) -> list[str]:
 
 
 def build_node(number: int, *keys: ChangedKey, role: str = "compute", unread: Iterable[str] = ()) -> NodeChanges:
-    return NodeChanges(Node(str(number), roles=(role,)), keys, unread_types=frozenset(unread))
+    unused = frozenset(option for key in keys for option in key.options if option.resource_type in unread)
+    return NodeChanges(Node(str(number), roles=(role,)), keys, unused_options=unused)
 
 
 @pytest.mark.parametrize(
@@ -89,7 +90,15 @@ def test_file_that_nothing_reads_anywhere_does_not_disqualify_every_canary() -> 
     keys = (NOVA_OPTION, CEILOMETER_OPTION)
     nodes = [build_node(1, *keys, unread=["nova_config", "ceilometer_config"])]
     nodes += [build_node(number, *keys, unread=["ceilometer_config"]) for number in (2, 3, 4)]
-    assert plan_order(nodes) == ["1", "2", "34"]
+    assert plan_order(nodes) == ["2", "134"]
+
+
+def test_key_can_be_tried_although_one_option_of_its_file_is_unused() -> None:
+    """U38: a compute node's agent tries a key that also has an option of Neutron's server."""
+    quota, debug = (ServiceOption("neutron_config", title) for title in ("quotas/quota_port", "DEFAULT/debug"))
+    key = replace(NOVA_OPTION, options=frozenset({quota, debug}))
+    nodes = [replace(build_node(number, key), unused_options=frozenset({quota})) for number in (2, 3, 4)]
+    assert plan_order([build_node(1, CEILOMETER_OPTION), *nodes]) == ["1", "2", "34"]
 
 
 def test_key_with_a_value_per_node_has_one_canary() -> None:
@@ -124,7 +133,7 @@ def test_only_selected_nodes_without_an_obstacle_are_deployed_and_the_others_are
         ({}, {}, True),
         ({"condition": NodeCondition(has_failed=True)}, {}, False),
         ({"direct_obstacle": "a reason"}, {}, False),
-        ({"unread_types": frozenset({"nova_config"})}, {}, True),
+        ({"unused_options": NOVA_OPTION.options}, {}, True),
         ({}, {"is_noop": True}, False),
         ({}, {"is_redeployment": True}, False),
     ],

@@ -16,7 +16,7 @@ from configdb_sync.errors import BusError
 from tests.core.deploy.conftest import NOVA, FuelCloud
 from tests.core.deploy.memory_cloud import OPTION, MemoryCloud
 
-NEUTRON_OPTION = "neutron.conf:DEFAULT/agent_down_time"
+NEUTRON_OPTION = "neutron.conf:DEFAULT/dhcp_lease_duration"
 MURANO_TITLE = "engine/workers"
 MURANO_OPTION = f"murano.conf:{MURANO_TITLE}"
 

@@ -13,6 +13,7 @@ from itertools import chain
 
 from configdb_sync.basics.common.names import format_names
 from configdb_sync.basics.hiera.option_files import KNOWN_PROGRAMS, OPTION_FILES
+from configdb_sync.basics.hiera.option_users import list_affected_programs
 from configdb_sync.core.deploy.plan import Batch, NodeChanges
 from configdb_sync.core.deploy.prepare.file_checks import (
     NodeFacts,
@@ -76,7 +77,7 @@ class ServiceSupervisor:
     def check_restartable(self, batch: Batch) -> None:
         """Raise ``UnsafeError`` if a direct batch could not be finished without stopping the ``ROUTING_AGENTS``."""
         options = {
-            node_id: [name for name in names if self._protected_programs & {*OPTION_FILES[name.resource_type].programs}]
+            node_id: [name for name in names if self._protected_programs & list_affected_programs(*name)]
             for node_id, names in batch.known_options.items()
         }
         for node_id, node_facts in self._inspect(options).items():
@@ -235,6 +236,7 @@ class ServiceSupervisor:
 
     def _review_readers(self, node_id: str, before: NodeFacts, after: NodeFacts) -> Iterator[str]:
         """Note what the restarts have left undone on a node. Yield the resource types that a daemon has yet to read."""
+        unused_names = []
         for option, old_facts in before.items():
             facts, path = after.get(option, old_facts), OPTION_FILES[option.resource_type].path
             unsupervised = old_facts.file.unsupervised if old_facts.file else ()
@@ -251,7 +253,10 @@ class ServiceSupervisor:
                 # It has crashed, or Pacemaker has moved its single instance to a node that may have the old file.
                 self.unchecked.append((node_id, f"{_join_names(vanished)} was not seen running with the new {path}"))
             elif not (facts.readers or unsupervised):
-                self.unchecked.append((node_id, f"no service that reads {path} is running, and none was started"))
+                unused_names.append(str(option))
+        if unused_names:
+            names = format_names(sorted(unused_names))
+            self.unchecked.append((node_id, f"no service that uses {names} is running, and none was started"))
 
     def _inspect(self, options: Mapping[str, Collection[ServiceOption]]) -> Mapping[str, NodeFacts | NodeError]:
         return self.surveyor.inspect(options) if self.surveyor else {}

@@ -170,7 +170,7 @@ def _sort_members(members: Sequence[NodeChanges]) -> list[NodeChanges]:
     def rank(changes: NodeChanges) -> tuple[object, ...]:
         condition = changes.condition
         is_primary = any(role.startswith("primary-") for role in changes.node.roles)
-        urgency = not condition.down, not condition.has_failed, bool(changes.unread_types), not is_primary
+        urgency = not condition.down, not condition.has_failed, len(changes.unused_options), not is_primary
         return *urgency, natural_sort_key(changes.node.id)
 
     return sorted(members, key=rank)
@@ -208,7 +208,7 @@ def _split_into_batches(
         key=lambda changes: (
             not changes.condition.has_failed,
             changes.node.id in direct_ids,
-            bool(changes.unread_types),
+            len(changes.unused_options),
             natural_sort_key(changes.node.id),
         ),
     )
@@ -264,7 +264,13 @@ def _list_checked_keys(changes: NodeChanges) -> Iterable[ChangedKey]:
     """
     if changes.condition.down:
         return changes.keys
-    return [key for key in changes.keys if key.option_types.isdisjoint(changes.unread_types)]
+    return [key for key in changes.keys if _has_running_readers(key, changes)]
+
+
+def _has_running_readers(key: ChangedKey, changes: NodeChanges) -> bool:
+    """Return whether, in each file that a key changes, a running daemon uses at least one of its options."""
+    used_types = {option.resource_type for option in key.known_options - changes.unused_options}
+    return all(option.resource_type in used_types for option in key.known_options)
 
 
 def _build_batch(nodes: Sequence[NodeChanges], direct_ids: Collection[str], options: PlanOptions) -> Batch:

@@ -21,7 +21,7 @@ from configdb_sync.basics.common.names import sanitize_line
 from configdb_sync.core.overrides.service_options import ServiceOption
 from configdb_sync.errors import NodeError
 from configdb_sync.fuel.nodes.option_survey import OptionFacts
-from configdb_sync.fuel.nodes.service_files import Daemon
+from configdb_sync.fuel.nodes.service_files import Daemon, ServiceFile
 from configdb_sync.fuel.nodes.services import NodeServices
 
 NodeFacts: TypeAlias = Mapping[ServiceOption, OptionFacts]
@@ -38,15 +38,22 @@ def list_outdated_readers(facts: OptionFacts) -> list[Daemon]:
     return [reader for reader in list_deciding_readers(facts) if facts.file and facts.file.is_outdated(reader)]
 
 
+def _collect_files(node_facts: NodeFacts) -> dict[str, ServiceFile]:
+    """Return the options' files by resource type, each as the option with the most readers sees it."""
+    files: dict[str, ServiceFile] = {}
+    for option, facts in node_facts.items():
+        known = files.get(option.resource_type)
+        if facts.file and (known is None or len(facts.readers) > len(known.readers)):
+            files[option.resource_type] = facts.file
+    return files
+
+
 def find_file_errors(services: NodeServices, nodes: Mapping[str, NodeFacts]) -> Iterator[tuple[str, str]]:
     """Yield a node ID and a message for each line on which a restart would fail, apart from the options' own.
 
     Such a line was added since the daemon started, so the rollback of a batch would not help. Raises ``BusError``.
     """
-    files = {
-        node_id: {option.resource_type: facts.file for option, facts in node_facts.items() if facts.file}
-        for node_id, node_facts in nodes.items()
-    }
+    files = {node_id: _collect_files(node_facts) for node_id, node_facts in nodes.items()}
     for node_id, node_files in files.items():
         for problem in dict.fromkeys(problem for file in node_files.values() for problem in file.problems):
             yield node_id, sanitize_line(f"{problem}; correct that before the service is restarted")

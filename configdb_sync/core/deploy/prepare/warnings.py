@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from configdb_sync.basics.common.names import format_names
 from configdb_sync.basics.common.wording import describe_outage, format_node_ids, group_by_line
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
-from configdb_sync.basics.hiera.option_files import OPTION_FILES
+from configdb_sync.basics.hiera.option_users import list_unaffected_programs
 from configdb_sync.core.deploy.clusters import list_peers
 from configdb_sync.core.deploy.plan import Batch, NodeChanges, RolloutPlan, SecretDigests
 from configdb_sync.core.deploy.prepare.traffic_hazards import HAZARDS, LOST_TRAFFIC, NETWORK_ROLES, match_keys
@@ -75,14 +75,13 @@ def _warn_about_reset_keys(plan: RolloutPlan, nodes: Sequence[NodeChanges]) -> l
 
 def _warn_about_stopped_readers(plan: RolloutPlan, nodes: Sequence[NodeChanges]) -> list[str]:
     direct_ids = {node_id for batch in plan.batches if batch.is_direct for node_id in batch.keys}
-    return group_by_line(
-        (
-            changes.node.id,
-            f"no service that reads {OPTION_FILES[name].path} is running; it is written, and none is started",
-        )
-        for changes in nodes
-        for name in (sorted(changes.unread_types) if changes.node.id in direct_ids else ())
-    )
+    lines = []
+    for changes in nodes:
+        if changes.node.id in direct_ids and changes.unused_options:
+            names = format_names(sorted(map(str, changes.unused_options)))
+            message = f"no service that uses {names} is running; it is written, and none is started"
+            lines.append((changes.node.id, message))
+    return group_by_line(lines)
 
 
 def _warn_about_outages(nodes: Sequence[NodeChanges]) -> list[str]:
@@ -118,8 +117,9 @@ def _warn_about_hazards(plan: RolloutPlan, nodes: Sequence[NodeChanges], *, is_i
     for hazard in (hazard for hazard in HAZARDS if hazard.is_interruption is is_interruption):
         globs = hazard.globs
         spared_ids = _list_spared_nodes(plan, hazard.programs) if hazard.programs else set()
+        harmless_names = _list_harmless_options(plan, hazard.programs) if hazard.programs else {}
         names_by_node = {
-            changes.node.id: match_keys(changes.changed_names, globs)
+            changes.node.id: set(match_keys(changes.changed_names, globs)) - harmless_names.get(changes.node.id, set())
             for changes in nodes
             if any(map(changes.node.has_role, hazard.roles)) and changes.node.id not in spared_ids
         }
@@ -132,6 +132,16 @@ def _list_spared_nodes(plan: RolloutPlan, programs: frozenset[str]) -> set[str]:
     """Return the nodes that run no task, and on which the rollout is known to restart none of the programs."""
     direct_ids = {node_id for batch in plan.batches if batch.is_direct for node_id in batch.keys}
     return {node_id for node_id in direct_ids & plan.restarts.keys() if programs.isdisjoint(plan.restarts[node_id])}
+
+
+def _list_harmless_options(plan: RolloutPlan, programs: frozenset[str]) -> dict[str, set[str]]:
+    """Return the names of the options that none of the programs uses, by ID of the nodes that run no task."""
+    return {
+        node_id: {str(option) for option in options if programs <= list_unaffected_programs(*option)}
+        for batch in plan.batches
+        if batch.is_direct
+        for node_id, options in batch.known_options.items()
+    }
 
 
 def _warn_about_split_secrets(nodes: Sequence[NodeChanges], batches: Sequence[Batch]) -> Iterator[str]:

@@ -1,0 +1,46 @@
+"""Decide which of the programs that read a file use one of its options (U38). This module does no I/O.
+
+A program is assumed to use every option of its files. The only exceptions are options of ``neutron.conf`` that belong
+to the server, because a needless restart of Neutron's agents interrupts the instances' traffic.
+
+The tables come from the source of Neutron 8.4, 9.4 and 10.0, where no code that an agent runs reads these options. What
+a daemon registers cannot replace them: the agents register ``[database]`` without using it, and register other options
+only when they first need them.
+"""
+
+from __future__ import annotations
+
+from configdb_sync.basics.hiera.option_files import OPTION_FILES
+
+_NEUTRON_AGENTS = frozenset(f"neutron-{name}-agent" for name in ("dhcp", "l3", "metadata", "openvswitch", "sriov-nic"))
+"""The agents whose source was checked. A plugin's agent is not among them, and may use any option."""
+
+SERVER_SECTIONS = frozenset({"database", "keystone_authtoken", "nova", "quotas"})
+"""The sections of ``neutron.conf`` that only the server uses."""
+
+SERVER_DEFAULT_OPTIONS = frozenset(
+    {
+        *("api_workers", "rpc_state_report_workers", "rpc_workers"),
+        *("agent_down_time", "allow_automatic_dhcp_failover", "allow_automatic_l3agent_failover"),
+        *("dhcp_agents_per_network", "dhcp_load_type", "network_auto_schedule", "network_scheduler_driver"),
+        *("max_l3_agents_per_router", "min_l3_agents_per_router", "router_auto_schedule", "router_scheduler_driver"),
+        *("enable_snat_by_default", "l3_ha", "router_distributed"),
+        *("allow_overlapping_ips", "max_allowed_address_pair", "max_dns_nameservers", "max_fixed_ips_per_port"),
+        *("max_routes", "max_subnet_host_routes", "pagination_max_limit"),
+        *("notify_nova_on_port_data_changes", "notify_nova_on_port_status_changes"),
+    }
+)
+"""The options in ``[DEFAULT]`` of ``neutron.conf`` that only the server uses."""
+
+
+def list_unaffected_programs(resource_type: str, title: str) -> frozenset[str]:
+    """Return the programs that read an option's file, but are known not to use the option (U38)."""
+    section, _, name = title.partition("/")
+    # oslo.config ignores the case of every section's name except DEFAULT.
+    is_for_server = name in SERVER_DEFAULT_OPTIONS if section == "DEFAULT" else section.lower() in SERVER_SECTIONS
+    return _NEUTRON_AGENTS if resource_type == "neutron_config" and is_for_server else frozenset()
+
+
+def list_affected_programs(resource_type: str, title: str) -> frozenset[str]:
+    """Return the known programs that may use an option (U38). Raises ``KeyError`` unless its file is known."""
+    return frozenset(OPTION_FILES[resource_type].programs) - list_unaffected_programs(resource_type, title)
