@@ -104,7 +104,7 @@ def test_peer_is_installed_if_any_of_its_programs_is_missing(
     ("arguments", "packages"),
     [
         (["tests/basics/common"], []),
-        (["--integration"], ["git", "hiera", "mawk", "openssl", "ruby", "ruby-whitequark-parser"]),
+        (["--integration"], ["git", "hiera", "iproute2", "mawk", "openssl", "ruby", "ruby-whitequark-parser"]),
     ],
 )
 def test_only_a_whole_suite_installs_the_tools_in_advance(
