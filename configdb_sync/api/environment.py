@@ -196,7 +196,8 @@ class Environment:
         """Check the nodes after a deployment by Fuel, and return their IDs (U38, U42).
 
         The nodes that Fuel has just installed are made to read their service options. Deployed nodes that got a change
-        without a rollout are only observed. If a daemon is down, the change is blocked.
+        without a rollout are only observed. If a daemon is down, the change is blocked. An option that Fuel's tasks
+        may have taken from a daemon no longer counts as deployed.
 
         The plugin starts this after the stage ``post``. It restarts no controller, and does nothing while a rollout
         runs or has left a batch open.

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import time
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
@@ -9,6 +10,9 @@ from datetime import UTC, datetime, timedelta
 from configdb_sync.basics.common.clock import SystemClock
 
 _START = datetime(2026, 1, 1, tzinfo=UTC)
+
+cloud_ticks = itertools.count(1)
+"""The seconds since the epoch for the fake Nailgun and the simulated nodes. Their clock is unrelated to ours."""
 
 
 @dataclass

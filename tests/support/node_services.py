@@ -6,7 +6,6 @@
 from __future__ import annotations
 
 from configdb_sync.fuel.nodes.readiness import HOSTING_AGENTS
-import itertools
 import posixpath
 import re
 import shlex
@@ -29,10 +28,7 @@ from configdb_sync.fuel.nodes.option_descriptions import (
 from configdb_sync.fuel.nodes.option_survey import parse_texts
 from configdb_sync.fuel.nodes.service_files import Daemon, OptionName, OptionSource, OptionWrites, ServiceFile
 from configdb_sync.fuel.nodes.services import NodeServices
-
-_ticks = itertools.count(1)
-"""Stands for both time and process IDs."""
-
+from tests.support.clocks import cloud_ticks
 
 TYPES_BY_ROLE = {
     "controller": frozenset(OPTION_PATHS) - {"ceph_conf", "ironic_config", "neutron_sriov_agent_config"},
@@ -49,7 +45,7 @@ class ScriptError(Exception):
 
 
 class Process(NamedTuple):
-    """A daemon, and the options that it read when it started."""
+    """A daemon, and the options that it read when it started. Its ``pid`` is also the time of its start."""
 
     pid: int
     options: dict[str, Any]
@@ -108,7 +104,7 @@ class ServiceNode:
         """Start a daemon, unless it runs."""
         self._started_names.add(name)
         if name not in self._list_broken(self.options):
-            self.processes.setdefault(name, Process(next(_ticks), self.options | self.own_options.get(name, {})))
+            self.processes.setdefault(name, Process(next(cloud_ticks), self.options | self.own_options.get(name, {})))
 
     def stop(self, name: str) -> None:
         self.processes.pop(name, None)
@@ -121,7 +117,7 @@ class ServiceNode:
         """Set options, or remove those whose value is None. Like Puppet, leave an unchanged file alone."""
         new_options = {title: value for title, value in {**self.options, **options}.items() if value is not None}
         if new_options != self.options:
-            self.options, self.changed_at = new_options, next(_ticks)
+            self.options, self.changed_at = new_options, next(cloud_ticks)
 
     def has_directory(self, resource_type: str) -> bool:
         """Return whether Puppet can write an option. It creates a missing file, but not the file's directory."""
@@ -194,11 +190,12 @@ class ServiceNode:
                 own_files = (file.path for file in OPTION_FILES.values() if file.programs == (program,))
                 paths.append(next(own_files, f"{posixpath.dirname(path)}/{program}.conf"))
                 others.append(OptionSource(paths[-1], _format_lines(self.own_options[program], titles)))
-            changed_paths = (path,) if self.processes[program].pid < self.changed_at else ()
-            readers.append(Daemon(self.jobs.get(program, program), program, tuple(paths), changed_paths))
+            started_at = self.processes[program].pid
+            changed_paths = (path,) if started_at < self.changed_at else ()
+            readers.append(Daemon(self.jobs.get(program, program), program, tuple(paths), changed_paths, started_at))
         own = OptionSource(path, _format_lines(self.options, titles), self.repeated_sections)
         originals = dict.fromkeys(self.originals.keys() & set(titles), ()) | _format_lines(self.originals, titles)
-        return ServiceFile(own, tuple(others), tuple(readers), originals)
+        return ServiceFile(own, tuple(others), tuple(readers), originals, changed_at=self.changed_at)
 
     def list_rejected_lines(self, files: Collection[ServiceFile]) -> list[RejectedLine]:
         """Like the action ``lint``."""

@@ -14,12 +14,14 @@ import uuid
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass, field
-from datetime import datetime, timedelta
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
 import yaml
 from werkzeug.wrappers import Request
+
+from tests.support.clocks import cloud_ticks
 
 MASTER = "master"
 STAGE_TASKS = {
@@ -116,8 +118,6 @@ class TransactionEngine:
     on_saved_setting: Callable[[], object] = lambda: None
     _is_held: bool = False
     _last_id: int = 0
-    # Nailgun's clock is unrelated to ours.
-    _now: datetime = datetime(2017, 3, 1, 12, 0, 0, 250000)  # noqa: DTZ001  # Nailgun's times have no zone
     _advancing: threading.Lock = field(default_factory=threading.Lock)
 
     def add_task(self, task_id: str, roles: Collection[str], task_type: str = "puppet", **fields: Any) -> None:
@@ -175,8 +175,7 @@ class TransactionEngine:
 
     def get_time(self) -> str:
         """Return Nailgun's time, which is later on each call."""
-        self._now += timedelta(seconds=1)
-        return self._now.isoformat()
+        return datetime.fromtimestamp(next(cloud_ticks) + 0.25, UTC).replace(tzinfo=None).isoformat()
 
     def advance(self) -> None:
         """Run the current transaction until it ends or is held. Does nothing when an action has caused the call."""

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Collection
+from pathlib import Path
 
 from configdb_sync.api.wiring.override_access import open_view
 from configdb_sync.api.wiring.session import Session
+from configdb_sync.api.wiring.sources import get_provider
 from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
+from configdb_sync.core.deploy.execute.option_edits import OptionEditFinder, list_deployed_options, mark_reset_options
 from configdb_sync.core.deploy.journal import RolloutJournal
-from configdb_sync.core.deploy.option_edits import OptionEditFinder, list_deployed_options
 from configdb_sync.core.deploy.prepare.changed_keys import ChangeFinder
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.fuel.nodes.services import NodeServices
@@ -37,3 +39,22 @@ def check_option_edits(
         edits = finder.mark_edits(tracked, options)
     if edits:
         record_option_edits(FindingStore(database, session.clock), environment_id, edits)
+
+
+def check_reset_options(session: Session, tracker: DeploymentTracker, source: str | Path) -> None:
+    """After Fuel's last task, mark the options that a daemon may have lost as undeployed, and open findings (U38).
+
+    This cannot be left to the watch, because the next change of a file destroys the evidence. Nothing is contacted
+    unless an option is deployed. A batch of ``deploy`` does its own check. Raises ``ConfigDBSyncError``.
+    """
+    journal = RolloutJournal(tracker.database, tracker.environment_id)
+    if not list_deployed_options(tracker.list_keys(), None) or journal.load().open_batch:
+        return
+    services = get_provider(source).get_services(session)
+    if services is None or not (nailgun := session.connect_nailgun(fail_fast=True)):
+        return
+    with nailgun:
+        transactions = FuelTransactions(nailgun, tracker.environment_id, journal, session.clock)
+        online_ids = [node_id for node_id, condition in transactions.find_conditions().items() if condition.is_online]
+        resets = mark_reset_options(tracker, transactions, services, online_ids)
+    record_option_edits(FindingStore(tracker.database, session.clock), tracker.environment_id, resets)

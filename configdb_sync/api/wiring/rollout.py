@@ -11,7 +11,7 @@ from functools import cache, partial
 from pathlib import Path
 
 from configdb_sync.api.wiring.option_check import OptionChecker
-from configdb_sync.api.wiring.option_edits import check_option_edits
+from configdb_sync.api.wiring.option_edits import check_option_edits, check_reset_options
 from configdb_sync.api.wiring.override_access import open_editor, open_view
 from configdb_sync.api.wiring.readers import load_reader_map
 from configdb_sync.api.wiring.rollout_findings import check_interrupted_batch, check_stages, notify_fuel
@@ -197,6 +197,8 @@ def finish_new_nodes(session: Session, environment_id: int, source: str | Path) 
     with closing(session.open_database()) as database:
         tracker, journal = DeploymentTracker(database, environment_id), RolloutJournal(database, environment_id)
         node_ids = set(tracker.pop_new_nodes())
+        with log_tracking_errors():
+            check_reset_options(session, tracker, source)
         untried = {node_id: change for node_id, change in tracker.list_untried().items() if not change.is_checked}
         # Under this job's lock, an interrupted batch would look attended, and its repair would be refused.
         has_work = (node_ids or untried) and journal.load().open_batch is None

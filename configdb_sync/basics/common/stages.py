@@ -19,3 +19,6 @@ STAGE_TASKS = {
     Stage.POST: "upload_data_to_configdb_post",
 }
 """The ID of each stage's task in Fuel."""
+
+LATE_TASK_ADVICE = f"make that task precede {STAGE_TASKS[Stage.MAIN]}"
+"""What to do about a task that writes a Hiera file after the overrides are in place."""

@@ -224,7 +224,6 @@ class NodeChanges:
         has_failed_value_in_files: It needs a sync to lose one of them.
         values: The old and new values of ``keys``, if they were asked for.
         missing_types: The resource types of the services that it lacks.
-        reset_keys: The deployed keys whose daemons Fuel's tasks restart with its own value. See ``task_effects``.
         awaits_agent_tasks: A rollout has changed ``neutron.conf`` since the tasks of Neutron's agents last ran.
         edits: The hand edits that the rollout has found on it so far.
     """
@@ -248,7 +247,6 @@ class NodeChanges:
     has_failed_value_in_files: bool = False
     values: tuple[PlannedValue, ...] = ()
     missing_types: frozenset[str] = frozenset()
-    reset_keys: tuple[ChangedKey, ...] = ()
     awaits_agent_tasks: bool = False
     edits: tuple[HandEdit, ...] = ()
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 import itertools
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from datetime import UTC, datetime
 from enum import StrEnum
 
 import msgspec
@@ -59,6 +60,7 @@ class Transaction:
         status: ``pending``, ``running``, ``ready`` or ``error``. ``ready`` does not prove that any task ran.
         is_dry_run: This is a dry run or a noop run. Its tasks become ``ready`` without having changed anything.
         message: One printable line. It may quote deployment data, so mask it before showing it.
+        started_at, ended_at: Seconds since the epoch by the master's clock, or None. Fuel 9.0 records neither.
     """
 
     id: int
@@ -67,6 +69,14 @@ class Transaction:
     status: str
     is_dry_run: bool = False
     message: str = field(default="", repr=False)
+    started_at: float | None = None
+    ended_at: float | None = None
+
+    def was_running_at(self, moment: float) -> bool:
+        """Return whether it is known to have been running at a moment, given in seconds since the epoch (U38)."""
+        if self.started_at is None or moment < self.started_at:
+            return False
+        return self.is_running or (self.ended_at is not None and moment <= self.ended_at)
 
     @property
     def is_running(self) -> bool:
@@ -171,6 +181,8 @@ class _TransactionBody(msgspec.Struct):
     status: Name
     dry_run: bool | None = None
     message: str | None = None
+    time_start: datetime | None = None
+    time_end: datetime | None = None
 
     def __post_init__(self) -> None:
         check_printable(name=self.name, status=self.status)
@@ -238,6 +250,8 @@ def parse_transaction(body: Json) -> Transaction:
         status=transaction.status,
         is_dry_run=bool(transaction.dry_run) or transaction.name == _DRY_RUN_NAME,
         message="".join(character if character.isprintable() else "?" for character in message),
+        started_at=_convert_time(transaction.time_start),
+        ended_at=_convert_time(transaction.time_end),
     )
 
 
@@ -284,3 +298,8 @@ def find_running_id(transactions: Sequence[Transaction]) -> int:
     # The later graphs of a transaction wait as "pending". Fuel 9.0 may also call the one that runs so.
     started = [entry.id for entry in transactions if entry.id in running and entry.status == "running"]
     return started[-1] if started else next(iter(running), 0)
+
+
+def _convert_time(time: datetime | None) -> float | None:
+    """Return seconds since the epoch. Nailgun's times are in UTC, but do not say so."""
+    return None if time is None else time.replace(tzinfo=time.tzinfo or UTC).timestamp()

@@ -49,12 +49,14 @@ class Daemon(msgspec.Struct, frozen=True):
         program: Its name in the process list.
         paths: Its files, as its command line lists them. A later one wins.
         changed_paths: Those that have changed since it started.
+        started_at: When it started, in seconds since the epoch by the node's clock.
     """
 
     name: _Name
     program: _Name
     paths: tuple[str, ...]
     changed_paths: tuple[str, ...] = ()
+    started_at: float = 0.0
 
 
 class ServiceFile(msgspec.Struct, frozen=True):
@@ -65,6 +67,7 @@ class ServiceFile(msgspec.Struct, frozen=True):
         originals: By title, the original lines of those requested options for which the node has kept them.
         unsupervised: The file's programs that root or the service's user runs without a known supervisor, for
             example by hand. They are not readers, and are only mentioned to the operator (U41).
+        changed_at: When the file last changed, in seconds since the epoch by the node's clock.
     """
 
     own: OptionSource
@@ -72,6 +75,7 @@ class ServiceFile(msgspec.Struct, frozen=True):
     readers: tuple[Daemon, ...] = ()
     originals: Mapping[str, tuple[str, ...]] = {}
     unsupervised: tuple[_Name, ...] = ()
+    changed_at: float = 0.0
 
     def __post_init__(self) -> None:
         paths = {source.path for source in (self.own, *self.others)}

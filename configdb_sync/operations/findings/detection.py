@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.basics.common.hints import shorten_message
 from configdb_sync.basics.common.names import natural_sort_key, sanitize_line
+from configdb_sync.basics.common.stages import LATE_TASK_ADVICE
 from configdb_sync.basics.common.wording import describe_outage, format_node_ids
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.keys import is_overlapping
@@ -143,9 +144,9 @@ def collect_deployment_findings(
 ) -> list[Finding]:
     """Return one finding for each key that is known to wait for a deployment, however many nodes have it.
 
-    A node on which the key waits because its option was edited keeps the open finding that says so instead (U38).
+    A node that has lost the override, for example to an edit, keeps the open finding that says so instead (U38).
     """
-    edits = index_option_edits(open_findings)
+    edits = index_lost_keys(open_findings)
     findings = []
     for key, all_entries in summary.group_waiting().items():
         name = format_key(key)
@@ -159,8 +160,25 @@ def collect_deployment_findings(
     return findings
 
 
-def index_option_edits(findings: Iterable[Finding]) -> dict[tuple[str, str], Finding]:
-    """Return the findings about edited options, by node ID and key."""
+def find_restored_overrides(environment_id: int, nodes: Iterable[NodeReport]) -> Iterator[Finding]:
+    """Yield a finding for each override that the stage ``post`` had to write again (U38).
+
+    A task has then written a Hiera file after the stage ``main``, so the later tasks may have read the task's value.
+    """
+    for node in nodes:
+        paths = {change.data_source: change.path for change in node.plan.changes}
+        for entry in node.observation.restored_keys if node.observation else ():
+            key = format_key(entry.key)
+            files = sanitize_line(", ".join(sorted(paths[source] for source in entry.changed_sources)))
+            text = (
+                f"a task wrote {files} without the override of {key}, so services may lack it;"
+                f" {LATE_TASK_ADVICE}, and run `configdb-sync deploy`"
+            )
+            yield Finding(environment_id, FindingKind.NOT_DEPLOYED, text, node.plan.node, key=key)
+
+
+def index_lost_keys(findings: Iterable[Finding]) -> dict[tuple[str, str], Finding]:
+    """Return the findings that say how a node has lost an override, by node ID and key."""
     return {
         (finding.node, finding.key): finding
         for finding in findings

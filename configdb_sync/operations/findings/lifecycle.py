@@ -27,9 +27,10 @@ from configdb_sync.operations.findings.detection import (
     abbreviate_names,
     collect_outage_findings,
     find_failed,
+    find_restored_overrides,
     find_undecided,
     find_uploaded_edits,
-    index_option_edits,
+    index_lost_keys,
     is_unreadable,
 )
 from configdb_sync.operations.findings.model import (
@@ -44,7 +45,7 @@ from configdb_sync.operations.findings.overrides import OverrideFindings, collec
 from configdb_sync.operations.findings.store import DELETED, FORGOTTEN, FindingStore, WatchRound
 
 if TYPE_CHECKING:
-    from configdb_sync.core.deploy.option_edits import OptionEdit
+    from configdb_sync.core.deploy.execute.option_edits import OptionEdit
     from configdb_sync.core.sync.run import Run
 
 _PLAN_FAILURE_KINDS = frozenset(
@@ -85,6 +86,8 @@ def record_sync(run: Run, report: Report) -> None:
     if options.stage is not None:
         # Nobody reads the log of a deployment that has succeeded, so what a stage tolerates must show here (F8).
         findings += find_failed(environment_id, {node_id: node.problems for node_id, node in nodes.items()})
+    if options.stage is Stage.POST:
+        findings += find_restored_overrides(environment_id, nodes.values())
     store.save(environment_id, findings, is_fixed)
 
 
@@ -124,7 +127,7 @@ def record_deployments(store: FindingStore, environment_id: int, summary: Deploy
     """Resolve the findings for the keys that no longer wait for a deployment."""
     waiting = {(node_id, format_key(entry.key)) for node_id, entry in summary.iter_keys() if entry.state.is_outstanding}
     # The finding for the whole environment is only about the nodes that have none of their own.
-    unedited = waiting - index_option_edits(store.list_open(environment_id)).keys()
+    unedited = waiting - index_lost_keys(store.list_open(environment_id)).keys()
     open_keys = {*waiting, *((None, key) for _, key in unedited)}
     store.resolve(
         environment_id,
@@ -134,13 +137,20 @@ def record_deployments(store: FindingStore, environment_id: int, summary: Deploy
 
 def record_option_edits(store: FindingStore, environment_id: int, edits: Iterable[OptionEdit]) -> None:
     """Open findings that say why keys are undeployed again. ``record_deployments`` resolves them (U38)."""
-    names = defaultdict(list)
+    edits_by_key = defaultdict(list)
     for edit in edits:
-        names[edit.node_id, format_key(edit.entry.key)].append(str(edit.option))
+        edits_by_key[edit.node_id, format_key(edit.entry.key)].append(edit)
     findings = []
-    for (node_id, key), options in names.items():
-        text = f"{abbreviate_names(options)} {'were' if options[1:] else 'was'} changed in the service's file"
-        findings.append(Finding(environment_id, FindingKind.NOT_DEPLOYED, text, node_id, key=key, count=len(options)))
+    for (node_id, key), key_edits in edits_by_key.items():
+        options = abbreviate_names(str(edit.option) for edit in key_edits)
+        if daemons := sorted({name for edit in key_edits for name in edit.daemons}):
+            text = (
+                f"{abbreviate_names(daemons)} may lack {options}, because a deployment started the service before it"
+                " had finished writing the file"
+            )
+        else:
+            text = f"{options} {'were' if key_edits[1:] else 'was'} changed in the service's file"
+        findings.append(Finding(environment_id, FindingKind.NOT_DEPLOYED, text, node_id, key=key, count=len(key_edits)))
     store.save(environment_id, findings, lambda _: False)
 
 

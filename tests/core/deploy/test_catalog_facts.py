@@ -14,7 +14,6 @@ from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.derived_values import list_input_keys
 from configdb_sync.core.overrides.node_services import find_missing_types
 from configdb_sync.core.overrides.service_options import ServiceOption
-from configdb_sync.core.overrides.tracking.task_effects import RESETTING_TASKS
 from configdb_sync.fuel.nodes.pacemaker import get_resource_program
 from tests.support.fixtures import require_data
 from tests.support.node_services import TYPES_BY_ROLE
@@ -88,11 +87,6 @@ def test_every_key_that_can_change_neutrons_files_is_announced(catalogs: Any) ->
     assert "workers_ratio" in names
     names |= {f"{key}.{leaf}" for key, leaves in USED_LEAVES.items() for leaf in leaves}
     assert sorted(name for name in names if "lose traffic" not in describe_hazards(name)) == []
-
-
-def test_options_that_a_task_resets_are_those_that_it_applies_before_the_overrides(catalogs: Any) -> None:
-    expected = {resource: task for task, names in catalogs["applied_before_overrides"].items() for resource in names}
-    assert {f"{name.capitalize()}[{title}]": task for (name, title), task in RESETTING_TASKS.items()} == expected
 
 
 @pytest.mark.parametrize("role", ["controller", "compute"])

@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
+from configdb_sync.core.deploy.execute.option_edits import OptionEditFinder, list_deployed_options
 from configdb_sync.core.deploy.execute.service_restarts import ServiceSupervisor
-from configdb_sync.core.deploy.option_edits import OptionEditFinder, list_deployed_options
 from configdb_sync.core.deploy.plan import NodeCondition
 from configdb_sync.core.deploy.prepare.batching import build_plan
 from configdb_sync.core.deploy.prepare.direct_or_tasks import find_data_obstacle, find_release_obstacle

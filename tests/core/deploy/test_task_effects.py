@@ -1,4 +1,4 @@
-"""U34, U37: a plan announces what Fuel's tasks restart or start unasked, and no key outlives a task that resets it."""
+"""U34, U37: a plan announces what Fuel's tasks restart or start unasked."""
 
 from __future__ import annotations
 
@@ -17,8 +17,6 @@ from tests.core.deploy.conftest import NOVA, FuelCloud
 from tests.core.deploy.memory_cloud import OPTION, MemoryCloud
 
 NEUTRON_OPTION = "neutron.conf:DEFAULT/dhcp_lease_duration"
-MURANO_TITLE = "engine/workers"
-MURANO_OPTION = f"murano.conf:{MURANO_TITLE}"
 
 
 def select(plan: RolloutPlan, text: str) -> list[str]:
@@ -78,56 +76,6 @@ class TestNeutronAgents:
             run_in_fuel(controllers, AGENT_TASKS[0], "create_resources")
         controllers.override("workers", 4, "12")
         assert not select(controllers.plan(), "L3")
-
-
-class TestResetOptions:
-    @pytest.fixture
-    def cloud(self, controllers: MemoryCloud) -> MemoryCloud:
-        """Node 1 runs Murano with a deployed option, which the task ``murano`` resets."""
-        node = controllers.nodes["1"]
-
-        def run_murano(node_id: str) -> None:
-            if node_id == "1":
-                node.write_options({MURANO_TITLE: "fuel"})
-                node.restart("murano-engine")
-
-        controllers.engine.add_task("murano", ["/.*/"])
-        controllers.engine.tasks.insert(1, controllers.engine.tasks.pop())
-        controllers.engine.actions["murano"] = run_murano
-        run_murano("1")
-        controllers.override(MURANO_OPTION, "ours", "1")
-        controllers.override("murano.conf:DEFAULT/debug", "ours", "1")
-        assert controllers.deploy().exit_code == 0
-        return controllers
-
-    def read_daemon(self, cloud: MemoryCloud) -> Any:
-        return cloud.nodes["1"].processes["murano-engine"].options[MURANO_TITLE]
-
-    def test_key_is_undeployed_after_the_task_and_a_direct_batch_repairs_it(self, cloud: MemoryCloud) -> None:
-        run_in_fuel(cloud, "nova", "create_resources")
-        assert cloud.list_undeployed() == ""
-        run_in_fuel(cloud, "murano", "create_resources")
-        cloud.refresh()
-        (batch,) = cloud.plan().batches
-        assert (batch.is_direct, len(batch.keys["1"]), self.read_daemon(cloud)) == (True, 1, "fuel")
-        assert cloud.deploy().exit_code == 0
-        assert (cloud.list_undeployed(), self.read_daemon(cloud)) == ("", "ours")
-
-    def test_tasks_for_another_key_end_with_the_rules_value(self, cloud: MemoryCloud) -> None:
-        cloud.override("workers", 3, "1")
-        assert any(MURANO_OPTION in warning for warning in cloud.plan().warnings)
-        assert cloud.deploy().exit_code == 0
-        assert (cloud.list_undeployed(), self.read_daemon(cloud)) == ("", "ours")
-
-    def test_key_is_undeployed_after_a_failed_batch(self, cloud: MemoryCloud) -> None:
-        cloud.override("workers", 3, "1")
-        assert cloud.deploy(check="false").exit_code != 0
-        states = {entry.key[-2:]: entry.state.is_outstanding for entry in cloud.tracker.list_keys()["1"]}
-        assert (states[MURANO_TITLE, "value"], states["DEFAULT/debug", "value"]) == (True, False)
-
-    def test_direct_batch_for_another_key_leaves_it_out(self, cloud: MemoryCloud) -> None:
-        cloud.override(OPTION, 3, "1")
-        assert len(cloud.plan().keys["1"]) == 1
 
 
 class TestStoppedServices:

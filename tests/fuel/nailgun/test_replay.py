@@ -119,7 +119,7 @@ def test_client_reads_a_recorded_noop_report(server: Nailgun, create_client: Cli
     (run,) = client.get_task_runs(transaction, ["2"], include_summary=True)
 
     assert f"PUT {server.requests[2][0]}" in load_recording("9.2", "noop")
-    assert transaction == Transaction(36, 1, "deploy", "running", is_dry_run=True)
+    assert transaction == Transaction(36, 1, "deploy", "running", is_dry_run=True, started_at=1798165985.549002)
     assert run == TaskRun("2", TASK, "ready", run.summary)
     assert run.summary is not None
     assert (run.summary.out_of_sync, run.summary.failed, len(run.summary.messages)) == (1, 0, 4)

@@ -12,6 +12,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.basics.common.stages import LATE_TASK_ADVICE
 from configdb_sync.basics.common.wording import group_by_line
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.deploy.clusters import CONTROL_PLANE
@@ -221,9 +222,8 @@ def report_outcome(
         *(
             RolloutFailedError(
                 f"the files may not have had this override throughout the tasks: {line}",
-                hint="a stage has failed or could not ask Nailgun, or a task has rewritten a file; see"
-                " `configdb-sync history list`, and deploy again. An override with the data source override/node is"
-                " safe from a plugin's task",
+                hint="if a stage has failed or could not ask Nailgun, see `configdb-sync history list`. If a task has"
+                f" rewritten a file, {LATE_TASK_ADVICE}. Then deploy again",
             )
             for line in group_by_line(missed_keys)
         )

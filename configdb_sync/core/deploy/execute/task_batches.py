@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections import defaultdict
+from collections.abc import Collection
 from dataclasses import replace
 
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.common.wording import format_node_ids
 from configdb_sync.basics.hiera.option_files import OPTION_FILES
 from configdb_sync.core.deploy.execute.admission import record_failure
+from configdb_sync.core.deploy.execute.option_edits import mark_reset_options
 from configdb_sync.core.deploy.execute.rollout import Rollout
 from configdb_sync.core.deploy.execute.shared_steps import activate_options, close_batch, inspect_batch, report_outcome
 from configdb_sync.core.deploy.journal import OpenBatch
@@ -53,6 +55,10 @@ def finish_transaction(rollout: Rollout, request: OpenBatch, *, is_resumed: bool
     remaining = request.select(conditions)
     rollout.services.restore_quorum_policy(remaining.services)
     unsynced_ids = _sync_after_tasks(rollout, remaining.batch)
+    # Keys that were deployed before are not to blame if the batch fails.
+    changed_batch = remaining.batch
+    online_ids = [node_id for node_id in changed_batch.node_ids if conditions[node_id].is_online]
+    remaining = _add_reset_keys(rollout, remaining, online_ids)
     if result is not None:
         history_id = rollout.transactions.find_history_id(result.id)
         # The tracker orders syncs and tasks by Nailgun's IDs, which it can no longer do once one is deleted.
@@ -70,11 +76,27 @@ def finish_transaction(rollout: Rollout, request: OpenBatch, *, is_resumed: bool
     if result is not None:
         deployed = {node_id: keys if node_id in verdict.healthy_ids else () for node_id, keys in covered.items()}
         rollout.tracker.record_batch(deployed, history_id, verdict.unread)
-    record_failure(rollout, remaining.batch, verdict.failed, verdict.healthy_ids, failed_tasks)
+    record_failure(rollout, changed_batch, verdict.failed, verdict.healthy_ids, failed_tasks)
     leftover_ids = rollout.transactions.journal.load().unrestored.keys() & remaining.batch.keys.keys()
     close_batch(rollout, request.batch, verdict.down)
     rollout.discard_copies(leftover_ids)
     report_outcome(rollout, request.batch, verdict.healthy_ids, verdict.unread)
+
+
+def _add_reset_keys(rollout: Rollout, request: OpenBatch, node_ids: Collection[str]) -> OpenBatch:
+    """Add the deployed options that the tasks may have taken from a daemon, so that the restarts cover them (U38)."""
+    if rollout.services.nodes is None:
+        return request
+    resets = mark_reset_options(rollout.tracker, rollout.transactions, rollout.services.nodes, node_ids)
+    if not resets:
+        return request
+    keys = dict(request.batch.keys)
+    for node_id, changes in rollout.target.find_changes({reset.node_id for reset in resets}).items():
+        # An override that has changed meanwhile has another digest, and needs a rollout of its own.
+        reset_keys = {(reset.entry.key, reset.entry.digest) for reset in resets if reset.node_id == node_id}
+        reset_keys -= {(key.path, key.digest) for key in keys[node_id]}
+        keys[node_id] += tuple(key for key in changes.keys if (key.path, key.digest) in reset_keys)
+    return replace(request, batch=replace(request.batch, keys=keys))
 
 
 def _check_stages_have_run(rollout: Rollout, result: TransactionResult) -> None:

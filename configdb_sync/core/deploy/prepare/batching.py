@@ -67,7 +67,7 @@ def build_plan(
     direct_ids, task_reasons = _choose_direct_nodes(scope.planned, groups, options)
     node_lists = [group.nodes for group in groups]
     node_lists += _split_into_batches(others, options.batch_size, direct_ids)
-    batches = tuple(_build_batch(node_list, direct_ids, options) for node_list in node_lists)
+    batches = tuple(_build_batch(node_list, direct_ids) for node_list in node_lists)
 
     # Nodes that are not deployed are members too, because they must serve meanwhile.
     members = {changes.node.id: roles for changes in nodes if (roles := list_clustered_roles(changes.node))}
@@ -273,10 +273,7 @@ def _has_running_readers(key: ChangedKey, changes: NodeChanges) -> bool:
     return all(option.resource_type in used_types for option in key.known_options)
 
 
-def _build_batch(nodes: Sequence[NodeChanges], direct_ids: Collection[str], options: PlanOptions) -> Batch:
+def _build_batch(nodes: Sequence[NodeChanges], direct_ids: Collection[str]) -> Batch:
     first = nodes[0].node
     keys = {changes.node.id: changes.keys for changes in nodes}
-    if first.id not in direct_ids and not options.is_noop:
-        # The tasks take these from the daemons, so the restart that follows the tasks must cover them.
-        keys = {changes.node.id: changes.keys + changes.reset_keys for changes in nodes}
     return Batch(keys, is_control_plane=CONTROL_PLANE.includes(first), is_direct=first.id in direct_ids)

@@ -102,7 +102,6 @@ class ChangeFinder:
             synced_digests = {entry.key: entry.digest for entry in tracked.get(node.id, ())}
             entries = predict_sync(tracked.get(node.id, ()), rendering, partial(view.load_edited_keys, node.id))
             due_entries = [entry for entry in entries if _is_due(entry, conditions[node.id])]
-            resettable_entries = [entry for entry in entries if entry.can_be_reset]
             keys = tuple(self._describe_keys(rendering, due_entries, synced_digests, masker))
             secret_keys.update(
                 path for path in {key.path for key in keys} - secret_keys if _holds_secret(rendering, path, masker)
@@ -111,7 +110,6 @@ class ChangeFinder:
             node_changes = replace(
                 changes[node.id],
                 keys=keys,
-                reset_keys=tuple(self._describe_keys(rendering, resettable_entries, synced_digests, masker)),
                 missing_types=rendering.data.missing_types,
                 awaits_agent_tasks=any(entry.awaits_agent_tasks for entry in entries),
                 condition=_refuse_unstoppable_values(conditions[node.id], rendering, keys),

@@ -22,7 +22,6 @@ def list_warnings(plan: RolloutPlan, nodes: Sequence[NodeChanges], selected: Seq
     warnings += _warn_about_outages(nodes)
     if not plan.is_noop:
         warnings += _warn_about_hazards(plan, nodes, is_interruption=False)
-        warnings += _warn_about_reset_keys(plan, nodes)
         warnings += _warn_about_stopped_readers(plan, nodes)
     elif plan.batches:
         warnings.append(f"a noop run misses the changes of the values that Fuel's task {GLOBALS_TASK} computes")
@@ -61,16 +60,6 @@ def _warn_about_deferred_restarts(plan: RolloutPlan, nodes: Sequence[NodeChanges
             f"an earlier rollout has changed neutron.conf on {format_node_ids(restarted_ids)}, so expect Fuel's tasks"
             f" to restart the L3 and DHCP agents. {LOST_TRAFFIC}"
         )
-
-
-def _warn_about_reset_keys(plan: RolloutPlan, nodes: Sequence[NodeChanges]) -> list[str]:
-    planned_keys = plan.keys
-    return group_by_line(
-        (changes.node.id, f"Fuel's tasks put their own value of {format_key(key.key)} back, so it is deployed again")
-        for changes in nodes
-        for key in changes.reset_keys
-        if key in planned_keys.get(changes.node.id, ())
-    )
 
 
 def _warn_about_stopped_readers(plan: RolloutPlan, nodes: Sequence[NodeChanges]) -> list[str]:

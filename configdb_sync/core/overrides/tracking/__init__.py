@@ -39,7 +39,7 @@ a sync             ``observations`` (what it found and left), ``pending``, ``rec
 a change of rules  ``pending``, ``recorders``
 a list or a plan   ``pending``, and ``alike_nodes`` to read one node of those that are alike
 ``status``         ``recount``, if someone else has written to ConfigDB
-``deploy``         ``stage_runs`` (did the stages run?), ``task_effects`` (what resets a key?)
+``deploy``         ``stage_runs`` (did the stages run?), ``task_effects`` (what do tasks do?)
 =================  ==============================================================================
 
 The rest is private. ``transitions`` decides every arrow to and from deployed, ``fuel_history`` reads Nailgun's history

@@ -46,6 +46,7 @@ class NodeObservation(NamedTuple):
         is_new: It has just been installed, so no task has read anything.
         was_wiped: An earlier deployment may have rewritten its files, and no sync has followed. The tracker adds this.
         inputs: The result of ``alike_nodes.digest_inputs`` after the sync, or nothing in any doubt.
+        restored_keys: Those ``keys`` that the sync had to write, although the last one had left the same override.
     """
 
     node_id: str
@@ -53,6 +54,7 @@ class NodeObservation(NamedTuple):
     is_new: bool = False
     was_wiped: bool = False
     inputs: frozenset[InputDigest] = frozenset()
+    restored_keys: tuple[KeyObservation, ...] = ()
 
 
 class KeyTracker(Protocol):
@@ -122,6 +124,14 @@ def observe_keys(
             )
         )
     return tuple(map(intern_value, observations))
+
+
+def select_restored_keys(
+    keys: Collection[KeyObservation], tracked_digests: Mapping[KeyPath, str]
+) -> tuple[KeyObservation, ...]:
+    """Return ``NodeObservation.restored_keys``, given the digests that the last sync has left (U38)."""
+    written_keys = (entry for entry in keys if entry.changed_sources and entry.digest not in {NO_OVERRIDE, NOT_WRITTEN})
+    return tuple(entry for entry in written_keys if tracked_digests.get(entry.key) == entry.digest)
 
 
 def _digest_fuel_value(rendering: Rendering, key: KeyPath) -> str | None:

@@ -15,7 +15,6 @@ from configdb_sync.core.overrides.ledger import KeyDigest
 from configdb_sync.core.overrides.node_data import RawAddress
 from configdb_sync.core.overrides.rules import Rule
 from configdb_sync.core.overrides.service_options import ServiceOption, is_known_option
-from configdb_sync.core.overrides.tracking.task_effects import find_resetting_tasks
 
 NO_OVERRIDE = ""
 """The digest of a key whose override is gone from the files."""
@@ -132,11 +131,6 @@ class KeyDeployment(msgspec.Struct, frozen=True, omit_defaults=True):
     def repeats_fuel(self) -> bool:
         """Whether the override has never changed the key, so that a node that is well already runs its value."""
         return self.fuel_digest is not None
-
-    @property
-    def can_be_reset(self) -> bool:
-        """Whether it is deployed, but only until one of the ``RESETTING_TASKS`` runs."""
-        return not self.state.is_outstanding and bool(find_resetting_tasks(self.options))
 
     @property
     def is_listed(self) -> bool:

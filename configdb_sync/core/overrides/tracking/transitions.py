@@ -29,12 +29,10 @@ from configdb_sync.core.overrides.tracking.states import (
 from configdb_sync.core.overrides.tracking.task_effects import (
     AGENT_TASKS,
     OPTIONS_TASK,
-    RESETTING_TASKS,
-    find_resetting_tasks,
     is_watched_by_agent_tasks,
 )
 
-NOTED_TASKS = (OPTIONS_TASK, *AGENT_TASKS, *sorted(set(RESETTING_TASKS.values())))
+NOTED_TASKS = (OPTIONS_TASK, *AGENT_TASKS)
 """The tasks that ``NodeHistory.task_ids`` never omits. Nearly every deployment runs the first on every node."""
 
 
@@ -62,7 +60,7 @@ class NodeHistory(NamedTuple):
 
 def depends_on_tasks(entry: KeyDeployment) -> bool:
     """Return whether a single task on the node may change what is known about a key."""
-    return bool(entry.original_lines or entry.kept_options or entry.awaits_agent_tasks) or entry.can_be_reset
+    return bool(entry.original_lines or entry.kept_options or entry.awaits_agent_tasks)
 
 
 def add_sync(keys: NodeKeys, observation: NodeObservation, stage: Stage | None, since: int | None) -> NodeKeys:
@@ -238,8 +236,6 @@ def _apply_history_to_key(entry: KeyDeployment, history: NodeHistory) -> KeyDepl
     # A restored master has lost transactions, and uses their IDs again.
     since = min(entry.since or history.next_id, history.next_id)
     new_tasks = {task for task, transaction_id in history.task_ids.items() if transaction_id >= since}
-    if entry.can_be_reset and new_tasks & find_resetting_tasks(entry.options):
-        entry = reset_key(entry, since)
     if new_tasks.intersection(AGENT_TASKS):
         entry = replace(entry, awaits_agent_tasks=False)
     # Fuel writes a new service option after it has started the service, and never removes one.
@@ -271,8 +267,6 @@ def apply_batch(
             continue
         change = changes_by_key.get((entry.key, entry.digest))
         new_entry = replace(_forget_original_lines(entry), since=transaction_id + 1)
-        if entry.can_be_reset:
-            new_entry = reset_key(new_entry, new_entry.since)
         if changes:
             # All tasks have run, but an option that no manifest declares was written after those of the agents.
             is_written = change is not None and is_watched_by_agent_tasks(entry.options)

@@ -22,7 +22,12 @@ from configdb_sync.core.overrides.node_data import Documents
 from configdb_sync.core.overrides.rendering import Rendering
 from configdb_sync.core.overrides.rules import NO_RULES, RuleSet
 from configdb_sync.core.overrides.tracking.alike_nodes import digest_inputs
-from configdb_sync.core.overrides.tracking.observations import NodeObservation, hash_key_digests, observe_keys
+from configdb_sync.core.overrides.tracking.observations import (
+    NodeObservation,
+    hash_key_digests,
+    observe_keys,
+    select_restored_keys,
+)
 from configdb_sync.core.overrides.tracking.pending import digest_files, list_pending_keys
 from configdb_sync.core.sync.attribute.own_values import SourceDocument
 from configdb_sync.core.sync.decide.decision import Decision
@@ -176,13 +181,14 @@ class _NodeApplier:
         unknown_keys.update(raw.address.key for raw in rendering.data.raw if raw.address.data_source in failed_sources)
         # An override whose record is lost may be unknown to the tracker too, and a deployment can still take it back.
         lost_keys = [key for decision in self.work.decisions.values() for key in decision.source.ambiguous_leaves]
-        tracked_keys = {*self.context.get_tracked_keys(self.node.id), *lost_keys}
+        tracked_digests = self.context.get_tracked_keys(self.node.id)
+        tracked_keys = {*tracked_digests, *lost_keys}
         keys = observe_keys(
             rendering, before, after, tracked_keys, unknown_keys, list_edited_keys=self._list_edited_keys
         )
         # Before its first deployment, a node has no globals.yaml.
         is_new = self.node.options.stage is Stage.PRE and GLOBALS not in {*before, *failed_sources}
-        return NodeObservation(self.node.id, keys, is_new)
+        return NodeObservation(self.node.id, keys, is_new, restored_keys=select_restored_keys(keys, tracked_digests))
 
     def _list_edited_keys(self) -> list[KeyPath]:
         return [key for decision in self.work.decisions.values() for key in decision.node_values.values_before_edits]

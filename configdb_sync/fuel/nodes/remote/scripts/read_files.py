@@ -90,9 +90,14 @@ def describe_file(path, file, **checks):
     return {"path": path, "lines": lines, "repeated_sections": sorted(repeated)}
 
 
+def read_change_time(path):
+    """Return when a file last changed. A file that was copied or moved may keep an old ``mtime``."""
+    return max(os.path.getmtime(path), os.path.getctime(path))
+
+
 def has_changed_since(path, moment):
-    """Return whether a file is newer than a moment. A file that was copied or moved may keep an old ``mtime``."""
-    return not os.path.exists(path) or moment < max(os.path.getmtime(path), os.path.getctime(path))
+    """Return whether a file is newer than a moment, or is gone."""
+    return not os.path.exists(path) or moment < read_change_time(path)
 
 
 def find_readers(file, daemons, layout):
@@ -110,7 +115,13 @@ def find_readers(file, daemons, layout):
 def describe_reader(reader):
     """Return a ``Daemon`` of the reply."""
     changed = [path for path in reader.paths if has_changed_since(path, reader.daemon.process.started)]
-    return {"name": reader.name, "program": reader.daemon.program, "paths": reader.paths, "changed_paths": changed}
+    return {
+        "name": reader.name,
+        "program": reader.daemon.program,
+        "paths": reader.paths,
+        "changed_paths": changed,
+        "started_at": reader.daemon.process.started,
+    }
 
 
 def describe_other_files(file, readers):
@@ -135,6 +146,7 @@ def read(request):
         reply[resource_type] = {
             # If the file must not be written, the plan should say so before any node is changed.
             "own": describe_file(file["path"], file, is_written=True),
+            "changed_at": read_change_time(file["path"]),
             "others": list(describe_other_files(file, readers)),
             "readers": list(map(describe_reader, readers)),
             "unsupervised": sorted({entry.program for entry in unsupervised}.intersection(file["programs"])),

@@ -1,4 +1,8 @@
-"""Find the deployed options that the services' files no longer have, for the watch and for ``deploy`` (U38).
+"""Find the deployed options that a service may no longer use, for the watch and for ``deploy`` (U38).
+
+Either the service's file no longer has the option, or the file is right but a daemon may have read another version of
+it. The latter happens if one of Fuel's tasks writes its own value and restarts the daemon, because ``create_resources``
+then puts the override back without another restart.
 
 Such an option's key becomes undeployed again, so the status and the plan need no case of their own for it.
 """
@@ -7,23 +11,26 @@ from __future__ import annotations
 
 import logging
 from collections import defaultdict
-from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping
+from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache
+from itertools import dropwhile
 from typing import NamedTuple
 
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
 from configdb_sync.core.deploy.prepare.changed_keys import ChangeFinder
-from configdb_sync.core.deploy.prepare.file_checks import NodeFacts
+from configdb_sync.core.deploy.prepare.file_checks import NodeFacts, list_outdated_readers
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.option_check import is_ignored
 from configdb_sync.core.overrides.option_values import WantedOption, list_wanted_options
 from configdb_sync.core.overrides.rendering import Rendering, render
 from configdb_sync.core.overrides.service_options import ServiceOption, is_known_option, is_same_option
 from configdb_sync.core.overrides.tracking.states import Deployments, KeyDeployment, NodeKeys
+from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.errors import NodeError
+from configdb_sync.fuel.nailgun.transactions import Transaction
 from configdb_sync.fuel.nodes.option_survey import OptionFacts, OptionSurveyor
 from configdb_sync.fuel.nodes.services import NodeServices
 
@@ -31,11 +38,15 @@ _LOG = logging.getLogger(__name__)
 
 
 class OptionEdit(NamedTuple):
-    """An option for which a node's files no longer give its override's value. ``entry`` is the tracked key."""
+    """An option whose override a node may no longer use. ``entry`` is the tracked key.
+
+    If the file has the right value, ``daemons`` names those that may have started while it had another.
+    """
 
     node_id: str
     entry: KeyDeployment
     option: ServiceOption
+    daemons: tuple[str, ...] = ()
 
 
 def list_deployed_options(tracked: Deployments, node_ids: Collection[str] | None) -> dict[str, set[ServiceOption]]:
@@ -53,6 +64,21 @@ def list_deployed_options(tracked: Deployments, node_ids: Collection[str] | None
     return options_by_node
 
 
+def mark_reset_options(
+    tracker: DeploymentTracker, transactions: FuelTransactions, services: NodeServices, node_ids: Collection[str]
+) -> list[OptionEdit]:
+    """Return the deployed options that Fuel's tasks may have taken from a daemon, and mark them as undeployed (U38).
+
+    The tasks must have ended on these nodes. This takes one request to each node that has a deployed option.
+    Raises ``ConfigDBSyncError``.
+    """
+    tracked = tracker.list_keys()
+    files = _read_options(services, list_deployed_options(tracked, node_ids))
+    resets = list(_find_resets(tracked, files, transactions))
+    _mark_undeployed(tracker, resets)
+    return resets
+
+
 @dataclass(frozen=True)
 class OptionEditFinder:
     """Compares the services' files with the overrides. It needs no lock, and changes no node."""
@@ -68,23 +94,19 @@ class OptionEditFinder:
         It takes one request per node, and skips those that are offline or being deployed. Raises ``ConfigDBSyncError``.
         """
         idle_options = {node_id: options[node_id] for node_id in self._list_idle_ids() if node_id in options}
-        files = {}
-        for node_id, result in OptionSurveyor(self.services).inspect(idle_options).items():
-            if isinstance(result, NodeError):
-                _LOG.warning("cannot check the service options of node %s for edits: %s", node_id, result.message)
-            elif readable := {
-                option: facts for option, facts in result.items() if facts.file and not facts.file.own.problem
-            }:
-                files[node_id] = readable
+        files = _read_options(self.services, idle_options)
         edits = [
             edit
             for rendering in self._render(self._list_suspects(tracked, files))
             for edit in self._find_on_node(rendering, tracked[rendering.data.node.id], files[rendering.data.node.id])
         ]
+        edited_keys = {(edit.node_id, edit.entry.key) for edit in edits}
+        resets = _find_resets(tracked, files, self.transactions)
+        edits += [reset for reset in resets if (reset.node_id, reset.entry.key) not in edited_keys]
         # A deployment may have begun while the files were read.
         idle_ids = self._list_idle_ids() if edits else ()
         edits = [edit for edit in edits if edit.node_id in idle_ids]
-        self.finder.tracker.mark_undeployed({(edit.node_id, edit.entry.key, edit.entry.digest) for edit in edits})
+        _mark_undeployed(self.finder.tracker, edits)
         return edits
 
     def _list_idle_ids(self) -> list[str]:
@@ -129,6 +151,71 @@ class OptionEditFinder:
     def _render(self, nodes: Iterable[Node], keys: Collection[str] | None = None) -> Iterator[Rendering]:
         rule_set = self.view.read_rules()
         return (render(data, rule_set, self.view.now) for data in self.view.read_nodes(nodes, keys))
+
+
+def _read_options(services: NodeServices, options: Mapping[str, Collection[ServiceOption]]) -> dict[str, NodeFacts]:
+    """Return what the readable files have for some options, by node ID. A node that fails is only logged."""
+    files: dict[str, NodeFacts] = {}
+    for node_id, result in OptionSurveyor(services).inspect(options).items():
+        if isinstance(result, NodeError):
+            _LOG.warning("cannot check the service options of node %s for edits: %s", node_id, result.message)
+        elif readable := {
+            option: facts for option, facts in result.items() if facts.file and not facts.file.own.problem
+        }:
+            files[node_id] = readable
+    return files
+
+
+def _mark_undeployed(tracker: DeploymentTracker, edits: Iterable[OptionEdit]) -> None:
+    tracker.mark_undeployed({(edit.node_id, edit.entry.key, edit.entry.digest) for edit in edits})
+
+
+def _find_resets(
+    tracked: Deployments, files: Mapping[str, NodeFacts], transactions: FuelTransactions
+) -> Iterator[OptionEdit]:
+    """Yield the deployed options with a daemon that started during a deployment, before that changed their file."""
+    if not any(list_outdated_readers(facts) for node_facts in files.values() for facts in node_facts.values()):
+        return
+    history = transactions.nailgun.list_transactions(transactions.environment_id)
+    deployments = [transaction for transaction in history if transaction.is_real_deployment]
+    for node_id, node_facts in files.items():
+        changing_types = _list_changing_types(tracked[node_id])
+        deployed_entries = (entry for entry in tracked[node_id] if not entry.state.is_outstanding)
+        for entry in deployed_entries:
+            for option in sorted(entry.options & node_facts.keys()):
+                daemons = _list_early_daemons(node_facts[option], deployments)
+                if daemons and option.resource_type not in changing_types:
+                    yield OptionEdit(node_id, entry, option, daemons)
+
+
+def _list_changing_types(keys: NodeKeys) -> set[str]:
+    """Return the resource types of the undeployed changes that Fuel's tasks have been given.
+
+    Fuel writes a new option after it has restarted the service. That explains why the file is newer than its daemons,
+    and the rollout of that option will restart them anyway.
+    """
+    changed_entries = (entry for entry in keys if entry.used_digests != {entry.deployed_digest})
+    return {option.resource_type for entry in changed_entries for option in entry.options | entry.dropped_options}
+
+
+def _list_early_daemons(facts: OptionFacts, deployments: Sequence[Transaction]) -> tuple[str, ...]:
+    """Return the names of the daemons that a deployment started before it had finished writing an option's file."""
+    names = {
+        reader.name
+        for reader in list_outdated_readers(facts)
+        if facts.file and _is_same_deployment(deployments, reader.started_at, facts.file.changed_at)
+    }
+    return tuple(sorted(names))
+
+
+def _is_same_deployment(deployments: Sequence[Transaction], earlier: float, later: float) -> bool:
+    """Return whether two moments belong to one deployment. One that has failed is continued by the next."""
+    for deployment in dropwhile(lambda other: not other.was_running_at(earlier), deployments):
+        if deployment.was_running_at(later):
+            return True
+        if deployment.has_succeeded:
+            break
+    return False
 
 
 def _list_settled_options(rendering: Rendering, keys: NodeKeys) -> dict[ServiceOption, WantedOption]:
