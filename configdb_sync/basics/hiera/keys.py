@@ -9,7 +9,7 @@ from typing import TypeAlias
 import msgspec
 
 from configdb_sync.basics.common.names import CONFIGURATION_KEY, find_similar_names, sanitize_line, suggest_names
-from configdb_sync.basics.hiera.option_files import FILE_NAMES, OPTION_FILES
+from configdb_sync.basics.hiera.option_files import FILE_NAMES, FUEL_10_NAMES, OPTION_FILES, OTHER_FILE_TYPES
 from configdb_sync.errors import SettingsError
 
 KeyPath: TypeAlias = tuple[str, ...]
@@ -54,6 +54,8 @@ def parse_option_key(text: str) -> KeyPath | None:
     for resource_type, name in FILE_NAMES.items():
         if match["file"] in {name, OPTION_FILES[resource_type].path}:
             return CONFIGURATION_KEY, resource_type, match["title"], match["parameter"] or "value"
+    if long_form := _suggest_long_form(match["file"], match["title"], match["parameter"] or "value"):
+        raise SettingsError(f"{match['file']} has no short form, because its options cannot be checked", hint=long_form)
     # The shared suffix alone makes any two short names look alike.
     similar_names = find_similar_names(match["file"], FILE_NAMES.values(), min_similarity=0.75)
     advice = suggest_names(match["file"], similar_names) or f"{KNOWN_FILES_HINT}; "
@@ -62,6 +64,19 @@ def parse_option_key(text: str) -> KeyPath | None:
         hint=f"{advice}for another file, name its Puppet resource type, which is usually SERVICE_config:"
         " configuration.TYPE.SECTION/OPTION.value. That is not checked, so select only nodes that have the file",
     )
+
+
+def _suggest_long_form(file_name: str, title: str, parameter: str) -> str | None:
+    """Return a hint with the key of an option in one of the ``OTHER_FILE_TYPES``, or None for any other file."""
+    if any(name.endswith(f"/{file_name}") for name in FILE_NAMES.values()):
+        return None  # Several services have an api-paste.ini.
+    for path, resource_type in OTHER_FILE_TYPES.items():
+        if path == file_name or path.endswith(f"/{file_name}"):
+            key = format_printable_key((CONFIGURATION_KEY, resource_type, title, parameter))
+            if resource_type in FUEL_10_NAMES:
+                key += f" (from Fuel 10 on, the type is {FUEL_10_NAMES[resource_type]})"
+            return f"write {key}, and restart the service yourself after the rollout"
+    return None
 
 
 def format_option_key(path: Sequence[str]) -> str | None:

@@ -87,3 +87,18 @@ FILE_NAMES: Mapping[str, str] = {
     for resource_type, (path, _) in OPTION_FILES.items()
 }
 """The name of each resource type's file in a key: ``nova.conf``, or ``nova/api-paste.ini`` if it is not unique."""
+
+OPTION_TYPE_GLOBS = ("*_config", "*_conf", "*_ini", "neutron_agent_*", "neutron_plugin_*", "neutron_plumlib_*")
+"""How Puppet's modules name the resource types that stand for a line in a configuration file."""
+
+OTHER_FILE_TYPES: Mapping[str, str] = {
+    **{path: resource_type for resource_type, path in OPTION_PATHS.items() if resource_type not in OPTION_FILES},
+    **{
+        f"/etc/swift/{name}-server.conf": f"swift_{name}_config" for name in ("account", "container", "object", "proxy")
+    },
+    "/etc/swift/object-expirer.conf": "swift_object_expirer_config",
+}
+"""By path, the resource types of the files that have no short form because their readers are unknown."""
+
+FUEL_10_NAMES: Mapping[str, str] = {"ceph_conf": "ceph_config"}
+"""The resource types that have another name from Fuel 10 on."""

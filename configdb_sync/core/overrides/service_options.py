@@ -10,12 +10,13 @@ import re
 from collections.abc import Collection, Iterator, Sequence
 from decimal import Decimal
 from difflib import get_close_matches
+from fnmatch import fnmatchcase
 from typing import NamedTuple, TypeAlias
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, find_changed_paths
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import OPTION_PARAMETERS, KeyPath, format_option_key, get_option_title
-from configdb_sync.basics.hiera.option_files import OPTION_FILES
+from configdb_sync.basics.hiera.option_files import OPTION_FILES, OPTION_TYPE_GLOBS
 from configdb_sync.core.inventory.keys import get_value, iter_leaves, replace_value
 from configdb_sync.core.overrides.node_data import Documents
 
@@ -70,8 +71,10 @@ _NO_OPTIONS: frozenset[ServiceOption] = frozenset()
 
 def is_file_option(option: ServiceOption) -> bool:
     """Return whether a resource is a line in a configuration file, unlike a package, a service or a whole file."""
-    is_option_type = option.resource_type in OPTION_FILES or re.fullmatch(
-        r"[a-z]\w*_(config|ini)", option.resource_type
+    name = option.resource_type
+    # The name becomes a part of a manifest when the option is removed, so it must be a plain word.
+    is_option_type = name in OPTION_FILES or (
+        re.fullmatch(r"[a-z]\w*", name) and any(fnmatchcase(name, glob) for glob in OPTION_TYPE_GLOBS)
     )
     return bool(is_option_type and re.fullmatch(r"[^/]+/.+", option.title) and option.title.isprintable())
 

@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterable
 from fnmatch import fnmatchcase
 from typing import NamedTuple
 
+from configdb_sync.basics.hiera.option_files import OPTION_TYPE_GLOBS
 from configdb_sync.core.overrides.derived_values import DERIVED_KEYS
 
 ROUTING_AGENTS = frozenset({"neutron-l3-agent", "neutron-dhcp-agent"})
@@ -73,7 +74,7 @@ HAZARDS = (
     # An option of a known file has a name like nova.conf:DEFAULT/debug, and any other one like aodh_config[a/b].
     Hazard(
         ("controller",),
-        ("*_config[[]*", "*_ini[[]*"),
+        tuple(f"{glob}[[]*" for glob in OPTION_TYPE_GLOBS),
         "cannot be checked, because it is unknown which service reads that file. Deploy one controller with --node, and"
         " restart the service there, before you deploy the others",
         is_interruption=False,
