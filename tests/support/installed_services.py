@@ -40,7 +40,15 @@ OPTIONS = {
 _CINDER = """
 cfg.CONF.register_opt(cfg.IntOpt("unlisted"))
 OPTIONS = {None: [cfg.ListOpt("enabled_backends"), cfg.IntOpt("volume_clear_size"), cfg.IntOpt("dial", secret=True)]}
+OPTIONS[None] += map(cfg.StrOpt, ["reserved_percentage", "volume_clear", "zoning_mode", "quota_volumes", "offload"])
+OPTIONS["database"] = [cfg.StrOpt("reserved_percentage")]
 """
+_CINDER_MODULES = {
+    "cinder/volume/drivers/lvm.py": "Opt('reserved_percentage'), Opt(\n'volume_clear'), configuration.volume_clear",
+    "cinder/volume/manager.py": "Opt('zoning_mode'), Opt('offload'), CONF.offload",
+    "cinder/utils.py": "CONF.volume_clear, CONF.quota_volumes",
+    "cinder/tests/test_lvm.py": "CONF.reserved_percentage",
+}
 _READ_OPTION = """
 import sys
 from oslo_config import cfg
@@ -74,6 +82,7 @@ class InstalledServices(ShellRpc):
         (root / "bin/python2.7").chmod(0o755)
         (root / "tmp").mkdir()
         self._install("cinder", _CINDER, "cinder.drivers = cinder.missing:list_opts")
+        write_files(root / "site", _CINDER_MODULES)
         if not _NOVA_PYTHON:
             self._install("nova", _NOVA)
 

@@ -13,6 +13,7 @@ from configdb_sync.basics.common.names import CONFIGURATION_KEY, format_names, s
 from configdb_sync.basics.common.value_format import format_value
 from configdb_sync.basics.hiera.keys import KeyPath, get_option_title
 from configdb_sync.basics.hiera.option_files import FILE_NAMES, OPTION_FILES
+from configdb_sync.core.overrides.cinder_backends import find_wrong_section
 from configdb_sync.core.overrides.results import ValueChange
 from configdb_sync.core.overrides.service_options import (
     OptionTexts,
@@ -193,6 +194,8 @@ def find_file_warnings(question: OptionQuestion, facts: OptionFacts, planned: Pl
     warnings = []
     if facts.file and (message := describe_repeated_sections(facts.file.own)):
         warnings.append(OverrideWarning(WarningKind.OPTION_FILE, (CONFIGURATION_KEY, question.resource_type), message))
+    if question.texts and (wrong_section := find_wrong_section(facts, planned)):
+        warnings.append(OverrideWarning(WarningKind.OPTION_HIDDEN, _build_key(question), wrong_section.message))
     # A newer name in the same file has a warning of its own, which needs no running daemon.
     if facts.description.is_unknown or not _find_name_problem(question, facts, {}):
         messages = describe_unreached_readers(question, facts, planned)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import NamedTuple, TypeAlias
+from typing import Literal, NamedTuple, TypeAlias
 
 import msgspec
 
@@ -37,6 +37,7 @@ class OptionDescription(msgspec.Struct, frozen=True):
         is_rejected: The option's type does not accept the value.
         has_unknown_reference: A ``$`` in the value is followed by a name that no option has.
         failed_entry_points: The lists of options that could not be imported.
+        scope: Whether Cinder reads it from each backend's section, from ``DEFAULT``, or from both. None if unknown.
     """
 
     titles: tuple[str, ...] = ()
@@ -50,6 +51,7 @@ class OptionDescription(msgspec.Struct, frozen=True):
     is_rejected: bool = False
     has_unknown_reference: bool = False
     failed_entry_points: tuple[str, ...] = ()
+    scope: Literal["backend", "default", "both"] | None = None
 
 
 OptionDescriptions: TypeAlias = Mapping[OptionQuestion, OptionDescription | NodeError]

@@ -32,6 +32,9 @@ OptionQuestions: TypeAlias = Mapping[str, Sequence[OptionQuestion]]
 PlannedLines: TypeAlias = Mapping[tuple[str, str], tuple[str, ...]]
 """The texts that are about to be written on a node, by path and title."""
 
+ENABLED_BACKENDS = OptionQuestion("cinder_config", "DEFAULT/enabled_backends")
+"""It is read along with any other option of its file, because it decides which sections count."""
+
 _NO_CHANGES: PlannedLines = MappingProxyType({})
 
 
@@ -85,9 +88,9 @@ class OptionFacts:
         """The running daemons that read the named file, and may use the option."""
         return self.file.readers if self.file else ()
 
-    def list_lines(self, reader: Daemon | None) -> list[OptionLines]:
+    def list_lines(self, reader: Daemon | None, planned: PlannedLines = _NO_CHANGES) -> list[OptionLines]:
         """Return the option's lines in a daemon's files, or for None in the named file. Those that win come first."""
-        return [lines for lines in self._iter_places(reader, _NO_CHANGES) if lines.texts]
+        return [lines for lines in self._iter_places(reader, planned) if lines.texts]
 
     def find_winner(self, reader: Daemon, planned: PlannedLines = _NO_CHANGES) -> OptionLines | None:
         """Return the lines that a daemon reads whatever the named file has under ``title``, if there are any."""
@@ -217,6 +220,9 @@ class OptionSurveyor:
             node_id: {(question.resource_type, title) for question, facts in entries.items() for title in facts.titles}
             for node_id, entries in survey.items()
         }
+        for node_names in names.values():
+            if any(resource_type == ENABLED_BACKENDS.resource_type for resource_type, _ in node_names):
+                node_names.add(ENABLED_BACKENDS.name)
         result: Survey = {node_id: {} for node_id in survey}
         replies = self.services.read_files({node_id: group_titles(names[node_id]) for node_id in survey})
         for node_id, files in replies.items():

@@ -125,6 +125,24 @@ def test_correct_options_get_no_warning(cloud: Cloud, nodes: InstalledServices) 
     assert set_options(cloud, values, "controller") == []
 
 
+@pytest.mark.usefixtures("nodes")
+def test_an_option_in_the_wrong_section_of_cinder_gets_the_right_key(cloud: Cloud) -> None:
+    """U38: the installed source says which options belong to a backend."""
+    advice = {
+        "DEFAULT/reserved_percentage": "LVM-backend/reserved_percentage and cinder.conf:RBD-backend/",
+        "DEFAULT/volume_clear": "also set cinder.conf:LVM-backend/volume_clear",
+        "LVM_backend/reserved_percentage": "enabled_backends lacks",
+        "LVM-backend/quota_volumes": "set cinder.conf:DEFAULT/quota_volumes",
+    }
+    correct = ["DEFAULT/zoning_mode", "DEFAULT/offload", "DEFAULT/quota_volumes", "database/reserved_percentage"]
+    warnings = set_options(cloud, {f"cinder.conf:{title}": 1 for title in (*advice, *correct)}, "controller")
+    assert len(warnings) == len(advice)
+    for title, text in advice.items():
+        assert any(title in warning and text in warning for warning in warnings)
+    new_backend = {"cinder.conf:DEFAULT/enabled_backends": "fast", "cinder.conf:fast/reserved_percentage": 1}
+    assert set_options(cloud, new_backend, "controller") == []
+
+
 def test_a_list_that_cannot_be_loaded_is_named(cloud: Cloud, nodes: InstalledServices) -> None:
     (warning,) = set_options(cloud, {"cinder.conf:DEFAULT/rbd_pool": "a"}, "controller")
     assert "cinder.drivers" in warning

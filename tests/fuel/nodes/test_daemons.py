@@ -210,6 +210,7 @@ def test_oldest_process_decides_whether_a_reader_is_outdated(
     shell.processes.add(22, "nova", "placement_wsgi", parent=APACHE, age=3600)
     shell.processes.add(23, "nova", "nova-compute")
     file = read_file(shell)
+    assert all((reader.started_at < file.changed_at) is file.is_outdated(reader) for reader in file.readers)
     outdated = sorted((reader.name, file.is_outdated(reader)) for reader in file.readers)
     assert outdated == [("nova-api", True), ("nova-compute", False), ("placement_wsgi", True)]
 

@@ -20,6 +20,7 @@ from configdb_sync.core.deploy.execute.service_restarts import ServiceSupervisor
 from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.deploy.plan import Batch, NodeChanges
 from configdb_sync.core.deploy.prepare.direct_or_tasks import find_key_obstacle
+from configdb_sync.core.deploy.prepare.option_verdicts import Replies, drop_keys, find_ignored_keys, list_questions
 from configdb_sync.core.deploy.report import RolloutFailedError, ServiceStoppedError
 from configdb_sync.core.deploy.verify.health import HealthMonitor
 from configdb_sync.core.deploy.verify.untried_changes import UntriedChecker
@@ -27,6 +28,7 @@ from configdb_sync.core.overrides.attempts import KeyDigests
 from configdb_sync.core.overrides.editor import AttemptRequest
 from configdb_sync.core.overrides.tracking.states import UntriedChange
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
+from configdb_sync.fuel.nodes.option_survey import ENABLED_BACKENDS
 
 _LOG = logging.getLogger(__name__)
 
@@ -57,6 +59,7 @@ class NewNodeFinisher:
 
     def finish(self, nodes: Mapping[str, NodeChanges]) -> list[str]:
         """Take one node, and then the others. Return their IDs. Raises ``RolloutFailedError`` and ``BusError``."""
+        nodes = self._drop_ignored_keys(nodes)
         keys = {
             node_id: tuple(key for key in changes.keys if not find_key_obstacle([key], changes.wanted_options))
             for node_id, changes in nodes.items()
@@ -71,6 +74,23 @@ class NewNodeFinisher:
             if group:
                 self._restart(batch.select(group))
         return node_ids
+
+    def _drop_ignored_keys(self, nodes: Mapping[str, NodeChanges]) -> Mapping[str, NodeChanges]:
+        """Leave out the keys without effect, as a plan does. Only for Cinder must the service be asked about that."""
+        questions = {
+            node_id: list_questions(changes)
+            for node_id, changes in nodes.items()
+            if any(option.resource_type == ENABLED_BACKENDS.resource_type for option in changes.wanted_options)
+        }
+        if not questions or self.services.surveyor is None:
+            return nodes
+        roles = {node_id: changes.node.roles for node_id, changes in nodes.items()}
+        replies = Replies(questions, self.services.surveyor.survey(questions, roles))
+        remaining = dict(nodes)
+        for node_id in questions:
+            ignored_keys = find_ignored_keys(nodes[node_id], replies.get_facts(node_id))
+            remaining[node_id] = drop_keys(nodes[node_id], ignored_keys)
+        return remaining
 
     def _restart(self, batch: Batch) -> None:
         baseline = self.health.take_baseline(batch.node_ids, {})

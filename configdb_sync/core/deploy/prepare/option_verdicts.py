@@ -14,6 +14,7 @@ from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.core.deploy.plan import Batch, ChangedKey, NodeChanges, PlanOptions, RolloutPlan
 from configdb_sync.core.deploy.prepare.direct_or_tasks import find_key_obstacle
 from configdb_sync.core.deploy.prepare.file_checks import NodeFacts, list_deciding_readers, list_outdated_readers
+from configdb_sync.core.overrides.cinder_backends import find_wrong_section
 from configdb_sync.core.overrides.option_check import (
     collect_warnings,
     describe_rejection,
@@ -55,7 +56,7 @@ def judge_changes(
     in_use = _find_keys_in_use(changes, facts)
     changes = replace(changes, keys=tuple(replace(key, is_in_use=key in in_use) for key in changes.keys))
     settled = _find_settled_keys(changes) if options.allows_direct else ()
-    ignored = _find_ignored_keys(changes, facts)
+    ignored = find_ignored_keys(changes, facts)
     return _add_facts(drop_keys(changes, settled + ignored), facts), settled, ignored
 
 
@@ -191,7 +192,7 @@ def _find_settled_keys(changes: NodeChanges) -> tuple[ChangedKey, ...]:
     return tuple(key for key in changes.keys if key.is_in_use and (key.was_deployed or not key.was_read))
 
 
-def _find_ignored_keys(changes: NodeChanges, facts: NodeFacts) -> tuple[ChangedKey, ...]:
+def find_ignored_keys(changes: NodeChanges, facts: NodeFacts) -> tuple[ChangedKey, ...]:
     """Return the keys with an option that all of its readers take from elsewhere."""
     options = _find_ignored_options(changes, facts)
     return tuple(key for key in _iter_option_keys(changes) if key.options & options)
@@ -200,9 +201,12 @@ def _find_ignored_keys(changes: NodeChanges, facts: NodeFacts) -> tuple[ChangedK
 def _find_ignored_options(changes: NodeChanges, facts: NodeFacts) -> set[ServiceOption]:
     texts = _find_new_texts(changes, facts)
     planned = list_planned_lines(texts)
-    return {
-        option for option in changes.wanted_options.keys() & texts if is_ignored(facts[option], texts[option], planned)
-    }
+    ignored = set()
+    for option in changes.wanted_options.keys() & texts:
+        wrong_section = find_wrong_section(facts[option], planned) if texts[option] else None
+        if is_ignored(facts[option], texts[option], planned) or (wrong_section and wrong_section.is_ignored):
+            ignored.add(option)
+    return ignored
 
 
 def _iter_option_keys(changes: NodeChanges) -> Iterator[ChangedKey]:

@@ -26,7 +26,7 @@ UPLOAD_FILE = "upload.json"
 
 _SHARED_MODULES = ("texts", "safe_files", "ini_file", "entry_point")
 _MODULES = {
-    **dict.fromkeys(("describe", "lint"), ("describe_options",)),
+    **dict.fromkeys(("describe", "lint"), ("cinder_scopes", "describe_options")),
     "read": ("daemons", "read_files"),
     **dict.fromkeys(("keep", "write", "restore"), ("daemons", "read_files", "edit_files")),
 }

@@ -9,6 +9,7 @@ import difflib
 import re
 import sys
 
+from cinder_scopes import find_scopes
 from ini_file import IniFile, fold_section
 from oslo_config import cfg
 from safe_files import read_lines
@@ -201,7 +202,7 @@ def describe_type(option):
     return ", ".join(parts)
 
 
-def describe_option(catalog, named_sections, title, texts):
+def describe_option(catalog, named_sections, scopes, title, texts):
     """Return the result for one question."""
     section, _, name = title.partition("/")
     section = fold_section(section)
@@ -216,6 +217,9 @@ def describe_option(catalog, named_sections, title, texts):
         return dict(result, is_unknown=True, suggestion=suggest_title(catalog, section, name))
     options = [declaration.option for declaration in declarations]
     option = options[0]
+    # A declared section such as [database] is no backend, even if one of its options has the name of a driver's.
+    if home_section == "DEFAULT" or home_section not in catalog.sections:
+        result["scope"] = scopes.get(option.dest)
     if option.default is not None:
         is_repeated = option.multi and isinstance(option.default, (list, tuple))
         result["default"] = list(map(format_default, option.default if is_repeated else [option.default]))
@@ -238,7 +242,8 @@ def describe(request):
     if not catalog.load(request["project"]):
         raise RefusalError(request["project"] + " is not installed, or cannot list its options")
     named_sections = list_named_sections(read_lines(request["path"], request["project"]), questions)
-    results = [describe_option(catalog, named_sections, title, texts) for title, texts in questions]
+    scopes = find_scopes(sys.modules["cinder"].__path__[0]) if request["project"] == "cinder" else {}
+    results = [describe_option(catalog, named_sections, scopes, title, texts) for title, texts in questions]
     return [dict(result, failed_entry_points=catalog.failed_entry_points) for result in results]
 
 

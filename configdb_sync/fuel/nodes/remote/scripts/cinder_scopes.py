@@ -1,0 +1,46 @@
+"""Find the sections from which the installed Cinder reads its options (U38). This runs on a node.
+
+Up to Ocata, Cinder lists the options of its drivers under ``DEFAULT``, although a backend reads only its own section.
+No declaration tells them from the other options. The source does: a driver reads ``self.configuration.NAME``, and
+whatever uses ``DEFAULT`` reads ``CONF.NAME``.
+"""
+
+import os
+import re
+
+DRIVER_PATH = re.compile(r"volume/(drivers/|driver\.py|manager\.py)")
+DECLARATION = re.compile(r"""Opt\(\s*['"](\w+)""")
+DEFAULT_READ = re.compile(r"""CONF(?:\.get\(\s*['"]|\.\s*|\[['"]|,\s*['"])(\w+)""")
+BACKEND_READ = re.compile(r"""configuration(?:\.safe_get\(\s*['"]|\.\s*|,\s*['"])(\w+)""")
+
+# The zone manager reads zoning_mode from DEFAULT in the way of a driver. In a backend's section, host is the
+# deprecated name of backend_host.
+IRREGULAR_NAMES = ("zoning_mode", "host", "backend_host")
+
+
+def read_modules(package_directory):
+    """Yield the relative path and the source of each module of a package, without its tests."""
+    for directory, subdirectories, names in os.walk(package_directory):
+        subdirectories[:] = [name for name in subdirectories if name != "tests"]
+        for name in names:
+            if name.endswith(".py"):
+                path = os.path.join(directory, name)
+                with open(path, "rb") as stream:
+                    yield os.path.relpath(path, package_directory), stream.read().decode("latin-1")
+
+
+def find_scopes(package_directory):
+    """Return ``OptionDescription.scope`` by option name. An option whose scope is unclear is omitted."""
+    driver_names, default_reads, backend_reads = set(), set(), set()
+    try:
+        for path, source in read_modules(package_directory):
+            default_reads.update(DEFAULT_READ.findall(source))
+            backend_reads.update(BACKEND_READ.findall(source))
+            if DRIVER_PATH.match(path):
+                driver_names.update(DECLARATION.findall(source))
+    except EnvironmentError:
+        return {}  # The unreadable module might use any option.
+    scopes = dict.fromkeys(driver_names - default_reads, "backend")
+    scopes.update(dict.fromkeys(driver_names & default_reads & backend_reads, "both"))
+    scopes.update(dict.fromkeys(default_reads - driver_names - backend_reads, "default"))
+    return {name: scope for name, scope in scopes.items() if name not in IRREGULAR_NAMES}
