@@ -73,6 +73,7 @@ def test_real_keystone_refuses_the_made_up_user(shell: RootedShell, keystone: Ke
     assert "api:keystone-main" in probe_api(shell, "keystone-main", keystone.url).healthy
 
 
+@pytest.mark.filterwarnings("ignore::DeprecationWarning")  # keystonemiddleware's dependencies warn on import
 def test_api_with_a_wrong_service_password_is_unhealthy(shell: RootedShell, keystone: Keystone) -> None:
     with serve_protected_api(keystone, PASSWORD) as url:
         assert "api:glance-api" in probe_api(shell, "glance-api", url).healthy

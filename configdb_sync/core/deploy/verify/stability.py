@@ -160,12 +160,8 @@ class HealthHistory:
     def list_failed(self, items: frozenset[str]) -> frozenset[str]:
         """Return what is down of some items if one of them has clearly failed, and otherwise nothing."""
         pending = items - self.stable
-        programs = {
-            get_program(item)
-            for item in pending
-            if self._has_stopped(item) or self._is_crash_looping(item) or self._has_steady_error(item, pending)
-        }
-        if not programs:
+        programs = {get_program(item) for item in pending if self._has_stopped(item) or self._is_crash_looping(item)}
+        if not programs and not any(self._has_steady_error(item, pending) for item in pending):
             return frozenset()
         return self.list_unwell(items).union(item for item in pending if get_program(item) in programs)
 
