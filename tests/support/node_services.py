@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-from configdb_sync.fuel.nodes.readiness import HOSTING_AGENTS
 import posixpath
 import re
 import shlex
@@ -26,6 +25,7 @@ from configdb_sync.fuel.nodes.option_descriptions import (
     RejectedLine,
 )
 from configdb_sync.fuel.nodes.option_survey import parse_texts
+from configdb_sync.fuel.nodes.readiness import HOSTING_AGENTS
 from configdb_sync.fuel.nodes.service_files import Daemon, OptionName, OptionSource, OptionWrites, ServiceFile
 from configdb_sync.fuel.nodes.services import NodeServices
 from tests.support.clocks import cloud_ticks

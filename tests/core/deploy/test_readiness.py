@@ -121,7 +121,7 @@ class TestHostedItem:
 
         controllers.nodes["3"].broken_items = set() if works else {item}
         schedule(controllers, 40, move)
-        assert monitor.find_stopped(baseline, "1") == ({} if works else {"3": {item}})
+        assert monitor.find_stopped(baseline, "1") == ({} if works else {"3": frozenset({item})})
 
     def test_is_no_outage_once_it_is_deleted(self, controllers: MemoryCloud, monitor: HealthMonitor, item: str) -> None:
         add_item(controllers, item, "")
