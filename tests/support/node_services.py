@@ -25,7 +25,7 @@ from configdb_sync.fuel.nodes.option_descriptions import (
     RejectedLine,
 )
 from configdb_sync.fuel.nodes.option_survey import parse_texts
-from configdb_sync.fuel.nodes.readiness import HOSTING_AGENTS
+from configdb_sync.fuel.nodes.readiness import HOSTING_AGENTS, is_hosted
 from configdb_sync.fuel.nodes.service_files import Daemon, OptionName, OptionSource, OptionWrites, ServiceFile
 from configdb_sync.fuel.nodes.services import NodeServices
 from tests.support.clocks import cloud_ticks
@@ -192,7 +192,11 @@ class ServiceNode:
                 others.append(OptionSource(paths[-1], _format_lines(self.own_options[program], titles)))
             started_at = self.processes[program].pid
             changed_paths = (path,) if started_at < self.changed_at else ()
-            readers.append(Daemon(self.jobs.get(program, program), program, tuple(paths), changed_paths, started_at))
+            is_idle = program in HOSTING_AGENTS.values() and program not in map(
+                get_program, filter(is_hosted, self.items)
+            )
+            name = self.jobs.get(program, program)
+            readers.append(Daemon(name, program, tuple(paths), changed_paths, started_at, is_idle))
         own = OptionSource(path, _format_lines(self.options, titles), self.repeated_sections)
         originals = dict.fromkeys(self.originals.keys() & set(titles), ()) | _format_lines(self.originals, titles)
         return ServiceFile(own, tuple(others), tuple(readers), originals, changed_at=self.changed_at)

@@ -14,7 +14,7 @@ from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.errors import SettingsError
 from configdb_sync.fuel.nodes.health import OSD_PREFIX, HealthSample
-from configdb_sync.fuel.nodes.readiness import GALERA_ITEM, is_hosted
+from configdb_sync.fuel.nodes.readiness import GALERA_ITEM, get_item_kind, is_hosted
 
 
 class ClusterKind(NamedTuple):
@@ -128,6 +128,8 @@ def find_weak_items(
     weak_items = set(peer.unhealthy - own.unhealthy - own.unstable)
     # Most large clouds have a broken router or network somewhere, which says nothing about the node that hosts it.
     weak_items = {item for item in weak_items if not is_hosted(item)}
+    # A volume backend that only the peer has is no replica of anything on the node.
+    weak_items = {item for item in weak_items if get_item_kind(item) != "volume" or item in own.healthy}
     # No two nodes share an OSD's item, but a node without a working OSD has none to lose either.
     if not any(item.startswith(OSD_PREFIX) for item in own.healthy):
         weak_items = {item for item in weak_items if not item.startswith(OSD_PREFIX)}

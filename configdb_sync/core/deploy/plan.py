@@ -220,6 +220,7 @@ class NodeChanges:
         direct_obstacle: Why writing those options would not replace Fuel's tasks. See ``direct_or_tasks``.
         data_obstacle: Why those tasks may not write them either.
         unused_options: Those options whose file the node has, but which no running daemon uses.
+        idle_agents: The daemons in ``restarts`` that host no router or network, and so cannot show that they work.
         failures: The failed values that its overrides have, unless it runs them. Only a retry has them in ``keys``.
         has_failed_value_in_files: It needs a sync to lose one of them.
         values: The old and new values of ``keys``, if they were asked for.
@@ -243,6 +244,7 @@ class NodeChanges:
     direct_obstacle: str | None = None
     data_obstacle: str | None = None
     unused_options: frozenset[ServiceOption] = frozenset()
+    idle_agents: frozenset[str] = frozenset()
     failures: tuple[FailedValue, ...] = ()
     has_failed_value_in_files: bool = False
     values: tuple[PlannedValue, ...] = ()

@@ -50,6 +50,7 @@ class Daemon(msgspec.Struct, frozen=True):
         paths: Its files, as its command line lists them. A later one wins.
         changed_paths: Those that have changed since it started.
         started_at: When it started, in seconds since the epoch by the node's clock.
+        is_idle: Whether it is an L3 or DHCP agent without any router or network (U43).
     """
 
     name: _Name
@@ -57,6 +58,7 @@ class Daemon(msgspec.Struct, frozen=True):
     paths: tuple[str, ...]
     changed_paths: tuple[str, ...] = ()
     started_at: float = 0.0
+    is_idle: bool = False
 
 
 class ServiceFile(msgspec.Struct, frozen=True):

@@ -7,6 +7,7 @@ from collections.abc import Callable
 import pytest
 
 from configdb_sync.api import ExitCode
+from configdb_sync.core.deploy.interruption import RolloutInterruptedError
 from configdb_sync.core.deploy.report import DegradedClusterError, ServiceStoppedError
 from configdb_sync.core.deploy.verify.health import MAX_WAIT_SECONDS, HealthMonitor
 from configdb_sync.core.deploy.verify.stability import ERROR_SECONDS, SETTLE_SECONDS
@@ -43,6 +44,16 @@ def schedule(cloud: MemoryCloud, seconds: float, action: Callable[[], object]) -
     cloud.bus.on_call = lambda: cloud.clock.elapsed >= due and action()
 
 
+def restore_slowly(cloud: MemoryCloud, item: str) -> frozenset[str]:
+    """Give node 1 many items like this one, of which one comes back with each sample. Return them."""
+    add_item(cloud, item)
+    node = cloud.nodes["1"]
+    node.items = {f"{item}{number}" for number in range(120)}
+    node.broken_items = set(node.items)
+    schedule(cloud, 0, node.broken_items.pop)
+    return frozenset(node.items)
+
+
 @pytest.fixture
 def monitor(controllers: MemoryCloud) -> HealthMonitor:
     return HealthMonitor(controllers.bus.services, controllers.clock)
@@ -67,6 +78,16 @@ def test_value_that_breaks_an_api_in_fuels_own_deployment_is_blocked(controllers
     assert list_blocked(controllers) == [f'{OPTION} = "{FATAL}"']
 
 
+def test_broken_backend_of_a_peer_matters_only_if_the_node_has_it_too(controllers: MemoryCloud) -> None:
+    add_item(controllers, "volume:nfs", "23")
+    controllers.nodes["3"].broken_items.add("volume:nfs")
+    controllers.override(OPTION, 5, "1")
+    assert controllers.deploy().exit_code == ExitCode.OK
+    controllers.override(OPTION, 5, "2")
+    with pytest.raises(DegradedClusterError):
+        controllers.deploy()
+
+
 class TestSteadyError:
     @pytest.mark.parametrize(
         "items", [{API}, {"volume:LVM"}, {"apache:keystone-main", "api:keystone-admin", "haproxy:keystone-1", API}]
@@ -77,7 +98,7 @@ class TestSteadyError:
         assert controllers.clock.elapsed == ERROR_SECONDS
         assert "health_timeout" not in str(error.hint)
 
-    @pytest.mark.parametrize("cause", ["haproxy:keystone-2", "pacemaker:vip__management", GALERA_ITEM])
+    @pytest.mark.parametrize("cause", ["haproxy:keystone-2", "pacemaker:vip__management", "haproxy:mysqld"])
     def test_is_tolerated_while_its_cause_may_be_starting(
         self, controllers: MemoryCloud, monitor: HealthMonitor, cause: str
     ) -> None:
@@ -136,6 +157,36 @@ class TestHostedItem:
         controllers.override(OPTION, 5, "123")
         assert controllers.deploy().exit_code == ExitCode.OK
 
+    def test_that_a_user_breaks_does_not_roll_back_another_service(self, controllers: MemoryCloud, item: str) -> None:
+        add_item(controllers, item)
+        controllers.override(OPTION, 5, "1")
+        schedule(controllers, SETTLE_SECONDS + 5, lambda: controllers.nodes["1"].broken_items.add(item))
+        assert controllers.deploy().exit_code == ExitCode.OK
+
+    def test_is_not_held_against_an_untried_quota(self, controllers: MemoryCloud, item: str) -> None:
+        add_item(controllers, item)
+        deploy_untried(controllers, "neutron.conf:quotas/quota_port", 5)
+        controllers.nodes["1"].broken_items.add(item)
+        run_job(controllers)
+        assert not list_blocked(controllers)
+
+    def test_makes_its_controller_go_first(self, controllers: MemoryCloud, item: str) -> None:
+        add_item(controllers, item, "3")
+        controllers.override(KEYS[item], FATAL, "123")
+        report = controllers.deploy(allow_agent_restart=True)
+        assert (report.rolled_back_ids, report.deployed_ids) == (("3",), ())
+
+    def test_that_is_still_queued_is_no_failure_in_an_interruption(
+        self, controllers: MemoryCloud, monitor: HealthMonitor, item: str
+    ) -> None:
+        def interrupt() -> None:
+            if controllers.clock.elapsed > MAX_WAIT_SECONDS:
+                raise RolloutInterruptedError("interrupted")
+
+        with pytest.raises(RolloutInterruptedError) as caught:
+            monitor.find_stopped({"1": restore_slowly(controllers, item)}, "1", interrupt)
+        assert not caught.value.unwell
+
     def test_that_users_keep_creating_needs_no_wait(
         self, controllers: MemoryCloud, monitor: HealthMonitor, item: str
     ) -> None:
@@ -147,12 +198,7 @@ class TestHostedItem:
     def test_gets_more_time_while_others_keep_coming_back(
         self, controllers: MemoryCloud, monitor: HealthMonitor, item: str
     ) -> None:
-        add_item(controllers, item)
-        node = controllers.nodes["1"]
-        node.items = {f"{item}{number}" for number in range(120)}
-        node.broken_items = set(node.items)
-        schedule(controllers, 0, node.broken_items.pop)
-        assert monitor.find_stopped({"1": frozenset(node.items)}, "1") == {}
+        assert monitor.find_stopped({"1": restore_slowly(controllers, item)}, "1") == {}
         assert controllers.clock.elapsed > MAX_WAIT_SECONDS
 
 
@@ -175,7 +221,8 @@ class TestGalera:
         listener = BeforeBatch(1, lambda: controllers.nodes["3"].broken_items.add(GALERA_ITEM))
         assert controllers.deploy(listener=listener).deployed_ids == ("1",)
 
-    def test_backup_during_a_direct_batch_rolls_nothing_back(self, controllers: MemoryCloud) -> None:
-        controllers.override(OPTION, 5, "1")
+    @pytest.mark.parametrize("key", [OPTION, "workers"])
+    def test_backup_during_a_batch_does_not_fail_it(self, controllers: MemoryCloud, key: str) -> None:
+        controllers.override(key, 5, "1")
         schedule(controllers, SETTLE_SECONDS + 5, lambda: controllers.nodes["1"].broken_items.add(GALERA_ITEM))
         assert controllers.deploy().exit_code == ExitCode.OK

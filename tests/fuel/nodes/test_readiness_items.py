@@ -15,6 +15,7 @@ from wsgiref.simple_server import demo_app, make_server
 
 import pytest
 
+from configdb_sync.errors import NodeError
 from configdb_sync.fuel.nodes import health
 from configdb_sync.fuel.nodes.health import CHECKS, HealthSample, get_program, parse_health
 from configdb_sync.fuel.nodes.readiness import GALERA_ITEM, SERVICE_APIS
@@ -151,6 +152,17 @@ def test_checks_of_liveness_see_only_an_application_that_cannot_load(state: str,
     lines += [f"{name} exit 0" for name in ("apis", "databases", "networks", "volumes", "galera")]
     sample = parse_health(split_check_outputs(lines, [check.name for check in CHECKS]))
     assert set(map(get_program, sample.unhealthy)) == unhealthy
+
+
+def test_agent_without_a_namespace_of_its_kind_is_idle(shell: RootedShell) -> None:
+    agents = {"neutron-l3-agent": 7, "neutron-dhcp-agent": 8, "neutron-server": 9}
+    shell.install_upstart(agents)
+    for program, pid in agents.items():
+        shell.processes.add(pid, "neutron", program)
+    write_files(shell.root, {"etc/neutron/neutron.conf": "", "var/run/netns/qdhcp-n": ""})
+    files = shell.services.read_files({NODE: {"neutron_config": ()}})[NODE]
+    assert not isinstance(files, NodeError)
+    assert [reader.program for reader in files["neutron_config"].readers if reader.is_idle] == ["neutron-l3-agent"]
 
 
 def test_check_without_an_item_is_not_reported_as_done() -> None:

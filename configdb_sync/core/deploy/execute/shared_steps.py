@@ -15,6 +15,7 @@ from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.basics.common.stages import LATE_TASK_ADVICE
 from configdb_sync.basics.common.wording import group_by_line
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
+from configdb_sync.basics.hiera.option_users import list_affected_programs
 from configdb_sync.core.deploy.clusters import CONTROL_PLANE
 from configdb_sync.core.deploy.execute.rollout import Rollout
 from configdb_sync.core.deploy.journal import OpenBatch
@@ -43,7 +44,9 @@ class Verdict(NamedTuple):
 def take_baseline(rollout: Rollout, batch: Batch) -> dict[str, frozenset[str]]:
     """Return the health items that must be healthy after a batch, by node ID."""
     down = rollout.transactions.journal.load().stopped_services
-    baseline = rollout.health.take_baseline(batch.node_ids, down, is_direct=batch.is_direct)
+    options = {option for node_options in batch.known_options.values() for option in node_options}
+    programs = {program for option in options for program in list_affected_programs(*option)}
+    baseline = rollout.health.take_baseline(batch.node_ids, down, programs if batch.is_direct else None)
     if batch.is_control_plane:
         members = rollout.report.plan.members
         peer_ids = [

@@ -170,7 +170,9 @@ def _sort_members(members: Sequence[NodeChanges]) -> list[NodeChanges]:
     def rank(changes: NodeChanges) -> tuple[object, ...]:
         condition = changes.condition
         is_primary = any(role.startswith("primary-") for role in changes.node.roles)
-        urgency = not condition.down, not condition.has_failed, len(changes.unused_options), not is_primary
+        # Options alone create no account, so a node on which a bad one would show may precede the primary (U43).
+        idle_count = 0 if changes.direct_obstacle else len(changes.idle_agents)
+        urgency = not condition.down, not condition.has_failed, len(changes.unused_options), idle_count, not is_primary
         return *urgency, natural_sort_key(changes.node.id)
 
     return sorted(members, key=rank)

@@ -259,6 +259,7 @@ def _add_facts(changes: NodeChanges, facts: NodeFacts) -> NodeChanges:
         changes,
         kept_options=changes.kept_options.intersection(texts),
         restarts=tuple(sorted({reader.name for reader in readers})),
+        idle_agents=frozenset(reader.name for reader in readers if reader.is_idle),
         unused_options=frozenset(option for option, entry in facts.items() if entry.file and not entry.readers),
     )
     return _judge_keys_again(changes)

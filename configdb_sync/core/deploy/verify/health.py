@@ -47,9 +47,6 @@ _MAX_WAIT_BEFORE_SECONDS = 2 * SETTLE_SECONDS
 PAUSE_SECONDS = 2.0
 """The time between the end of a sample and the next one."""
 
-_TASK_ONLY_ITEMS = frozenset({GALERA_ITEM})
-"""A direct batch cannot harm these. So a backup that desyncs a database must neither hold it up nor roll it back."""
-
 _TRANSIENT_SERVICES = ("user@*", "*getty*", "tty[0-9]*", "systemd-*named", "systemd-localed", "systemd-timedated")
 """These start and stop with logins and requests."""
 
@@ -99,6 +96,7 @@ class HealthMonitor:
     unchecked: list[tuple[str, str]] = field(default_factory=list)
     unstable: dict[str, frozenset[str]] = field(default_factory=dict)
     _histories: dict[str, HealthHistory] = field(default_factory=lambda: defaultdict(HealthHistory), init=False)
+    _wait_start: float = field(default=0.0, init=False)
     _timed_out_ids: set[str] = field(default_factory=set, init=False)
 
     def begin_watching(self, node_ids: Collection[str]) -> None:
@@ -106,15 +104,16 @@ class HealthMonitor:
         self._record([node_id for node_id in node_ids if node_id not in self._histories])
 
     def take_baseline(
-        self, node_ids: Collection[str], down: Mapping[str, frozenset[str]], *, is_direct: bool = False
+        self, node_ids: Collection[str], down: Mapping[str, frozenset[str]], programs: Collection[str] | None = None
     ) -> dict[str, frozenset[str]]:
         """Return the items that must be healthy after a batch, by node ID. Raises ``RolloutFailedError``.
 
-        They are those that are healthy now, and those that an earlier rollout has left ``down``.
+        They are those that are healthy now, and those that an earlier rollout has left ``down``. ``programs`` are those
+        that the batch may restart, or None if it runs Fuel's tasks.
         """
         baseline = {}
         for node_id, health in unwrap_results(self._observe(node_ids), "list the services").items():
-            at_risk = health.healthy.keys() - (_TASK_ONLY_ITEMS if is_direct else ())
+            at_risk = [item for item in health.healthy if _is_at_risk(item, programs)]
             if expected := self.drop_ignored({*at_risk, *down.get(node_id, ())}):
                 baseline[node_id] = expected
             self.unchecked += [
@@ -206,7 +205,6 @@ class HealthMonitor:
             history, items = histories[node_id], list_required(node_id)
             return items - history.stable if find_problem(node_id) and not history.list_failed(items) else None
 
-        began = self.clock.monotonic()
         try:
             self._timed_out_ids = self._watch(required, list_awaited, self.timeout, check_interruption)
             departed = {item for node_id, items in required.items() for item in items - list_required(node_id)}
@@ -220,7 +218,7 @@ class HealthMonitor:
         except RolloutInterruptedError as error:
             self._record([node_id for node_id in required if list_awaited(node_id) is not None])
             # Who raises the limit expects a slower start.
-            is_starting = self.clock.monotonic() < began + _STARTUP_SECONDS + self.timeout - MAX_WAIT_SECONDS
+            is_starting = self.clock.monotonic() < self._wait_start + _STARTUP_SECONDS + self.timeout - MAX_WAIT_SECONDS
             error.unwell = {
                 node_id: items
                 for node_id, history in histories.items()
@@ -366,7 +364,7 @@ class HealthMonitor:
                 continue
             items = self.drop_ignored(find_weak_items(own, members[node_id], peer, members[peer_id]))
             if node_id in direct_ids:
-                items -= _TASK_ONLY_ITEMS
+                items -= {GALERA_ITEM}  # Only Fuel's tasks can restart the database.
             if items:
                 problems[peer_id] = f"unhealthy: {peer.describe(items)}"
         return problems
@@ -397,7 +395,7 @@ class HealthMonitor:
         """Sample each node until ``list_awaited`` gives None for it. Return those left after ``limit`` seconds."""
         began, ended = self._record(node_ids)
         # The limit is counted like an item's time, so that slow samples cannot use it up before there is evidence.
-        start = ended
+        self._wait_start = ended
         fewest_hosted = None
         while True:
             awaited = {node_id: items for node_id in node_ids if (items := list_awaited(node_id)) is not None}
@@ -405,10 +403,10 @@ class HealthMonitor:
             # limit starts over as long as it makes progress.
             hosted_count = sum(is_hosted(item) for items in awaited.values() for item in items)
             if hosted_count and (fewest_hosted is None or hosted_count < fewest_hosted):
-                start, fewest_hosted = ended, hosted_count
-            if not awaited or began >= start + limit:
+                self._wait_start, fewest_hosted = ended, hosted_count
+            if not awaited or began >= self._wait_start + limit:
                 return set(awaited)
-            self.on_wait(self._describe_wait(awaited, ended - start, limit))
+            self.on_wait(self._describe_wait(awaited, ended - self._wait_start, limit))
             self._sleep_until(self._schedule_sample(awaited, began, ended), check_interruption)
             node_ids = list(awaited)
             began, ended = self._record(node_ids)
@@ -465,6 +463,15 @@ class HealthMonitor:
     def drop_ignored(self, items: Iterable[str]) -> frozenset[str]:
         """Return the items without those that may stop."""
         return frozenset(item for item in items if not self.may_stop(item))
+
+
+def _is_at_risk(item: str, programs: Collection[str] | None) -> bool:
+    """Return whether a batch that may restart some programs, or any for None, is to blame if an item is lost (U43)."""
+    if is_hosted(item):
+        # A user can break a router at any time, which must not roll back an option of Nova.
+        return programs is None or get_program(item) in programs
+    # A backup can desync a database at any time. HAProxy's row shows whether the database itself has come back.
+    return item != GALERA_ITEM
 
 
 def _list_idle_agents(before: HealthSample, after: HealthSample) -> list[str]:

@@ -21,6 +21,7 @@ from configdb_sync.basics.common.names import format_names, natural_sort_key, sa
 from configdb_sync.basics.common.wording import format_node_ids
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.basics.hiera.option_files import OPTION_FILES
+from configdb_sync.basics.hiera.option_users import list_affected_programs
 from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.deploy.show.way_back import find_last_change
 from configdb_sync.core.deploy.verify.health import HealthMonitor
@@ -49,10 +50,10 @@ def list_untried_keys(node: TrackedNode) -> list[UntriedKey]:
 
 
 def _list_readers(entry: KeyDeployment) -> frozenset[str] | None:
-    resource_types = {option.resource_type for option in entry.options | entry.dropped_options}
-    if not resource_types or not resource_types <= OPTION_FILES.keys():
+    options = entry.options | entry.dropped_options
+    if not options or any(option.resource_type not in OPTION_FILES for option in options):
         return None
-    return frozenset(program for name in resource_types for program in OPTION_FILES[name].programs)
+    return frozenset(program for option in options for program in list_affected_programs(*option))
 
 
 def _may_affect(key: UntriedKey, item: str) -> bool:

@@ -16,6 +16,8 @@ from texts import RefusalError, encode
 MAX_FILES = 100
 """How many files one daemon may read."""
 
+NAMESPACE_PREFIXES = {"neutron-dhcp-agent": "qdhcp-", "neutron-l3-agent": "qrouter-"}
+
 Reader = collections.namedtuple("Reader", "name daemon paths")
 """``name`` is the job or the program to restart, and ``paths`` are the daemon's files, in the order of reading."""
 
@@ -112,7 +114,13 @@ def find_readers(file, daemons, layout):
     return list(readers.values())
 
 
-def describe_reader(reader):
+def is_idle(daemon, layout):
+    """Return whether a daemon is an L3 or DHCP agent that hosts nothing."""
+    prefix = NAMESPACE_PREFIXES.get(daemon.program)
+    return bool(prefix) and not glob.glob(os.path.join(layout["namespaces"], prefix + "*"))
+
+
+def describe_reader(reader, layout):
     """Return a ``Daemon`` of the reply."""
     changed = [path for path in reader.paths if has_changed_since(path, reader.daemon.process.started)]
     return {
@@ -121,6 +129,7 @@ def describe_reader(reader):
         "paths": reader.paths,
         "changed_paths": changed,
         "started_at": reader.daemon.process.started,
+        "is_idle": is_idle(reader.daemon, layout),
     }
 
 
@@ -148,7 +157,7 @@ def read(request):
             "own": describe_file(file["path"], file, is_written=True),
             "changed_at": read_change_time(file["path"]),
             "others": list(describe_other_files(file, readers)),
-            "readers": list(map(describe_reader, readers)),
+            "readers": [describe_reader(reader, request["layout"]) for reader in readers],
             "unsupervised": sorted({entry.program for entry in unsupervised}.intersection(file["programs"])),
             "originals": {
                 title: read_copy(copy).list_texts(title) for title, copy in copies.items() if os.path.exists(copy)
