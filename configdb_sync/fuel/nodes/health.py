@@ -22,7 +22,7 @@ from configdb_sync.fuel.nodes.readiness import (
     DATABASE_PROGRAMS,
     GALERA_ITEM,
     HOSTING_AGENTS,
-    SERVICE_APIS,
+    PROBED_APIS,
     get_item_kind,
     is_hosted,
 )
@@ -53,8 +53,8 @@ _PROBE_RESULT = re.compile(
     r"listed (?P<kind>dhcp|router)"
     r"|(?P<state>up|down|unknown) (?P<item>(bridge|database|dhcp|router|volume):\S{1,256})( (?P<reason>[ -~]{1,200}))?"
 )
-_API_TABLE = json.dumps([api._asdict() for api in SERVICE_APIS])
-_API_REJECTIONS = {api.name: api.rejection for api in SERVICE_APIS}
+_API_TABLE = json.dumps([api._asdict() for api in PROBED_APIS])
+_API_REJECTIONS = {api.name: api.rejection for api in PROBED_APIS}
 _BACKEND = re.compile(r"[\w.:-]{1,256}", re.ASCII)
 _BACKEND_PROGRAMS = {
     "ceilometer": "ceilometer-api",

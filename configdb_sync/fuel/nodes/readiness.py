@@ -16,7 +16,7 @@ HOSTING_AGENTS: Mapping[str, str] = {"dhcp": "neutron-dhcp-agent", "router": "ne
 """The program behind each kind of *hosted* item. Users create and delete those, and Neutron may move them."""
 
 
-class ServiceApi(NamedTuple):
+class ProbedApi(NamedTuple):
     """An HTTP API that Fuel deploys.
 
     Attributes:
@@ -34,31 +34,31 @@ class ServiceApi(NamedTuple):
     rejection: HTTPStatus = HTTPStatus.UNAUTHORIZED
 
 
-SERVICE_APIS = (
-    ServiceApi("aodh-api", "aodh", 8042, "/v2/alarms"),
-    ServiceApi("ceilometer-api", "ceilometer", 8777, "/v2/meters"),
-    ServiceApi("cinder-api", "cinder", 8776, "/v2/0/volumes"),
-    ServiceApi("glance-api", "glance", 9292, "/v2/images"),
-    ServiceApi("glance-glare", "glance", 9494, "/v0.1/artifacts"),
-    ServiceApi("glance-registry", "glance", 9191, "/images"),
-    ServiceApi("heat-api", "heat", 8004, "/v1/0/stacks"),
-    ServiceApi("heat-api-cfn", "heat", 8000, "/v1/?Action=ListStacks"),
-    ServiceApi("heat-api-cloudwatch", "heat", 8003, "/v1/?Action=ListMetrics"),
-    ServiceApi("ironic-api", "ironic", 6385, "/v1/nodes"),
-    ServiceApi("keystone-admin", "keystone", 35357, "/v3/auth/tokens"),
-    ServiceApi("keystone-main", "keystone", 5000, "/v3/auth/tokens"),
-    ServiceApi("murano-api", "murano", 8082, "/v1/environments"),
-    ServiceApi("murano-cfapi", "murano", 8083, "/v2/catalog"),
-    ServiceApi("neutron-server", "neutron", 9696, "/v2.0/networks"),
-    ServiceApi("nova-api", "nova", 8774, "/v2.1/0/servers"),
+PROBED_APIS = (
+    ProbedApi("aodh-api", "aodh", 8042, "/v2/alarms"),
+    ProbedApi("ceilometer-api", "ceilometer", 8777, "/v2/meters"),
+    ProbedApi("cinder-api", "cinder", 8776, "/v2/0/volumes"),
+    ProbedApi("glance-api", "glance", 9292, "/v2/images"),
+    ProbedApi("glance-glare", "glance", 9494, "/v0.1/artifacts"),
+    ProbedApi("glance-registry", "glance", 9191, "/images"),
+    ProbedApi("heat-api", "heat", 8004, "/v1/0/stacks"),
+    ProbedApi("heat-api-cfn", "heat", 8000, "/v1/?Action=ListStacks"),
+    ProbedApi("heat-api-cloudwatch", "heat", 8003, "/v1/?Action=ListMetrics"),
+    ProbedApi("ironic-api", "ironic", 6385, "/v1/nodes"),
+    ProbedApi("keystone-admin", "keystone", 35357, "/v3/auth/tokens"),
+    ProbedApi("keystone-main", "keystone", 5000, "/v3/auth/tokens"),
+    ProbedApi("murano-api", "murano", 8082, "/v1/environments"),
+    ProbedApi("murano-cfapi", "murano", 8083, "/v2/catalog"),
+    ProbedApi("neutron-server", "neutron", 9696, "/v2.0/networks"),
+    ProbedApi("nova-api", "nova", 8774, "/v2.1/0/servers"),
     # This one knows no tokens. It misses the headers that Neutron's proxy would have added.
-    ServiceApi("nova-metadata-api", "nova", 8775, "/latest/meta-data/", HTTPStatus.BAD_REQUEST),
-    ServiceApi("placement_wsgi", "nova", 8778, "/placement/resource_providers"),
+    ProbedApi("nova-metadata-api", "nova", 8775, "/latest/meta-data/", HTTPStatus.BAD_REQUEST),
+    ProbedApi("placement_wsgi", "nova", 8778, "/placement/resource_providers"),
     # Depending on the release, Ceph's gateway is behind Apache, or has a web server of its own.
-    ServiceApi("radosgw", "root", 6780, "/swift/v1"),
-    ServiceApi("radosgw", "ceph", 7480, "/swift/v1"),
-    ServiceApi("sahara-api", "sahara", 8386, "/v1.1/0/clusters"),
-    ServiceApi("swift-proxy", "swift", 8080, "/v1/AUTH_0"),
+    ProbedApi("radosgw", "root", 6780, "/swift/v1"),
+    ProbedApi("radosgw", "ceph", 7480, "/swift/v1"),
+    ProbedApi("sahara-api", "sahara", 8386, "/v1.1/0/clusters"),
+    ProbedApi("swift-proxy", "swift", 8080, "/v1/AUTH_0"),
 )
 
 DATABASE_PROGRAMS = (

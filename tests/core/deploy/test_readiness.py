@@ -125,7 +125,7 @@ class TestHostedItem:
     ) -> None:
         schedule(controllers, 40, controllers.nodes["1"].items.clear)
         assert monitor.find_stopped(baseline, "1") == {}
-        note = f"whether {get_program(item)} works, because Neutron has assigned nothing to it"
+        note = f"{get_program(item)} was not checked, because Neutron has assigned nothing to it"
         assert monitor.unchecked == [("1", note)]
 
     @pytest.mark.parametrize("works", [True, False])

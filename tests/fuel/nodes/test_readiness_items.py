@@ -18,7 +18,7 @@ import pytest
 from configdb_sync.errors import NodeError
 from configdb_sync.fuel.nodes import health
 from configdb_sync.fuel.nodes.health import CHECKS, HealthSample, get_program, parse_health
-from configdb_sync.fuel.nodes.readiness import GALERA_ITEM, SERVICE_APIS
+from configdb_sync.fuel.nodes.readiness import GALERA_ITEM, PROBED_APIS
 from configdb_sync.fuel.nodes.remote.command_output import split_check_outputs
 from tests.fuel.nodes.rooted_shell import NODE, RootedShell, create_shell
 from tests.fuel.nodes.test_health import parse
@@ -49,7 +49,7 @@ def probe_api(shell: RootedShell, name: str, url: str) -> HealthSample:
     """Return a sample of a node on which a local server has the place of an API."""
     port = urlsplit(url).port or 0
     write_files(shell.root, {"proc/net/tcp": f"header\n0: 00000000:{port:04X} 00000000:0000 0A 0:0 0:0 0 0 0 1\n"})
-    table = [api._replace(port=port)._asdict() for api in SERVICE_APIS if api.name == name]
+    table = [api._replace(port=port)._asdict() for api in PROBED_APIS if api.name == name]
     with mock.patch.object(health, "_API_TABLE", json.dumps(table)):
         return take_sample(shell)
 
@@ -110,7 +110,7 @@ def test_api_that_does_not_refuse_the_credentials_is_not_healthy(status: int) ->
 def test_each_api_behind_fuels_haproxy_is_probed() -> None:
     rows = csv.DictReader(read_recording("nodes/haproxy-1.6-show-stat.csv").splitlines())
     programs = {get_program(f"haproxy:{row['# pxname']}") for row in rows if row["svname"] == "node-19"}
-    probed = {get_program(f"api:{api.name}") for api in SERVICE_APIS} | {"aodh", "object-storage"}
+    probed = {get_program(f"api:{api.name}") for api in PROBED_APIS} | {"aodh", "object-storage"}
     assert programs - probed <= {"horizon", "horizon-ssl", "murano_rabbitmq", "mysqld", "nova-novncproxy"}
 
 

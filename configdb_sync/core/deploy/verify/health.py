@@ -233,7 +233,7 @@ class HealthMonitor:
             elif node_id in batch_ids:  # A peer has passed only a part.
                 self.checked.append((node_id, ", ".join(history.latest.checked)))
                 self.unchecked += [
-                    (node_id, f"whether {agent} works, because Neutron has assigned nothing to it")
+                    (node_id, f"{agent} was not checked, because Neutron has assigned nothing to it")
                     for agent in _list_idle_agents(samples_before[node_id], history.latest)
                 ]
         return stopped

@@ -187,7 +187,7 @@ def probe_api(api, address, seconds):
 
 
 def plan_apis(layout, seconds, apis):
-    """Yield the user and the probe for each API that listens. ``apis`` is a JSON list of ``ServiceApi`` objects."""
+    """Yield the user and the probe for each API that listens. ``apis`` is a JSON list of ``ProbedApi`` objects."""
     listeners = [entry for entry in list_sockets(layout, "tcp") if entry.state == TCP_LISTEN]
     for api in json.loads(apis):
         service_uids = find_users([api["user"]])
