@@ -216,6 +216,13 @@ class TestGalera:
         with pytest.raises(DegradedClusterError, match=GALERA_ITEM):
             controllers.deploy()
 
+    def test_member_that_keeps_losing_its_sync_is_weak(self, controllers: MemoryCloud) -> None:
+        broken_items = controllers.nodes["3"].broken_items
+        schedule(controllers, 0, lambda: broken_items.symmetric_difference_update({GALERA_ITEM}))
+        controllers.override("workers", 5, "1")
+        with pytest.raises(DegradedClusterError, match=GALERA_ITEM):
+            controllers.deploy()
+
     def test_member_that_loses_its_sync_stops_the_next_batch_of_tasks(self, controllers: MemoryCloud) -> None:
         controllers.override("workers", 5, "123")
         listener = BeforeBatch(1, lambda: controllers.nodes["3"].broken_items.add(GALERA_ITEM))

@@ -169,10 +169,8 @@ def test_check_without_an_item_is_not_reported_as_done() -> None:
     assert parse(rabbitmq="0 nova-compute", networks="listed router").checked == ("services",)
 
 
-def test_no_module_is_imported_from_the_agents_working_directory(
-    shell: RootedShell, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """U41: Fuel's agent runs commands in /tmp, where any user can create files."""
-    write_files(shell.root, {"tmp/json.py": "raise SystemExit('imported')"})
-    monkeypatch.chdir(shell.root / "tmp")
-    assert not take_sample(shell).unchecked
+def test_no_module_is_imported_from_the_agents_working_directory(shell: RootedShell) -> None:
+    """U41: Fuel's agent runs commands in /tmp, where any user can create a json.py."""
+    shell.install("python2.7", f"pwd >>{shell.root}/directories")
+    take_sample(shell)
+    assert set((shell.root / "directories").read_text().split()) == {"/"}
