@@ -56,10 +56,24 @@ class OpenStackApi(object):
         _, body = self.send("POST", path, json.dumps({wrapper: fields} if wrapper else fields))
         created = json.loads(body)[wrapper] if wrapper else json.loads(body)
         object_path = "%s/%s" % (path, created["id"])
-        try:
+        with self.delete_afterward(object_path):
             yield object_path
+
+    @contextlib.contextmanager
+    def delete_afterward(self, path, headers=()):
+        """Delete an object when the block ends. If both the block and the deletion fail, the error names both."""
+        failures = []
+        try:
+            yield
+        except RequestFailedError as error:
+            failures.append(str(error))
         finally:
-            self.send("DELETE", object_path)
+            try:
+                self.send("DELETE", path, headers=headers)
+            except RequestFailedError as error:
+                failures.append(str(error))
+        if failures:
+            raise RequestFailedError(", and then ".join(failures))
 
 
 def check_keystone(api):
@@ -117,10 +131,8 @@ def log_in(url):
     login = json.dumps({"auth": {"identity": identity, "scope": scope}})
     headers, body = OpenStackApi(url).send("POST", "/auth/tokens", login)
     token = headers["X-Subject-Token"]
-    try:
+    with OpenStackApi(url, token).delete_afterward("/auth/tokens", {"X-Subject-Token": token}):
         yield token, json.loads(body)["token"]["catalog"]
-    finally:
-        OpenStackApi(url, token).send("DELETE", "/auth/tokens", headers={"X-Subject-Token": token})
 
 
 def list_endpoints(catalog):
