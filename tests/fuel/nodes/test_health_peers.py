@@ -130,7 +130,7 @@ def test_application_that_cannot_load_is_unhealthy_until_it_is_repaired(apache: 
     assert not isinstance(files, NodeError)
     readers = files["keystone_config"].readers
     assert {reader.name: reader.changed_paths for reader in readers} == dict.fromkeys(KEYSTONE, ())
-    assert apache.check_health().unhealthy == {f"apache:{name}" for name in KEYSTONE}
+    assert apache.check_health().unhealthy == {f"{kind}:{name}" for kind in ("apache", "api") for name in KEYSTONE}
     assert apache.run("grep -c 'Doing graceful restart' /var/log/apache2/error.log") == "1"
     apache.write("/run/keystone.conf", "fernet")
     assert apache.restart(*KEYSTONE) == set(KEYSTONE)
@@ -172,7 +172,8 @@ def test_only_a_lasting_connection_to_rabbitmq_keeps_its_mark(node: Container) -
     daemon = f"taskset -c {min(os.sched_getaffinity(0))} ruby /run/daemon.rb"
     install_upstart(node)
     start_job(node, "heat-engine", f"{daemon} heat-engine guest")
-    before = node.wait_for_health(lambda health: "connections to RabbitMQ" in health.checked)
+    before = node.wait_for_health(lambda health: "heat-engine" in health.healthy)
+    assert (before.checked, before.unchecked) == (("services",), {})
     assert list(before.healthy) == ["heat-engine"]
     node.run("mount -t tmpfs none /etc/rabbitmq")
     variables = "HOME=/run RABBITMQ_NODENAME=test@localhost RABBITMQ_NODE_PORT=5673"

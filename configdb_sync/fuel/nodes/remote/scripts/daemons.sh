@@ -15,8 +15,7 @@ run_program() (
     source=$1
     shift
     python=$(command -v python2.7 || command -v python3) || { echo 'Python is not installed' >&2; exit 1; }
-    # Python imports modules from the working directory, so that must be one to which only root can write.
-    cd / && printf %s "$source" | base64 -d | gzip -d | "$python" -B - "$node_layout" "$@"
+    printf %s "$source" | base64 -d | gzip -d | "$python" -B - "$node_layout" "$@"
 )
 
 # These print process IDs, and fail if there are none.
