@@ -64,7 +64,10 @@ def assert_overrides_apply_and_end(fuel: Fuel) -> None:
     assert fuel.cloud.read_effective(1, "plugins/later") == {"number": 1}
     fuel.cloud.env.overrides.unset("endpoint", all_nodes=True)
     fuel.cloud.sync()
-    assert (fuel.look_up(1, "endpoint"), fuel.list_findings()) == ("local.example", [])
+    assert fuel.look_up(1, "endpoint") == "local.example"
+    # The plugin's task writes its file after the stage main, which is reported (U38). The migration adds no finding.
+    causes = {finding.text.partition(" without ")[0] for finding in fuel.list_findings()}
+    assert causes == {f"a task wrote {COMPUTED}.yaml"}
 
 
 def test_deployment_after_a_dump_is_loaded(fuel: Fuel) -> None:

@@ -67,7 +67,7 @@ NetworkNamespace = collections.namedtuple("NetworkNamespace", "interfaces udp_po
 def list_sockets(layout, protocol):
     """Yield the sockets of this process's network namespace. ``protocol`` is ``tcp`` or ``udp``."""
     for table in (protocol, protocol + "6"):
-        for line in read_text(os.path.join(layout["proc"], "net", table)).splitlines()[1:]:
+        for line in read_text(os.path.join(layout["proc"], "net", table)).strip().split("\n")[1:]:
             fields = line.split()
             address, port = fields[1].split(":")
             yield LocalSocket(address, int(port, 16), fields[3], int(fields[7]))
