@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import os
+import random
 import shutil
 import stat
 import threading
@@ -215,13 +216,36 @@ def test_read_returns_content_and_attributes(nodes_dir: Path, nodes: MCollective
 
 
 def test_large_binary_content_round_trips(nodes_dir: Path, nodes: MCollectiveNodes) -> None:
-    content = bytes(range(256)) * 8000 + hashlib.sha512(b"x").digest() * 40_000
+    """B19: incompressible content needs several messages in each direction."""
+    content = random.Random(0).randbytes(4_000_000)
     large_file = nodes.write("121", "override/large.yaml", content, None)
     assert read_file(nodes, "override/large.yaml") == large_file
     small_file = nodes.write("121", "override/large.yaml", b"\n", large_file)
     assert read_file(nodes, "override/large.yaml").content == b"\n"
     nodes.remove("121", small_file)
     assert not (nodes_dir / "121/root/etc/hiera/override").exists()
+
+
+@pytest.mark.parametrize("path", ["astute.yaml", "override/new.yaml"])
+@pytest.mark.parametrize("line_count", [0, 1, 60_000])
+def test_compressed_write_arrives_intact(
+    nodes_dir: Path, nodes: MCollectiveNodes, monkeypatch: pytest.MonkeyPatch, path: str, line_count: int
+) -> None:
+    """U13, B19: an empty file, a small one, and 2 MB of non-ASCII text each take one upload of less than 500 KB."""
+    content = "".join(f"node-{number}: {{name: \N{SNOWMAN}, role: compute}}\n" for number in range(line_count)).encode()
+    upload_sizes: list[int] = []
+    upload = Agents.upload
+
+    def record_upload(self: Agents, part_path: str, part: bytes, *arguments: Any, **options: Any) -> Iterator[Outcome]:
+        upload_sizes.append(len(part))
+        return upload(self, part_path, part, *arguments, **options)
+
+    monkeypatch.setattr(Agents, "upload", record_upload)
+    file = nodes.write("121", path, content, read_file(nodes, path) if path == "astute.yaml" else None)
+    assert (nodes_dir / "121/root" / file.target.lstrip("/")).read_bytes() == content
+    assert len(upload_sizes) == 1
+    assert upload_sizes[0] < 500_000
+    assert not list(nodes_dir.rglob(".configdb-sync.*.tmp"))
 
 
 def test_file_changed_after_reading_is_not_overwritten(nodes_dir: Path, nodes: MCollectiveNodes) -> None:

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import base64
+import gzip
 import hashlib
 import os
+import random
 import shutil
 import stat
 import subprocess
@@ -21,7 +24,7 @@ from configdb_sync.fuel.mcollective.outcomes import ErrorReply, NoReply, Outcome
 from configdb_sync.fuel.nodes.mcollective import MCollectiveNodes
 from configdb_sync.fuel.nodes.node_files import NodeFile, NodeSnapshot, ReadLimits
 from configdb_sync.fuel.nodes.remote import commands
-from configdb_sync.fuel.nodes.remote.agents import split_upload
+from configdb_sync.fuel.nodes.remote.agents import pack_upload
 from tests.fuel.nodes.shell import ShellRpc, wrap_program
 from tests.fuel.nodes.trees import ACL, ASTUTE, create_node, get_permissions, snapshot_tree
 
@@ -353,7 +356,7 @@ CONTENTS = {
     "one newline": b"\n",
     "newlines": b"\n" * 10,
     "bytes": bytes(range(256)) * 10,
-    "large": b"\n" * 1_500_000 + b"key: value\n" * 300_000 + b"\n" * 1_500_000,
+    "large": random.Random(0).randbytes(2_500_000),  # It is incompressible, so it needs three uploads.
 }
 
 
@@ -373,11 +376,21 @@ def test_any_content_can_be_written(node_dir: Path, content: bytes) -> None:
 @given(st.lists(st.sampled_from([b"\n", b"a", b"bc\n", b"\n\n\n"])), st.integers(1, 5))
 def test_upload_parts_satisfy_the_agent_and_reassemble(fragments: list[bytes], limit: int) -> None:
     content = b"".join(fragments)
-    parts = split_upload(content, limit)
-    assert all(part.content.strip(b"\n") and len(part.content) <= limit + 1 for part in parts)
-    unpadded_parts = [part.content[:-1] if part.name.endswith("p") else part.content for part in parts]
-    assert b"".join(unpadded_parts) == content
-    assert len({part.name for part in parts}) == len(parts)
+    parts = pack_upload(content, limit).values()
+    assert all(part.isascii() and part.strip(b"\n") and len(part) <= limit for part in parts)
+    assert gzip.decompress(base64.b64decode(b"".join(parts))) == content
+
+
+@pytest.mark.parametrize("path", ["astute.yaml", "override/new.yaml"])
+def test_content_is_uploaded_compressed(node_dir: Path, path: str) -> None:
+    """U13: a file that exceeds the size of a message needs only one small upload."""
+    content = b"".join(b"node-%d: {role: compute, online: true}\n" % number for number in range(50_000))
+    rpc = ShellRpc()
+    nodes = open_nodes(node_dir, rpc)
+    nodes.write("46", path, content, read_file(nodes, path) if path == "astute.yaml" else None)
+    (upload,) = [data["content"] for agent, data in rpc.requests if agent == "uploadfile"]
+    assert len(upload) < len(content) / 4
+    assert (node_dir / "etc/hiera" / path).read_bytes() == content
 
 
 def test_oversized_content_is_rejected(node_dir: Path) -> None:
@@ -393,12 +406,24 @@ def intercept_uploads(handle_upload: Callable[[Path, bytes], Outcome]) -> Interc
     return lambda _, agent, data: handle_upload(Path(data["path"]), data["content"]) if agent == "uploadfile" else None
 
 
-def test_truncated_upload_is_not_installed(node_dir: Path) -> None:
-    def truncate(path: Path, content: bytes) -> Outcome:
-        path.write_bytes(content[:-1])
+CORRUPTIONS: dict[str, Callable[[bytes], bytes]] = {
+    "truncated": lambda upload: upload[:-4],
+    "empty": lambda _: b"",
+    "not base64": lambda upload: b"?" + upload,
+    "not gzip": lambda _: base64.b64encode(NEW_CONTENT),
+    "other content": lambda _: pack_upload(b"other: 1\n")["1"],
+}
+
+
+@pytest.mark.parametrize("corrupt", CORRUPTIONS.values(), ids=CORRUPTIONS)
+def test_corrupted_upload_is_not_installed(node_dir: Path, corrupt: Callable[[bytes], bytes]) -> None:
+    """W01: neither an invalid stream nor a valid one with the wrong content reaches the file."""
+
+    def store_corrupted(path: Path, content: bytes) -> Outcome:
+        path.write_bytes(corrupt(content))
         return Reply("46", {"msg": "File was uploaded!"})
 
-    nodes = open_nodes(node_dir, ShellRpc(intercept=intercept_uploads(truncate)))
+    nodes = open_nodes(node_dir, ShellRpc(intercept=intercept_uploads(store_corrupted)))
     before = snapshot_tree(node_dir)
     for path, expected in (("astute.yaml", read_file(nodes, "astute.yaml")), ("override/new.yaml", None)):
         with pytest.raises(NodeFileError, match=rf"node 46, file {path}: the upload was corrupted"):
@@ -495,6 +520,26 @@ def test_repeated_requests_are_idempotent(node_dir: Path, path: str) -> None:
     written_file = nodes.write("46", path, NEW_CONTENT, expected)
     assert written_file.content == (node_dir / "etc/hiera" / path).read_bytes() == NEW_CONTENT
     assert not list(node_dir.rglob(".configdb-sync.*.tmp"))
+
+
+@pytest.mark.parametrize(("path", "installer"), [("astute.yaml", "mv"), ("new.yaml", "ln")])
+def test_resent_command_does_not_touch_the_verified_file(
+    node_dir: Path, tmp_path: Path, path: str, installer: str
+) -> None:
+    """W01: just before the file is installed, a copy of the command starts to unpack the upload and gets no further."""
+    resent_dir = tmp_path / "resent"
+    resent_dir.mkdir()
+    # This kills only the copy, because setsid gives it a process group of its own.
+    resent_path = wrap_program(resent_dir, "gzip", f"touch {resent_dir}/unpacking; kill -KILL 0")
+
+    def save_command(_identity: str, _agent: str, data: Mapping[str, Any]) -> None:
+        (resent_dir / "command").write_text(data.get("cmd", ""))
+
+    search_path = wrap_program(tmp_path, installer, f"PATH={resent_path} setsid -w sh {resent_dir}/command")
+    nodes = open_nodes(node_dir, ShellRpc(path=search_path, intercept=save_command))
+    nodes.write("46", path, NEW_CONTENT, read_file(nodes, path) if path == "astute.yaml" else None)
+    assert (resent_dir / "unpacking").exists()
+    assert (node_dir / "etc/hiera" / path).read_bytes() == NEW_CONTENT
 
 
 def test_wrong_digest_in_the_reply_is_detected(node_dir: Path) -> None:
@@ -615,7 +660,8 @@ def test_extended_attributes_and_acls_are_preserved(node_dir: Path) -> None:
     assert {name: os.getxattr(target, name) for name in os.listxattr(target)} == before
 
 
-def test_full_disk_fails_only_that_file_and_leaves_it_intact(small_disk: Path) -> None:
+@pytest.mark.parametrize("content", [CONTENTS["large"], b"#" * 100_000], ids=["uploading", "unpacking"])
+def test_full_disk_fails_only_that_file_and_leaves_it_intact(small_disk: Path, content: bytes) -> None:
     """W04: a failed write must leave neither a truncated file nor a temporary one."""
     node_dir = create_node(small_disk)
     nodes = open_nodes(node_dir)
@@ -623,7 +669,7 @@ def test_full_disk_fails_only_that_file_and_leaves_it_intact(small_disk: Path) -
     before = snapshot_tree(small_disk)
     for path, expected in (("astute.yaml", file), ("override/new.yaml", None)):
         with pytest.raises(NodeFileError, match=f"node 46, file {path}: .*No space left on device"):
-            nodes.write("46", path, b"#" * 100_000, expected)
+            nodes.write("46", path, content, expected)
         assert snapshot_tree(small_disk) == before
 
 

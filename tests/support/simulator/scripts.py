@@ -12,6 +12,7 @@ import hashlib
 import posixpath
 import re
 import shlex
+import zlib
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 
@@ -21,6 +22,7 @@ from tests.support.simulator.tree import Directory, File, Link, Tree
 
 _YAML_SUFFIX = ".yaml"
 _MAX_DEPTH = 17
+_GZIP_WBITS = 31
 _HIERA_YAML_PATH_COUNT = 3
 
 
@@ -167,23 +169,20 @@ def _create_temp_dir(tree: Tree, directory: str, temp_name: str, chunk_names: Se
     """Create the staging directory of a write, with an empty file for each chunk to upload."""
     _remove_stale_temp_dirs(tree, directory, temp_name)
     tree.put(f"{directory}/{temp_name}", Directory(0o700, inode=tree.tick()))
-    for chunk_name in ("new", *chunk_names):
+    for chunk_name in chunk_names:
         tree.put(f"{directory}/{temp_name}/{chunk_name}", File(b"", 0o600, time=tree.tick(), inode=tree.tick()))
 
 
-def _join_uploaded_chunks(
+def _unpack_uploaded_chunks(
     tree: Tree, staging_dir: str, new_sha256: str, chunk_names: Sequence[str], abort: Callable[..., None]
 ) -> File:
-    """Join the uploaded chunks into one file and verify its digest. A name ending in ``p`` marks a padding byte."""
-    new_file = tree.get_entry(f"{staging_dir}/new")
-    content = new_file.content if isinstance(new_file, File) else b""
-    if chunk_names:
-        chunk_files = [(chunk_name, tree.get_entry(f"{staging_dir}/{chunk_name}")) for chunk_name in chunk_names]
-        content = b"".join(
-            entry.content[:-1] if chunk_name.endswith("p") else entry.content
-            for chunk_name, entry in chunk_files
-            if isinstance(entry, File)
-        )
+    """Join, decode and decompress the uploaded chunks, and verify the digest of the result."""
+    entries = [tree.get_entry(f"{staging_dir}/{chunk_name}") for chunk_name in chunk_names]
+    packed = b"".join(entry.content for entry in entries if isinstance(entry, File))
+    try:
+        content = zlib.decompress(base64.b64decode(packed), _GZIP_WBITS)
+    except (ValueError, zlib.error):
+        abort("damaged")
     if _compute_digest(content) != new_sha256:
         abort("damaged")
     return File(content, 0o600, time=tree.tick(), inode=tree.tick())
@@ -233,7 +232,7 @@ def _finish_replace(tree: Tree, arguments: list[str]) -> None:
         tree.remove(staging_dir)
         raise ScriptExitError(status)
 
-    file = _join_uploaded_chunks(tree, staging_dir, new_sha256, chunk_names, abort)
+    file = _unpack_uploaded_chunks(tree, staging_dir, new_sha256, chunk_names, abort)
     if _compute_digest(current_file.content) != sha256:
         abort("changed")
     file = replace(file, mode=current_file.mode, owner=current_file.owner, group=current_file.group)
@@ -302,7 +301,7 @@ def _finish_create(tree: Tree, arguments: list[str]) -> None:
         raise ScriptExitError(status)
 
     file = replace(
-        _join_uploaded_chunks(tree, staging_dir, new_sha256, chunk_names, roll_back),
+        _unpack_uploaded_chunks(tree, staging_dir, new_sha256, chunk_names, roll_back),
         mode=int(mode, 8),
         owner=parent.owner,
         group=parent.group,

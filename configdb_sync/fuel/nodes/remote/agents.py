@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import base64
+import gzip
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 
 from configdb_sync.basics.common.redaction import redact_ruby_strings
 from configdb_sync.errors import NodeError, NodeFileError
@@ -16,15 +18,15 @@ SHELL_AGENT, SHELL_ACTION = "execute_shell_command", "execute"
 UPLOAD_AGENT, UPLOAD_ACTION = "uploadfile", "upload"
 
 MAX_PATH_LENGTH = 256
-_TEMP_SUFFIX_LENGTH = len("/.configdb-sync.0123456789abcdef.tmp/new")
+LONGEST_PART_NAME = "999"
+_TEMP_SUFFIX_LENGTH = len(f"/.configdb-sync.0123456789abcdef.tmp/{LONGEST_PART_NAME}")
 """The length that an upload's path adds to the directory of the file being written."""
 _UNSAFE_PATH_PATTERN = re.compile(r"[`$;|<>]|&&")
 
 MAX_UPLOAD_BYTES = 1_500_000
 """The maximum size of one upload, which keeps the whole message below 2 MB."""
-SINGLE_PART_NAME = "new"
-"""The part name used when the content fits in one upload."""
-_PADDING = b"."
+_COMPRESSION_LEVEL = 1
+"""The fastest level, because the master compresses the files of all nodes."""
 
 
 @dataclass(frozen=True)
@@ -126,28 +128,12 @@ def check_upload_path(path: str) -> None:
         raise NodeFileError(f"cannot be written: the upload agent rejects paths that contain {match[0]}")
 
 
-@dataclass(frozen=True)
-class UploadPart:
-    """One upload and its file name in the temporary directory. A name ending in ``p`` marks one byte of padding."""
+def pack_upload(content: bytes, max_part_bytes: int = MAX_UPLOAD_BYTES) -> dict[str, bytes]:
+    """Return ``content`` as base64-encoded gzip, split into consecutive parts and keyed by their file names (U13, B19).
 
-    name: str
-    content: bytes = field(repr=False)
-
-
-def split_upload(content: bytes, max_part_bytes: int = MAX_UPLOAD_BYTES) -> list[UploadPart]:
-    """Split ``content`` into parts that the ``uploadfile`` agent accepts (B19). Empty content has no parts.
-
-    The agent validates content against ``^.+$``, so a part that consists only of newlines is padded.
+    The ``uploadfile`` agent is made for text. It rejects content that does not match ``^.+$``, and the daemon logs the
+    content with an escape sequence for each binary byte. Every piece of base64 matches, and needs no escaping.
     """
-    chunks = [content[offset : offset + max_part_bytes] for offset in range(0, len(content), max_part_bytes)]
-    if len(chunks) == 1 and content.strip(b"\n"):
-        return [UploadPart(SINGLE_PART_NAME, content)]
-    return [
-        UploadPart(str(number), chunk) if chunk.strip(b"\n") else UploadPart(f"{number}p", chunk + _PADDING)
-        for number, chunk in enumerate(chunks, start=1)
-    ]
-
-
-def list_parts_to_join(parts: list[UploadPart]) -> list[str]:
-    """Return the names of the parts that the node must concatenate. A single complete part needs no joining."""
-    return [part.name for part in parts if part.name != SINGLE_PART_NAME]
+    packed = base64.b64encode(gzip.compress(content, _COMPRESSION_LEVEL, mtime=0))
+    offsets = range(0, len(packed), max_part_bytes)
+    return {str(number): packed[offset : offset + max_part_bytes] for number, offset in enumerate(offsets, start=1)}

@@ -1,7 +1,9 @@
 """Replaces, creates and removes a file on a node through the two agents (W01, W02, W04, W05).
 
-The first command creates a temporary directory (0700) next to the file, with empty files (0600) for the uploads. After
-the upload, a second command checks that the file is unchanged, copies its attributes and renames the new file over it.
+The first command creates a temporary directory (0700) next to the file, with empty files (0600) for the uploads. The
+content is uploaded in compressed form. A second command unpacks it, verifies its digest, checks that the old file is
+unchanged, copies its attributes and renames the new file over it.
+
 If a write is killed, a later write removes its directory. An upload that arrives too late fails because the directory
 is gone, so it leaves nothing behind.
 """
@@ -12,19 +14,18 @@ import contextlib
 import hashlib
 import posixpath
 import re
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 
 from configdb_sync.errors import BusError, NodeError, NodeFileError
 from configdb_sync.fuel.nodes import node_files
 from configdb_sync.fuel.nodes.node_files import HIERA_DIR, NodeFile, is_printable_name
 from configdb_sync.fuel.nodes.remote.agents import (
+    LONGEST_PART_NAME,
     Agents,
-    UploadPart,
     check_upload_path,
     get_agent_error,
-    list_parts_to_join,
-    split_upload,
+    pack_upload,
 )
 from configdb_sync.fuel.nodes.remote.command_output import (
     CommandOutput,
@@ -71,31 +72,28 @@ class RemoteFileWriter:
             raise writable.build_error(expected.target)
         directory = self.commands.root + posixpath.dirname(expected.target)
         temp_name = self._generate_temp_name(expected.target)
-        parts = split_upload(content)
+        parts = pack_upload(content)
         new_sha256 = hashlib.sha256(content).hexdigest()
         check_upload_path(_build_longest_upload_path(directory, temp_name))
         begin_command = self.commands.build_begin_replace_command(
-            expected, temp_name, list_parts_to_join(parts), ASTUTE_LINK if requires_astute_link else ""
+            expected, temp_name, list(parts), ASTUTE_LINK if requires_astute_link else ""
         )
         if self._run_command(begin_command, "ready", "forbidden")["status"] == b"forbidden":
             raise writable.build_error(expected.target)
         self._upload_parts(parts, directory, temp_name, path)
-        finish_command = self.commands.build_finish_replace_command(
-            expected, new_sha256, temp_name, list_parts_to_join(parts)
-        )
-        return _parse_written_file(path, expected.target, content, self._run_command(finish_command, "written"))
+        finish_command = self.commands.build_finish_replace_command(expected, new_sha256, temp_name, list(parts))
+        reply = self._run_command(finish_command, "written")
+        return _parse_written_file(path, expected.target, content, new_sha256, reply)
 
     def create(self, path: str, content: bytes, writable: WritablePaths) -> NodeFile:
         """Create a file that does not exist yet. Raises the same errors as ``replace``."""
         temp_name = self._generate_temp_name(posixpath.join(HIERA_DIR, path))
-        parts = split_upload(content)
+        parts = pack_upload(content)
         new_sha256 = hashlib.sha256(content).hexdigest()
         check_upload_path(
             _build_longest_upload_path(posixpath.dirname(posixpath.join(self.commands.hiera_dir, path)), temp_name)
         )
-        begin_command = self.commands.build_begin_create_command(
-            path, temp_name, writable.paths, list_parts_to_join(parts)
-        )
+        begin_command = self.commands.build_begin_create_command(path, temp_name, writable.paths, list(parts))
         reply = self._run_command(begin_command, "ready", "forbidden")
         directory = decode_text(reply["path"] or b"")
         if reply["status"] == b"forbidden":
@@ -108,10 +106,9 @@ class RemoteFileWriter:
             writable.check(target)
             check_upload_path(_build_longest_upload_path(directory, temp_name))
         self._upload_parts(parts, directory, temp_name, path)
-        finish_command = self.commands.build_finish_create_command(
-            directory, path, new_sha256, temp_name, list_parts_to_join(parts)
-        )
-        return _parse_written_file(path, target, content, self._run_command(finish_command, "written"))
+        finish_command = self.commands.build_finish_create_command(directory, path, new_sha256, temp_name, list(parts))
+        reply = self._run_command(finish_command, "written")
+        return _parse_written_file(path, target, content, new_sha256, reply)
 
     def remove(self, expected: NodeFile) -> None:
         """Remove a file and the directories that were created for it. Raises the same errors as ``replace``."""
@@ -121,11 +118,11 @@ class RemoteFileWriter:
         """Return a temporary name whose hash prefix lets a later write of ``target`` find and remove leftovers."""
         return f".configdb-sync.{hashlib.sha256(target.encode()).hexdigest()[:8]}{self.generate_token()}.tmp"
 
-    def _upload_parts(self, parts: Sequence[UploadPart], directory: str, temp_name: str, path: str) -> None:
+    def _upload_parts(self, parts: Mapping[str, bytes], directory: str, temp_name: str, path: str) -> None:
         with self._remove_temp_dir_on_error(directory, temp_name, path):
-            for part in parts:
-                upload_path = f"{directory}/{temp_name}/{part.name}"
-                for outcome in self.agents.upload(upload_path, part.content, [self.node_id], overwrite=True):
+            for part_name, part in parts.items():
+                upload_path = f"{directory}/{temp_name}/{part_name}"
+                for outcome in self.agents.upload(upload_path, part, [self.node_id], overwrite=True):
                     error = get_agent_error(outcome)
                     if error is not None:
                         raise _to_file_error(error) from error
@@ -156,13 +153,12 @@ class RemoteFileWriter:
 
 
 def _build_longest_upload_path(directory: str, temp_name: str) -> str:
-    return f"{directory}/{temp_name}/new"
+    return f"{directory}/{temp_name}/{LONGEST_PART_NAME}"
 
 
-def _parse_written_file(path: str, target: str, content: bytes, reply: re.Match[bytes]) -> NodeFile:
+def _parse_written_file(path: str, target: str, content: bytes, sha256: str, reply: re.Match[bytes]) -> NodeFile:
     """Return the new file with the attributes that the node reported. Raises ``NodeFileError`` for a wrong digest."""
     match = _WRITTEN_FILE_PATTERN.fullmatch(reply["details"] or b"")
-    sha256 = hashlib.sha256(content).hexdigest()
     if match is None or match["sha256"].decode("ascii") != sha256:
         raise NodeFileError("the file on the node does not have the content that was just written", hint=_RETRY_HINT)
     return NodeFile(path, target, content, sha256, int(match["mode"], 8), int(match["owner"]), int(match["group"]))

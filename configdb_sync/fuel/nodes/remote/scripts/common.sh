@@ -36,19 +36,23 @@ remove_stale() {
 create_staging() {
     remove_stale
     mkdir -m 700 -- "./$staging" || return 1
-    for part in new "$@"; do
+    for part do
         (set -C && : >"./$staging/$part") || { rm -rf -- "./$staging" && return 1; }
     done
 }
-# Concatenate the uploaded parts and verify the digest. A part named *p ends with one byte of padding.
-join_parts() {
-    [ $# = 0 ] || for part do
-        case $part in
-        *p) head -c -1 -- "./$staging/$part" ;;
-        *) cat -- "./$staging/$part" ;;
-        esac || abort failed
-    done >"./$staging/new" || abort failed
-    [ "$(digest "./$staging/new")" = "$new_sha256" ] || abort damaged
+# Set "$new" to a path that only this process writes. A command that was resent can run at the same time as the
+# original, and must not truncate the file that the original has verified and is about to install.
+choose_new_path() { new=./$staging/new.$$; }
+# Print the gzip stream that the uploaded parts contain. Errors are hidden, so that they cannot obscure that of gzip.
+decode_parts() { (cd -- "./$staging" && cat -- "$@" | base64 -d) 2>/dev/null; }
+# Unpack the uploaded parts into "$new" and verify the digest.
+unpack_parts() {
+    if ! decode_parts "$@" | gzip -d >"$new"; then
+        # If the upload is intact, writing has failed, for example because the disk is full.
+        decode_parts "$@" | gzip -t 2>/dev/null || abort damaged
+        abort failed
+    fi
+    [ "$(digest "$new")" = "$new_sha256" ] || abort damaged
 }
 has_selinux() { [ -e /sys/fs/selinux/enforce ] || [ -e /selinux/enforce ]; }
 # Flush a file or directory to disk. dd cannot open a directory, so the shell opens the path as dd's output. If the file

@@ -14,10 +14,11 @@ roll_back() {
     finish "$@"
 }
 abort() { roll_back "$@"; }
-join_parts "$@"
-chown --reference=. -- "./$staging/new" && chmod "$mode" -- "./$staging/new" || roll_back failed
-fsync_path "./$staging/new" || roll_back failed
-if ! ln -T -- "./$staging/new" "./$name"; then
+choose_new_path
+unpack_parts "$@"
+chown --reference=. -- "$new" && chmod "$mode" -- "$new" || roll_back failed
+fsync_path "$new" || roll_back failed
+if ! ln -T -- "$new" "./$name"; then
     [ ! -e "./$name" ] && [ ! -L "./$name" ] || roll_back appeared
     roll_back failed
 fi

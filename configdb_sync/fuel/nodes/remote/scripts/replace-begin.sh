@@ -8,6 +8,4 @@ enter_directory
 links=$(stat -c %h -- "./$name")
 [ "$links" = 1 ] || finish linked "$links"
 create_staging "$@" || finish failed
-cp --attributes-only --preserve=all -- "./$name" "./$staging/new" || abort failed
-chmod 600 -- "./$staging/new" || abort failed
 finish ready

@@ -8,17 +8,19 @@ if [ ! -d "./$staging" ]; then
     [ "$(digest "./$name")" != "$new_sha256" ] || report_written
     finish lost
 fi
-join_parts "$@"
-chown --reference="./$name" -- "./$staging/new" && chmod --reference="./$name" -- "./$staging/new" || abort failed
+choose_new_path
+cp --attributes-only --preserve=all -- "./$name" "$new" && chmod 600 -- "$new" || abort failed
+unpack_parts "$@"
+chown --reference="./$name" -- "$new" && chmod --reference="./$name" -- "$new" || abort failed
 format='%a %u %g'
 if has_selinux; then
     format='%a %u %g %C'
-    [ "$(stat -c %C -- "./$staging/new")" = "$(stat -c %C -- "./$name")" ] ||
-        chcon --reference="./$name" -- "./$staging/new" || abort failed
+    [ "$(stat -c %C -- "$new")" = "$(stat -c %C -- "./$name")" ] ||
+        chcon --reference="./$name" -- "$new" || abort failed
 fi
-[ "$(stat -c "$format" -- "./$staging/new")" = "$(stat -c "$format" -- "./$name")" ] || abort undressed
-fsync_path "./$staging/new" || abort failed
+[ "$(stat -c "$format" -- "$new")" = "$(stat -c "$format" -- "./$name")" ] || abort undressed
+fsync_path "$new" || abort failed
 is_unchanged && [ "$(stat -c %h -- "./$name")" = 1 ] || abort changed
-mv -fT -- "./$staging/new" "./$name" || abort failed
+mv -fT -- "$new" "./$name" || abort failed
 rm -rf -- "./$staging"
 report_written
