@@ -4,7 +4,8 @@ When Fuel adds a node, every ``astute.yaml`` changes and loses its overrides. Th
 with the cloud. At 1000 nodes, they take 3 GB of disk space, and the simulated nodes need 5 GB of memory.
 
 CPU time and memory are those of the stage's process, which includes the embedded ConfigDB. The clock time also includes
-the broker, the simulated nodes and a fake Nailgun. The baseline only reads the files from disk and compresses them.
+the broker, a fake Nailgun and the simulated nodes, which take as long to reply as real ones do. The baseline only
+reads the files from disk and compresses them.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ import re
 import shutil
 import sys
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -39,6 +40,12 @@ RULE_COUNT = 20
 OVERRIDDEN_FILES_PER_NODE = 2
 """The rules change ``astute.yaml`` and ``globals.yaml``."""
 
+LATENCIES = {"read": 0.16, "replace-begin": 0.12, "uploadfile": 0.02, "replace-end": 0.17}
+"""The seconds that each call takes on a real MCollective daemon; see docs/reference/tested.md.
+
+Each node gets one large and one small file, so the calls of a write have the mean of the times for these sizes.
+"""
+
 READ_AND_COMPRESS = """\
 import pathlib, sys, zlib
 for path in pathlib.Path(sys.argv[1]).glob("node-*/etc/hiera/**/*.yaml"):
@@ -48,13 +55,31 @@ STAGE_TOTALS = re.compile(r"(\d+) nodes, (\d+) documents? uploaded, (\d+) files?
 
 
 class Limits(NamedTuple):
-    """The highest CPU times of the stage and of ``find``, as multiples of the baseline."""
+    """The limits for one size of cloud. The first four are CPU times, as multiples of the baseline.
 
-    stage: float
+    ``clock`` is a stage's clock time as a multiple of its CPU time. A figure without a limit is only reported.
+    """
+
+    added_node: float
     find: float
+    first_stage: float | None = None
+    idle_stage: float | None = None
+    clock: float | None = None
+    sent_mb: float | None = None
+    peak_mb: float = 250
 
 
-LIMITS_BY_NODE_COUNT = {200: Limits(stage=55, find=7), 1000: Limits(stage=20, find=3)}
+LIMITS_BY_NODE_COUNT = {
+    200: Limits(added_node=55, find=7),
+    1000: Limits(added_node=8, find=3, first_stage=12, idle_stage=2.5, clock=1.5, sent_mb=550),
+}
+
+
+class StageUsage(NamedTuple):
+    """The resources of a stage's process, and the size of the messages that it sent to the nodes."""
+
+    process: Usage
+    sent_mb: float
 
 
 @dataclass(frozen=True)
@@ -65,6 +90,7 @@ class Master:
     state_dir: Path
     nailgun_url: str
     node_count: int
+    count_sent_bytes: Callable[[], int]
 
     def run(self, *arguments: str | Path) -> Usage:
         """Run a command on the environment."""
@@ -76,8 +102,9 @@ class Master:
         time_limit = str(get_stage_limit(FUEL_RELEASE))
         return self.run("sync", "--from", "mcollective", *options, *connections, "--time-limit", time_limit)
 
-    def run_stage(self, stage: str, *, has_changes: bool) -> Usage:
+    def run_stage(self, stage: str, *, has_changes: bool) -> StageUsage:
         """Run a stage, and check its log, because a stage that only warns about a node exits with 0 too."""
+        old_bytes = self.count_sent_bytes()
         usage = self.sync("--stage", stage)
         totals = STAGE_TOTALS.search(usage.output)
         assert totals is not None, usage.output
@@ -89,7 +116,7 @@ class Master:
             assert write_count == OVERRIDDEN_FILES_PER_NODE * node_count, usage.output
         else:
             assert upload_count == write_count == 0, usage.output
-        return usage
+        return StageUsage(usage, (self.count_sent_bytes() - old_bytes) / 1e6)
 
     def check_overrides(self) -> None:
         """Check that the files of the first and the last node have the value of every rule."""
@@ -108,7 +135,7 @@ def measure(full: bool) -> Iterator[Measurement]:
         with tempfile.TemporaryDirectory() as directory, laboratory.run_laboratory([]) as lab:
             nodes_dir, state_dir = Path(directory, "trees"), Path(directory, "state")
             with _start_deployment(lab, nodes_dir, state_dir, node_count) as master:
-                yield _measure_first_stage(master, nodes_dir)
+                yield from _measure_first_stage(master, nodes_dir, limits)
             with _start_deployment(lab, nodes_dir, state_dir, node_count + 1) as master:
                 yield from _measure_added_node(master, nodes_dir, limits)
 
@@ -122,11 +149,14 @@ def _start_deployment(lab: Laboratory, nodes_dir: Path, state_dir: Path, node_co
     nailgun = create_nailgun(FUEL_RELEASE, ENVIRONMENT_ID, roles).set_all_statuses("deploying")
     for node in nailgun.nodes:
         node["fqdn"] = format_fqdn(node["id"])
-    with serve_with_login(nailgun) as url, run_simulator(lab.config, nodes_dir, first_id=1, count=node_count):
-        yield Master(lab, state_dir, url, node_count)
+    with (
+        serve_with_login(nailgun) as url,
+        run_simulator(lab.config, nodes_dir, first_id=1, count=node_count, latencies=LATENCIES) as count_bytes,
+    ):
+        yield Master(lab, state_dir, url, node_count, count_bytes)
 
 
-def _measure_first_stage(master: Master, nodes_dir: Path) -> Measurement:
+def _measure_first_stage(master: Master, nodes_dir: Path, limits: Limits) -> Iterator[Measurement]:
     """Set the rules, and measure the stage that uploads the nodes for the first time and applies the rules to them."""
     # Rules need an environment, which the sync of one node creates.
     master.sync("--node", "1")
@@ -134,40 +164,57 @@ def _measure_first_stage(master: Master, nodes_dir: Path) -> Measurement:
     # A block that a rule changes is rewritten for each node; see docs/design/performance.md.
     assignments = [assignment for assignment in assignments if not assignment.startswith("network_")][:RULE_COUNT]
     master.run("override", "set", *assignments, "--all")
+    baseline = _measure_baseline(nodes_dir)
     stage = master.run_stage("main", has_changes=True)
-    return Measurement(f"first stage of {master.node_count} nodes", stage.cpu_seconds, "s", detail=_describe(stage))
+    yield _compare_cpu(f"first stage of {master.node_count} nodes", stage.process, baseline, limits.first_stage)
+    yield from _report_resources(stage, limits)
 
 
 def _measure_added_node(master: Master, nodes_dir: Path, limits: Limits) -> Iterator[Measurement]:
     """Measure the stage that finds every node changed, the next one, which finds nothing to do, and a search."""
     old_node_count = master.node_count - 1
-    baseline = measure_command(sys.executable, "-c", READ_AND_COMPRESS, nodes_dir)
+    baseline = _measure_baseline(nodes_dir)
     old_bytes = _sum_file_sizes(master.state_dir)
     stage = master.run_stage("main", has_changes=True)
     added_kb = (_sum_file_sizes(master.state_dir) - old_bytes) / 1000
     master.check_overrides()
-    yield Measurement(
-        f"stage after adding a node to {old_node_count} / compression",
-        stage.cpu_seconds / baseline.cpu_seconds,
-        maximum=limits.stage,
-        detail=f"{_describe(stage)}; compression {baseline.cpu_seconds:.1f} s",
-        summary=Summary.SCALE_OUT,
-    )
-    yield Measurement("  peak memory", stage.peak_mb, "MB", maximum=300)
+    name = f"stage after adding a node to {old_node_count}"
+    yield _compare_cpu(name, stage.process, baseline, limits.added_node, Summary.SCALE_OUT)
+    yield from _report_resources(stage, limits)
     yield Measurement("  growth of the state per node", added_kb / old_node_count, "KB", maximum=20)
 
     idle_stage = master.run_stage("post", has_changes=False)
-    yield Measurement("  next stage, with nothing to do", idle_stage.cpu_seconds, "s", detail=_describe(idle_stage))
-    find = master.run("find", "*_password")
-    yield Measurement(
-        "  find / compression", find.cpu_seconds / baseline.cpu_seconds, maximum=limits.find, detail=str(find)
+    yield _compare_cpu("next stage, with nothing to do", idle_stage.process, baseline, limits.idle_stage)
+    yield from _report_resources(idle_stage, limits)
+    yield _compare_cpu("find", master.run("find", "*_password"), baseline, limits.find)
+
+
+def _measure_baseline(nodes_dir: Path) -> Usage:
+    return measure_command(sys.executable, "-c", READ_AND_COMPRESS, nodes_dir)
+
+
+def _compare_cpu(
+    name: str, usage: Usage, baseline: Usage, maximum: float | None, summary: Summary | None = None
+) -> Measurement:
+    """Return a command's CPU time as a multiple of the baseline's."""
+    return Measurement(
+        f"{name} / compression",
+        usage.cpu_seconds / baseline.cpu_seconds,
+        maximum=maximum,
+        detail=f"{usage}; compression {baseline.cpu_seconds:.1f} s",
+        summary=summary,
     )
 
 
-def _describe(stage: Usage) -> str:
-    """Return the usage of a stage that has just ended, and the machine's load, on which its clock time depends."""
+def _report_resources(stage: StageUsage, limits: Limits) -> Iterator[Measurement]:
+    """Yield the other figures of a stage that has just ended. Its clock time depends on the machine's load."""
     _, five_minute_load, _ = os.getloadavg()
-    return f"{stage}, load {five_minute_load:.1f}"
+    clock_ratio = stage.process.seconds / stage.process.cpu_seconds
+    yield Measurement(
+        "  clock time / CPU time", clock_ratio, maximum=limits.clock, detail=f"load {five_minute_load:.1f}"
+    )
+    yield Measurement("  sent to the nodes", stage.sent_mb, "MB", maximum=limits.sent_mb)
+    yield Measurement("  peak memory", stage.process.peak_mb, "MB", maximum=limits.peak_mb)
 
 
 def _sum_file_sizes(directory: Path) -> int:

@@ -1,14 +1,18 @@
 """Run simulated nodes on a laboratory's broker, in a process of their own.
 
-Usage: ``python -m benchmarks.simulation CLIENT_CFG TREES FIRST_ID COUNT [FAULT...]``.
+Usage: ``python -m benchmarks.simulation CLIENT_CFG TREES FIRST_ID COUNT LATENCIES [FAULT...]``, where ``LATENCIES`` is
+a JSON object.
 """
 
 from __future__ import annotations
 
 import itertools
+import json
+import os
+import signal
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -32,29 +36,45 @@ def load_bus_settings(config_path: str) -> BusSettings:
 
 
 @contextmanager
-def run_simulator(config_path: Path, nodes_dir: Path, first_id: int, count: int, *faults: str) -> Iterator[None]:
+def run_simulator(
+    config_path: Path,
+    nodes_dir: Path,
+    first_id: int,
+    count: int,
+    *faults: str,
+    latencies: Mapping[str, float] | None = None,
+) -> Iterator[Callable[[], int]]:
     """Run ``count`` simulated nodes for the duration of the block. ``faults`` are specs such as ``7=silent``.
 
     The nodes take the directories in ``nodes_dir`` in turn. They keep their files in memory, and change none on disk.
+    Without ``latencies``, they reply at once. Yields a function that returns how many bytes they have received so far.
     """
-    arguments = (str(config_path), str(nodes_dir), str(first_id), str(count), *faults)
+    arguments = (str(config_path), str(nodes_dir), str(first_id), str(count), json.dumps(latencies or {}), *faults)
     with subprocess.Popen([sys.executable, "-m", __name__, *arguments], stdout=subprocess.PIPE) as process:
+
+        def count_received_bytes() -> int:
+            assert process.stdout is not None
+            process.send_signal(signal.SIGUSR1)
+            return int(process.stdout.readline())
+
         try:
             assert process.stdout is not None
             assert process.stdout.readline() == b"ready\n"
-            yield
+            yield count_received_bytes
         finally:
             process.terminate()
 
 
-def main(config_path: str, nodes_dir: str, first_id: str, count: str, *faults: str) -> None:
-    """Serve the nodes until this process is terminated. Prints ``ready`` once they listen."""
+def main(config_path: str, nodes_dir: str, first_id: str, count: str, latencies: str, *faults: str) -> None:
+    """Serve the nodes until terminated. Prints ``ready`` once they listen, and the received bytes on SIGUSR1."""
     settings = load_bus_settings(config_path)
     directories = sorted(Path(nodes_dir).iterdir(), key=lambda path: natural_sort_key(path.name))
     base_trees = itertools.cycle(map(load_tree, directories))
     trees = {node_id: Tree(next(base_trees)) for node_id in list_node_ids(int(first_id), int(count))}
     nodes = SimulatedNodes(trees, settings.signer, parse_faults(faults))
-    Simulator(settings, nodes, SystemClock()).run(lambda: False, lambda: print("ready", flush=True))
+    simulator = Simulator(settings, nodes, SystemClock(), json.loads(latencies))
+    signal.signal(signal.SIGUSR1, lambda *_: os.write(sys.stdout.fileno(), b"%d\n" % simulator.received_bytes))
+    simulator.run(lambda: False, lambda: print("ready", flush=True))
 
 
 if __name__ == "__main__":

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 import os
+import random
 import signal
 import subprocess
 import sys
@@ -15,6 +16,8 @@ from pathlib import Path
 
 import pytest
 
+from benchmarks.bench_scale_out import LATENCIES
+from benchmarks.simulation import run_simulator
 from configdb_sync.basics.common.clock import SystemClock
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.errors import NodeError, NodeFileError, SettingsError
@@ -93,6 +96,23 @@ ERRORS_BY_FAULT = {
     "oversize:3000000": "is not valid gzip",
     "oversize:20000000": "did not respond: no valid reply within 10 s; discarded one reply: the message exceeds",
 }
+
+
+def test_benchmark_nodes_have_latency_and_count_bytes(lab: Laboratory, tmp_path: Path) -> None:
+    """U13: a read and a write make one call of each kind. A busy machine can only make them take longer."""
+    create_node(tmp_path)
+    content = random.Random(0).randbytes(300_000)
+    with (
+        run_simulator(lab.config, tmp_path, 1, 1, latencies=LATENCIES) as count_bytes,
+        BusRpc(lab.build_settings()) as bus,
+    ):
+        nodes = MCollectiveNodes(bus, env=16)
+        started_at = time.monotonic()
+        (snapshot,) = nodes.read(["1"])
+        assert isinstance(snapshot, NodeSnapshot)
+        nodes.write("1", "astute.yaml", content, snapshot.files["astute.yaml"])
+        assert time.monotonic() - started_at >= sum(LATENCIES.values())
+        assert 400_000 < count_bytes() < 450_000
 
 
 def test_faulty_nodes_do_not_affect_the_others(lab: Laboratory) -> None:

@@ -5,7 +5,8 @@ from __future__ import annotations
 import heapq
 import itertools
 import math
-from collections.abc import Callable
+from collections import deque
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 
 from configdb_sync.basics.common.clock import Clock
@@ -20,13 +21,28 @@ _READY_KEY = "simulator-ready"
 _EXPIRATION_MILLISECONDS = "4294967000"
 
 
+@dataclass(frozen=True)
+class _Request:
+    raw: bytes = field(repr=False)
+    node_id: str | None
+    reply_to: str
+    due_at: float
+
+
 @dataclass
 class Simulator:
-    """Serves simulated nodes on a broker."""
+    """Serves simulated nodes on a broker.
+
+    ``latencies`` has the seconds from a request to its reply, by the name of the script or agent. The nodes wait
+    concurrently. ``received_bytes`` is the total size of the requests so far.
+    """
 
     settings: BusSettings
     nodes: SimulatedNodes
     clock: Clock
+    latencies: Mapping[str, float] = field(default_factory=dict)
+    received_bytes: int = 0
+    _pending_reads: deque[_Request] = field(default_factory=deque)
     _delayed_replies: list[tuple[float, int, str, OutgoingReply]] = field(default_factory=list)
     _sequence: itertools.count[int] = field(default_factory=itertools.count)
 
@@ -49,17 +65,21 @@ class Simulator:
             while (message := connection.receive(self.settings.limits.connect_timeout)) is not None:
                 if message.destination.endswith(_READY_KEY):
                     break
-                self._reply_to_request(connection, message)
+                self._accept_request(message)
             on_ready()
             while not should_stop():
                 self._send_due_replies(connection)
                 message = connection.receive(self._get_wait_seconds())
                 if message is not None:
-                    self._reply_to_request(connection, message)
+                    self._accept_request(message)
+                elif self._pending_reads:
+                    self._run_request(self._pending_reads.popleft())
         finally:
             connection.close()
 
     def _get_wait_seconds(self) -> float:
+        if self._pending_reads:
+            return 0.0
         return min(_POLL_SECONDS, max(0.0, self._get_next_send_time() - self.clock.monotonic()))
 
     def _get_next_send_time(self) -> float:
@@ -73,19 +93,27 @@ class Simulator:
             _, _, reply_to, reply = heapq.heappop(self._delayed_replies)
             self._send_reply(connection, reply_to, reply)
 
-    def _reply_to_request(self, connection: BrokerConnection, message: Message) -> None:
-        """Send the simulated nodes' replies to a message. Replies of nodes with a delay fault are queued instead."""
+    def _accept_request(self, message: Message) -> None:
         if message.body is None or not message.reply_to:
             return
         exchange, _, routing_key = message.destination.rpartition("/")
         node_id = routing_key if exchange.endswith("_directed") else None
         raw = decode(message.body, use_base64=self.settings.base64)
-        for reply in self.nodes.handle_request(raw, node_id, int(self.clock.now().timestamp())):
-            if reply.delay:
-                send_at = self.clock.monotonic() + reply.delay
-                heapq.heappush(self._delayed_replies, (send_at, next(self._sequence), message.reply_to, reply))
-            else:
-                self._send_reply(connection, message.reply_to, reply)
+        self.received_bytes += message.size
+        call = self.nodes.identify_call(raw) if self.latencies else ""
+        request = _Request(raw, node_id, message.reply_to, self.clock.monotonic() + self.latencies.get(call, 0.0))
+        if call == "read":
+            # Reads arrive in hundreds, and compressing their output takes seconds in all. On real nodes, that does not
+            # delay the writes to other nodes, so reads run only while no other request is waiting.
+            self._pending_reads.append(request)
+        else:
+            self._run_request(request)
+
+    def _run_request(self, request: _Request) -> None:
+        """Run a request on its nodes, and queue each reply for the time at which it is due."""
+        for reply in self.nodes.handle_request(request.raw, request.node_id, int(self.clock.now().timestamp())):
+            send_at = request.due_at + reply.delay
+            heapq.heappush(self._delayed_replies, (send_at, next(self._sequence), request.reply_to, reply))
 
     def _send_reply(self, connection: BrokerConnection, reply_to: str, reply: OutgoingReply) -> None:
         headers = {"expiration": _EXPIRATION_MILLISECONDS, "mc_sender": reply.sender}

@@ -12,8 +12,9 @@ from cachetools import LRUCache
 from configdb_sync.fuel.mcollective import envelope
 from configdb_sync.fuel.mcollective.envelope import Envelope, Signer, UnreadableMessageError
 from configdb_sync.fuel.mcollective.marshal import dumps
+from configdb_sync.fuel.nodes.remote.command_output import decode_text
 from tests.support import node_messages
-from tests.support.simulator import agents
+from tests.support.simulator import agents, scripts
 from tests.support.simulator.agents import AgentReply
 from tests.support.simulator.faults import Fault, FaultKind
 from tests.support.simulator.tree import Tree
@@ -61,6 +62,19 @@ class SimulatedNodes:
             if recipient in self.trees and _is_addressed_to(request, recipient):
                 self.request_count += 1
                 yield from self._reply_as_node(request, recipient, now)
+
+    def identify_call(self, raw: bytes) -> str:
+        """Return the name of the script that a message runs, or else of its agent. It is empty if that is unknown."""
+        request = self._parse_request(raw)
+        if request is None:
+            return ""
+        if request.agent != "execute_shell_command":
+            return request.agent
+        with suppress(UnreadableMessageError):
+            command = node_messages.parse_rpc_request(request.body).data.get("cmd")
+            if isinstance(command, bytes) and (invocation := scripts.parse_command(decode_text(command))):
+                return invocation[0]
+        return ""
 
     def _parse_request(self, raw: bytes) -> Envelope | None:
         # The same message usually arrives once for each node, so parse it only once.

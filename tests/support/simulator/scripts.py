@@ -8,12 +8,12 @@ from __future__ import annotations
 import base64
 import functools
 import gzip
-import hashlib
 import posixpath
 import re
 import shlex
 import zlib
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 
 from configdb_sync.fuel.nodes.remote.command_output import CommandOutput
@@ -80,7 +80,7 @@ def _append_path_records(
     tree: Tree, paths: list[str], max_size: int, records: list[bytes], *, with_contents: bool
 ) -> None:
     """Append the records of ``read.sh`` for these paths: link targets, file states, checksums and contents."""
-    yaml_files: list[tuple[str, bytes]] = []
+    yaml_files: list[tuple[str, File]] = []
     for path in paths:
         entry, is_symlink = tree.find(path), isinstance(tree.get_entry(path), Link)
         if is_symlink:
@@ -93,16 +93,16 @@ def _append_path_records(
         if stat_line:
             records.append(_encode(f"f {stat_line} {path}\0"))
         if path.endswith(_YAML_SUFFIX) and isinstance(entry, File) and len(entry.content) <= max_size:
-            yaml_files.append((path, entry.content))
+            yaml_files.append((path, entry))
     if not yaml_files:
         return
     records.append(b"s\0")
-    for path, content in yaml_files:
+    for path, file in yaml_files:
         escaped_path = path.replace("\\", "\\\\").replace("\n", "\\n").replace("\r", "\\r")
         prefix = "\\" if escaped_path != path else ""
-        records.append(_encode(f"{prefix}{hashlib.sha256(content).hexdigest()} *{escaped_path}\n"))
+        records.append(_encode(f"{prefix}{file.sha256} *{escaped_path}\n"))
     records.append(b"\n")
-    records += [content for _, content in yaml_files] if with_contents else []
+    records += [file.content for _, file in yaml_files] if with_contents else []
 
 
 def _format_stat_line(tree: Tree, path: str) -> str:
@@ -124,7 +124,7 @@ def read_chunks(tree: Tree, arguments: Sequence[str]) -> bytes:
         path, offset, length = arguments[index], int(arguments[index + 1]), int(arguments[index + 2])
         entry, stat_line = tree.find(path), _encode(_format_stat_line(tree, path))
         if isinstance(entry, File):
-            digest = b"" if offset else hashlib.sha256(entry.content).hexdigest().encode()
+            digest = b"" if offset else entry.sha256.encode()
             lines += [stat_line, digest, _gzip_and_base64(entry.content[offset : offset + length]), stat_line, b""]
         else:
             lines += [stat_line, b"", b"", b"", b""]
@@ -143,10 +143,6 @@ class ScriptExitError(Exception):
         super().__init__(status)
         line = f"configdb-sync 1 {status}{' ' if details else ''}{details}\n"
         self.stdout = (line if path is None else f"{line}{path}\n").encode("utf-8", "surrogateescape")
-
-
-def _compute_digest(content: bytes) -> str:
-    return hashlib.sha256(content).hexdigest()
 
 
 def _require_file_at_target(tree: Tree, path: str, target: str) -> File:
@@ -183,14 +179,15 @@ def _unpack_uploaded_chunks(
         content = zlib.decompress(base64.b64decode(packed), _GZIP_WBITS)
     except (ValueError, zlib.error):
         abort("damaged")
-    if _compute_digest(content) != new_sha256:
+    file = File(content, 0o600, time=tree.tick(), inode=tree.tick())
+    if file.sha256 != new_sha256:
         abort("damaged")
-    return File(content, 0o600, time=tree.tick(), inode=tree.tick())
+    return file
 
 
 def _build_written_exit(file: File) -> ScriptExitError:
     """Return the exit with which a script reports a successful write, and the file's mode, owner and digest."""
-    return ScriptExitError("written", f"{file.mode:o} {file.owner} {file.group} {_compute_digest(file.content)}")
+    return ScriptExitError("written", f"{file.mode:o} {file.owner} {file.group} {file.sha256}")
 
 
 def _prune_directories(tree: Tree, hiera_dir: str, path: str) -> None:
@@ -210,7 +207,7 @@ def _begin_replace(tree: Tree, arguments: list[str]) -> None:
     path, target, sha256, temp_name, link, *chunk_names = arguments
     if link and tree.resolve(link) != target:
         raise ScriptExitError("forbidden")
-    if _compute_digest(_require_file_at_target(tree, path, target).content) != sha256:
+    if _require_file_at_target(tree, path, target).sha256 != sha256:
         raise ScriptExitError("changed")
     _create_temp_dir(tree, posixpath.dirname(target), temp_name, chunk_names)
     raise ScriptExitError("ready")
@@ -222,18 +219,14 @@ def _finish_replace(tree: Tree, arguments: list[str]) -> None:
     current_file = _require_file_at_target(tree, path, target)
     staging_dir = f"{posixpath.dirname(target)}/{temp_name}"
     if tree.get_entry(staging_dir) is None:
-        raise (
-            _build_written_exit(current_file)
-            if _compute_digest(current_file.content) == new_sha256
-            else ScriptExitError("lost")
-        )
+        raise (_build_written_exit(current_file) if current_file.sha256 == new_sha256 else ScriptExitError("lost"))
 
     def abort(status: str) -> None:
         tree.remove(staging_dir)
         raise ScriptExitError(status)
 
     file = _unpack_uploaded_chunks(tree, staging_dir, new_sha256, chunk_names, abort)
-    if _compute_digest(current_file.content) != sha256:
+    if current_file.sha256 != sha256:
         abort("changed")
     file = replace(file, mode=current_file.mode, owner=current_file.owner, group=current_file.group)
     tree.put(target, file)
@@ -291,7 +284,7 @@ def _finish_create(tree: Tree, arguments: list[str]) -> None:
         existing = tree.get_entry(target)
         raise (
             _build_written_exit(existing)
-            if isinstance(existing, File) and _compute_digest(existing.content) == new_sha256
+            if isinstance(existing, File) and existing.sha256 == new_sha256
             else ScriptExitError("lost")
         )
 
@@ -316,7 +309,7 @@ def _finish_create(tree: Tree, arguments: list[str]) -> None:
 def _remove_file(tree: Tree, arguments: list[str]) -> None:
     """Simulate the script ``remove``: delete the file if it is unchanged, and the directories created for it."""
     hiera_dir, path, target, sha256 = arguments
-    if _compute_digest(_require_file_at_target(tree, f"{hiera_dir}/{path}", target).content) != sha256:
+    if _require_file_at_target(tree, f"{hiera_dir}/{path}", target).sha256 != sha256:
         raise ScriptExitError("changed")
     tree.remove(target)
     _prune_directories(tree, hiera_dir, path)
@@ -348,12 +341,13 @@ _FIXED_OUTPUTS = {
         b'configdb-sync 1 {"environment":null,"paths":[],"operator_config":null,"error":null}\n', b"", 0
     ),
 }
+_TIMEOUT_PATTERN = re.compile(r"timeout -k \d+ \d+")
 _NOT_FOUND = CommandOutput(b"", b"sh: 1: not found\n", 127)
 
 
 def execute(tree: Tree, command: str) -> CommandOutput:
     """Run a command on a node's tree."""
-    invocation = _parse_command(command)
+    invocation = parse_command(command)
     if invocation is None:
         return _NOT_FOUND
     name, arguments = invocation
@@ -371,16 +365,14 @@ def execute(tree: Tree, command: str) -> CommandOutput:
 
 
 @functools.lru_cache(maxsize=64)
-def _parse_command(command: str) -> tuple[str, tuple[str, ...]] | None:
+def parse_command(command: str) -> tuple[str, tuple[str, ...]] | None:
     """Return the name and arguments of the known script that a command runs, or None for any other command."""
-    try:
-        words = shlex.split(command)
-    except ValueError:
-        return None
-    if words == ["true"]:
+    if command == "true":
         return "true", ()
-    match words:
-        case ["timeout", _, _, _, "sh", "-c", script, name, *arguments]:
-            is_known_script = name in {"read", "chunks", "ruby", *WRITE_SCRIPTS}
-            return (name, tuple(arguments)) if is_known_script and script == load_script(name) else None
+    for name in ("read", "chunks", "ruby", *WRITE_SCRIPTS):
+        # Only the arguments are split, because shlex takes milliseconds for a whole script.
+        prefix, script, arguments = command.partition(f" sh -c {shlex.quote(load_script(name))} {name} ")
+        if script and _TIMEOUT_PATTERN.fullmatch(prefix):
+            with suppress(ValueError):
+                return name, tuple(shlex.split(arguments))
     return None

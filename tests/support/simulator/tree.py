@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import hashlib
 import os
 import posixpath
 import stat
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
+from functools import cached_property
 from pathlib import Path
 
 _MAX_LINKS = 40
@@ -22,6 +24,11 @@ class File:
     group: int = 0
     time: int = 0
     inode: int = 0
+
+    @cached_property
+    def sha256(self) -> str:
+        """The hex digest of the content."""
+        return hashlib.sha256(self.content).hexdigest()
 
 
 @dataclass(frozen=True)
