@@ -172,7 +172,7 @@ attributes:
     label: Nodes processed in parallel
     description: From 1 to 64. Each node takes memory on the master while it is processed.
     weight: 110
-    value: '4'
+    value: '8'
     regex:
       source: '\A^[^\x7b\x7d]+\Z|^([1-9]|[1-5][0-9]|6[0-4])$'
       error: Enter an integer from 1 to 64

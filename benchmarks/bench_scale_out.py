@@ -24,7 +24,7 @@ from typing import NamedTuple
 
 from benchmarks.bench_overrides import choose_assignments
 from benchmarks.measurement import Measurement, Summary, main, require
-from benchmarks.processes import CLI, Usage, measure_command
+from benchmarks.processes import Usage, measure_command
 from benchmarks.simulation import run_simulator
 from benchmarks.trees import ENVIRONMENT_ID, choose_roles, format_fqdn, write_environment
 from configdb_sync.core.sync.limits import get_stage_limit
@@ -34,6 +34,9 @@ from configdb_sync.fuel.nodes.node_files import NodeSnapshot
 from tests.lab import laboratory
 from tests.lab.laboratory import Laboratory
 from tests.support.nailgun import create_nailgun, serve_with_login
+
+LAUNCHER = Path(__file__).parents[1] / "deployment_scripts/configdb-sync"
+"""The command on a master. It configures the memory allocator, on which the peak memory depends."""
 
 FUEL_RELEASE = "9.2"
 RULE_COUNT = 20
@@ -94,7 +97,7 @@ class Master:
 
     def run(self, *arguments: str | Path) -> Usage:
         """Run a command on the environment."""
-        return measure_command(*CLI, *arguments, "--env", str(ENVIRONMENT_ID), "--state", self.state_dir)
+        return measure_command(LAUNCHER, *arguments, "--env", str(ENVIRONMENT_ID), "--state", self.state_dir)
 
     def sync(self, *options: str) -> Usage:
         """Run the command of the plugin's tasks. The added options name what a real master finds in its own files."""

@@ -21,7 +21,7 @@ from configdb_sync.basics.common.private_files import read_private_file, write_f
 from configdb_sync.basics.common.redaction import is_misspelling
 from configdb_sync.basics.common.yaml_input import InvalidYamlError, Position, compose_yaml, load_yaml
 from configdb_sync.basics.settings import parsers
-from configdb_sync.basics.settings.parsers import DEFAULT_LEVELS, Levels
+from configdb_sync.basics.settings.parsers import DEFAULT_LEVELS, DEFAULT_PARALLEL, Levels
 from configdb_sync.errors import SettingsError
 
 DEFAULT_FILE = Path("/etc/configdb-sync/settings.yaml")
@@ -104,7 +104,7 @@ class Settings:
     levels: Annotated[Levels, parsers.parse_level_templates] = DEFAULT_LEVELS
     data_sources: Annotated[tuple[str, ...], parsers.parse_name_list] = ()
     writable: Annotated[tuple[str, ...], parsers.parse_writable_paths] = DEFAULT_WRITABLE
-    parallel: Annotated[int, parsers.create_int_parser(1, 64)] = 4
+    parallel: Annotated[int, parsers.create_int_parser(1, 64)] = DEFAULT_PARALLEL
     unsafe_share: Annotated[float, parsers.create_float_parser(0, 1)] = 0.5
     wait: Annotated[float, parsers.create_seconds_parser(0, 86400)] = 240.0
     nailgun: Annotated[str | None, parsers.parse_url] = None

@@ -27,6 +27,12 @@ Levels = tuple[tuple[str, str], ...]
 
 DEFAULT_LEVELS: Levels = (("nodes", "%{uid}"),)
 
+DEFAULT_PARALLEL = 8
+"""The number of nodes to process at once (U13).
+
+Writing two files waits about 0.6 seconds for the node, in which the master can process about seven other large nodes.
+"""
+
 _URL_HINT = "use a URL like https://10.20.0.2:8083"
 _LIST_HINT = "use a list of names"
 _STRING_HINT = "use a string; quote values that look like a number, a date or a boolean"

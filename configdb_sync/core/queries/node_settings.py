@@ -24,7 +24,7 @@ def read_node_settings(
     node_levels: Mapping[str, LevelPath],
     layer_builder: LayerBuilder,
     *,
-    parallel: int = 4,
+    parallel: int,
 ) -> Iterator[tuple[str, NodeSettings | NodeError]]:
     """Yield each node's ID with its settings, or with the error that prevents reading them.
 

@@ -10,7 +10,7 @@ from typing import Any
 
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.data_source_config import check_entries
-from configdb_sync.basics.settings.parsers import DEFAULT_LEVELS, Levels
+from configdb_sync.basics.settings.parsers import DEFAULT_LEVELS, DEFAULT_PARALLEL, Levels
 from configdb_sync.configdb.client.addresses import Addresses
 
 
@@ -51,7 +51,7 @@ class RunOptions:
     tenant: str = "admin"
     levels: Levels = DEFAULT_LEVELS
     data_sources: tuple[str | Mapping[str, Any], ...] = ()
-    parallel: int = 4
+    parallel: int = DEFAULT_PARALLEL
     accept: Accept = Accept.NEITHER
     node_changes: ChangeHandling = ChangeHandling.UPLOAD
     unsafe_share: float = 0.5

@@ -23,14 +23,14 @@ def test_attributes_become_settings_with_an_origin() -> None:
             "configdb": "url",
             "configdb_url": "https://configdb:8082",
             "tenant": "Bob's Tenant",
-            "parallel": "8",
+            "parallel": "6",
             "unsafe_share": "0.25",
             "ca_file": "/etc/ssl/own.pem",
             "verify_tls": True,
         },
         {"data_sources": ["nova", "-globals"]},
     )
-    assert (settings.configdb, settings.tenant, settings.parallel) == ("https://configdb:8082", "Bob's Tenant", 8)
+    assert (settings.configdb, settings.tenant, settings.parallel) == ("https://configdb:8082", "Bob's Tenant", 6)
     assert (settings.unsafe_share, str(settings.configdb_ca)) == (0.25, "/etc/ssl/own.pem")
     assert settings.data_sources == ("nova", "-globals")
     assert not settings.configdb_insecure
@@ -42,7 +42,7 @@ def test_empty_attributes_fall_through_to_the_defaults() -> None:
     settings = convert_to_settings({"configdb": "", "tenant": "", "parallel": "", "password": ""})
     assert settings.configdb == "embedded"
     assert settings.tenant == "admin"
-    assert settings.parallel == 4
+    assert settings.parallel == 8
     assert settings.login == {}
 
 

@@ -79,6 +79,12 @@ def test_new_user_sees_one_choice_whose_default_is_this_master() -> None:
     assert FIELDS["configdb"]["value"] == FIELDS["configdb"]["values"][0]["data"] == "embedded"
 
 
+@pytest.mark.parametrize("name", ["tenant", "parallel", "unsafe_share"])
+def test_form_has_the_default_of_the_setting(name: str) -> None:
+    """U13, F3: a stage takes its settings from the form, so a default that changes only in the code has no effect."""
+    assert FIELDS[name]["value"] == str(getattr(Settings, name))
+
+
 def test_login_and_hiera_backend_are_shown_only_for_a_served_configdb() -> None:
     assert list_visible_fields(configdb="catalog") == ["configdb", "username", "password", "project", "advanced"]
     assert list_visible_fields(configdb="url", advanced=True, hiera_backend=True) == list(FIELDS)
