@@ -83,7 +83,6 @@ def _reject_duplicate_keys(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
 _STRICT_DECODER = json.JSONDecoder(
     parse_constant=_reject_nan_and_infinity, parse_float=_parse_finite_float, object_pairs_hook=_reject_duplicate_keys
 )
-_NOT_CACHED = (None, "")
 _match_whitespace = re.compile(r"[ \t\n\r]*").match
 
 
@@ -103,10 +102,12 @@ def loads(text: str | bytes) -> Json:
     return value
 
 
-def iter_members(text: str, cache: Mapping[str, tuple[Json, str]] | None = None) -> Iterator[tuple[str, Json, str]]:
+def iter_members(
+    text: str, cache: Mapping[str, Iterable[tuple[Json, str]]] | None = None
+) -> Iterator[tuple[str, Json, str]]:
     """Yield ``(key, value, source text of the value)`` for each top-level member of a JSON object.
 
-    ``cache`` maps keys to earlier ``(value, source text)`` pairs. If a member's text is unchanged, the cached pair is
+    ``cache`` maps keys to earlier ``(value, source text)`` pairs. If a member has one of these texts, that pair is
     reused. Raises ``ValueError`` like ``loads``, but the caller must check ``is_object_text`` and the depth of new
     values.
     """
@@ -124,19 +125,8 @@ def iter_members(text: str, cache: Mapping[str, tuple[Json, str]] | None = None)
         if text[position : position + 1] != ":":
             raise json.JSONDecodeError("Expecting ':' delimiter", text, position)
         value_start = _skip_whitespace(text, position + 1)
-        value, value_text = cache.get(key, _NOT_CACHED) if cache else _NOT_CACHED
-        if (
-            value_text
-            and text.startswith(value_text, value_start)
-            and _is_member_end(text, value_start + len(value_text))
-        ):
-            position = value_start + len(value_text)
-        else:
-            try:
-                value, position = _STRICT_DECODER.raw_decode(text, value_start)
-            except RecursionError as error:
-                raise ValueError("nested too deeply") from error
-            value_text = text[value_start:position]
+        value, value_text = _read_value(text, value_start, cache.get(key, ()) if cache else ())
+        position = value_start + len(value_text)
         yield key, value, value_text
         position = _skip_whitespace(text, position)
         has_more = text[position : position + 1] == ","
@@ -146,6 +136,18 @@ def iter_members(text: str, cache: Mapping[str, tuple[Json, str]] | None = None)
         raise json.JSONDecodeError("Expecting ',' delimiter", text, position)
     if _skip_whitespace(text, position + 1) != len(text):
         raise json.JSONDecodeError("Extra data", text, position + 1)
+
+
+def _read_value(text: str, start: int, known_values: Iterable[tuple[Json, str]]) -> tuple[Json, str]:
+    """Return the member's value that begins at ``start``, and its text. It is parsed only if it is not known."""
+    for value, value_text in known_values:
+        if text.startswith(value_text, start) and _is_member_end(text, start + len(value_text)):
+            return value, value_text
+    try:
+        value, end = _STRICT_DECODER.raw_decode(text, start)
+    except RecursionError as error:
+        raise ValueError("nested too deeply") from error
+    return value, text[start:end]
 
 
 def is_object_text(text: str) -> bool:

@@ -11,7 +11,8 @@ from typing import NamedTuple
 import msgspec
 
 from configdb_sync.basics.common import formats
-from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, hash_value
+from configdb_sync.basics.common.blocks import hash_block
+from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent
 from configdb_sync.basics.hiera.keys import KeyPath
 
 _DIGEST_LENGTH = 24
@@ -19,7 +20,7 @@ _DIGEST_LENGTH = 24
 
 def compute_digest(value: JsonOrAbsent) -> str:
     """Return the digest that a ledger keeps of a value. ``ABSENT`` has the empty digest."""
-    return "" if value is ABSENT else sys.intern(hash_value(value)[:_DIGEST_LENGTH])
+    return "" if value is ABSENT else sys.intern(hash_block(value)[:_DIGEST_LENGTH])
 
 
 class BlockDigest(NamedTuple):

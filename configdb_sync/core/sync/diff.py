@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 from itertools import islice
 
-from configdb_sync.basics.common.blocks import BlockMemo
+from configdb_sync.basics.common.blocks import BlockMemo, cache_large_blocks
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, is_json_equal
 from configdb_sync.basics.common.masking import Masker, Path
 from configdb_sync.basics.common.value_format import MAX_VALUE_LENGTH, format_difference, format_masked_value
@@ -111,11 +111,18 @@ def _diff_values(path: Path, before: JsonOrAbsent, after: JsonOrAbsent, masker: 
         return
     if before is not ABSENT and not isinstance(before, dict):
         yield LeafChange(path, format_masked_value(path, before, masker), None)
-    for key in dict.fromkeys([*new_mapping, *old_mapping]):
+    for key in _list_changed_keys(old_mapping, new_mapping):
         if not is_implied_difference((*path, key), (before, after)):
             yield from _diff_values((*path, key), old_mapping.get(key, ABSENT), new_mapping.get(key, ABSENT), masker)
     if after is not ABSENT and not isinstance(after, dict):
         yield LeafChange(path, None, format_masked_value(path, after, masker))
+
+
+@cache_large_blocks
+def _list_changed_keys(before: Document, after: Document) -> list[str]:
+    # The memo does not help a node that has a secret of its own, because its masker differs from the others.
+    keys = dict.fromkeys([*after, *before])
+    return [key for key in keys if not is_json_equal(before.get(key, ABSENT), after.get(key, ABSENT))]
 
 
 def _add_copies(masker: Masker, path: Path, before: JsonOrAbsent, after: JsonOrAbsent) -> Masker:

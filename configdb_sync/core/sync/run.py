@@ -11,6 +11,7 @@ from dataclasses import dataclass, field, replace
 from typing import TypeVar
 
 from configdb_sync.basics.common import failpoints
+from configdb_sync.basics.common.blocks import LargeBlockCache
 from configdb_sync.basics.common.clock import Clock
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import natural_sort_key
@@ -301,9 +302,10 @@ def process_nodes(
     If ``process_node`` raises or the deadline is reached, the error is yielded and no more nodes are started.
     """
     node_ids_by_future: dict[Future[T], str] = {}
+    block_cache = LargeBlockCache()
 
     def process_timed(snapshot: NodeSnapshot | NodeError) -> T:
-        with deadline.time_step("node"):
+        with deadline.time_step("node"), block_cache.activate():
             return process_node(snapshot)
 
     with ThreadPoolExecutor(thread_count, thread_name_prefix="node") as pool:

@@ -8,11 +8,13 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Callable, Iterator
+from itertools import starmap
 from typing import TypeVar
 
 import msgspec
 
 from configdb_sync.basics.common import jsonvalues
+from configdb_sync.basics.common.blocks import dump_member
 from configdb_sync.basics.common.jsonvalues import Json
 from configdb_sync.basics.common.redaction import describe_validation_error
 from configdb_sync.errors import DocumentError
@@ -29,7 +31,7 @@ def encode(document: dict[str, Json]) -> bytes:
     if not isinstance(document, dict):
         raise DocumentError("a ConfigDB document must be a mapping")
     try:
-        return jsonvalues.dumps(document).encode("ascii")
+        return jsonvalues.join_members(starmap(dump_member, document.items())).encode("ascii")
     except (ValueError, TypeError, RecursionError) as error:
         raise DocumentError(
             f"the document cannot be serialized as JSON: {type(error).__name__}",

@@ -14,6 +14,7 @@ from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from typing import Any
 
+from configdb_sync.basics.common.blocks import LargeBlockCache
 from configdb_sync.basics.common.clock import Clock
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary
@@ -207,7 +208,7 @@ class Watch:
         tracker_stamp = tracker.store.read_stamp()
         read_ids = {node.node for node in plan.nodes if node.inventory_node and run.source.supports_writes}
         tracker.record_seen({node_id: plan.seen_digests.get(node_id) for node_id in read_ids})
-        with self.open_view(plan.environment) as view:
+        with LargeBlockCache().activate(), self.open_view(plan.environment) as view:
             # The other nodes that were read have no overrides, or are just as a complete sync left them.
             key_states = view.list_key_states(skipped_ids=read_ids - plan.seen_digests.keys())
             tracker.record_states(key_states, view.inventory.missing_ids)

@@ -10,7 +10,14 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from configdb_sync.basics.common import blocks
-from configdb_sync.basics.common.blocks import BlockMemo, BlockReader, SharedDocuments
+from configdb_sync.basics.common.blocks import (
+    BlockMemo,
+    BlockReader,
+    LargeBlockCache,
+    SharedDocuments,
+    dump_member,
+    hash_block,
+)
 from configdb_sync.basics.common.jsonvalues import MAX_DEPTH, DuplicateJsonKeyError, dumps, hash_document, loads
 from tests.basics.common.json_samples import VALUES, try_loads
 
@@ -103,3 +110,36 @@ def test_memo_is_bounded_and_keeps_what_is_in_use() -> None:
     assert computed_blocks.count(shared_block) == 1
     assert len(memo._results) == blocks._MAX_REMEMBERED_KEYS
     assert len(memo._results["nodes"]) == blocks._MAX_RESULTS_PER_KEY
+
+
+NODES = {f"node-{number}": {"name": "x" * 500} for number in range(40)}
+
+
+def test_large_blocks_that_take_turns_are_converted_once() -> None:
+    converted_keys: list[str] = []
+    reader = BlockReader(lambda key, _block: converted_keys.append(key))
+    for document in [{"nodes": NODES}, {"nodes": {**NODES, "new": {}}}, {}] * 3:
+        assert list(dict(reader.iter_blocks("astute", dumps(document)))) == list(document)
+    assert converted_keys == ["nodes", "nodes"]
+
+
+def test_shallow_copies_share_a_result() -> None:
+    with LargeBlockCache().activate():
+        first, second = (dump_member("key", {"nodes": {**NODES, "new": {}}, "vip": 1}) for _ in range(2))
+    assert first is second
+
+
+def test_similar_large_blocks_do_not_share_a_result() -> None:
+    leaves: list[Any] = [1, 1.0, True, "1", [], {}, [1], [1, 1], {"a": 1, "b": 1}, {"b": 1, "a": 1}]
+    similar_blocks = [{"nodes": NODES, "vip": leaf} for leaf in leaves] + [{**NODES, "new": leaf} for leaf in leaves]
+    with LargeBlockCache().activate():
+        for block in similar_blocks:
+            assert dump_member("key", block) == f'"key":{dumps(block)}'
+
+
+def test_block_may_be_modified_outside_a_run() -> None:
+    block = list(range(100))
+    with LargeBlockCache().activate():
+        old_digest = hash_block(block)
+    block.append(100)
+    assert hash_block(block) != old_digest

@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 
+from configdb_sync.basics.common.blocks import list_changed_paths
 from configdb_sync.basics.common.jsonvalues import (
     ABSENT,
     EMPTY_DIGEST,
@@ -400,4 +401,4 @@ def format_masked_keys(paths: Iterable[KeyPath], masker: Masker) -> str:
 
 
 def _find_earlier_values(before: Document, after: Document) -> Leaves:
-    return {path: get_value(before, path) for path in find_changed_paths(dict(before), dict(after))}
+    return {path: get_value(before, path) for path in list_changed_paths(before, after)}

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
-from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, combine_digests, hash_value
+from configdb_sync.basics.common.blocks import hash_block
+from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, combine_digests
 from configdb_sync.basics.hiera.documents import HieraDocument
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.marker import Marker
@@ -220,6 +221,6 @@ def compute_values_digest(values: Document, file: HieraDocument | None) -> str:
     file_digests = {} if file is None else file.key_digests
     file_values = {} if file is None else file.values
     return combine_digests(
-        (key, file_digests[key] if value is file_values.get(key, ABSENT) else hash_value(value))
+        (key, file_digests[key] if value is file_values.get(key, ABSENT) else hash_block(value))
         for key, value in values.items()
     )
