@@ -15,7 +15,7 @@ import json
 import re
 import threading
 import zlib
-from collections.abc import Iterable, Mapping
+from collections.abc import Hashable, Iterable, Mapping
 from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any
@@ -97,21 +97,21 @@ class DocumentContent:
 
 
 class ContentReader:
-    """Parses request bodies. Blocks that the previous document of the data source had too are skipped. Thread-safe."""
+    """Parses request bodies. Blocks that the previous document of a series had too are skipped. Thread-safe."""
 
     def __init__(self) -> None:
         self._reader = BlockReader(_build_member)
         self._lock = threading.Lock()
 
-    def read(self, data_source: str | int, text: str) -> DocumentContent:
-        """Parse a document of a data source, which is given by name or ID.
+    def read(self, series: Hashable, text: str) -> DocumentContent:
+        """Parse a document. Documents of the same ``series`` are expected to be similar.
 
         Raises ``ValueError`` for invalid JSON, and otherwise the same errors as ``build_content``.
         """
         if not is_object_text(text):
             return build_content(loads(text))
         with self._lock:
-            return _collect_members(self._reader.iter_blocks(data_source, text))
+            return _collect_members(self._reader.iter_blocks(series, text))
 
 
 def build_content(document: Json) -> DocumentContent:
@@ -150,9 +150,10 @@ def serialize_value(value: Json) -> str:
 
 def check_value_count(text: str, description: str) -> None:
     """Raise ``TooLargeError`` if a JSON text has more than ``MAX_VALUES`` values."""
-    # The first two tests are cheap upper bounds. Only the last one ignores punctuation inside strings.
+    # The first two tests are cheap upper bounds: with its separator, a value takes at least two characters. Only the
+    # last test ignores punctuation inside strings.
     if (
-        len(text) > MAX_VALUES
+        len(text) > 2 * MAX_VALUES
         and _estimate_value_count(text) > MAX_VALUES
         and _estimate_value_count(_JSON_STRING.sub("", text)) > MAX_VALUES
     ):

@@ -98,7 +98,7 @@ def get_document(request: ConfigDBRequest, environment_id: int, path: DocumentPa
 def put_document(request: ConfigDBRequest, environment_id: int, path: DocumentPath) -> ApiResponse:
     """Replace values or overrides."""
     with request.prefer_not_found(lambda connection: locate_document(connection, environment_id, path)):
-        content = request.read_document(path.resource)
+        content = request.read_document(path)
     return _update_document(request, environment_id, path, lambda _read_stored: content)
 
 

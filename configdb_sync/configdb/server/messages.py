@@ -22,6 +22,7 @@ from configdb_sync.basics.common.names import RENDERED_HEADER
 from configdb_sync.basics.common.package import __version__
 from configdb_sync.configdb.server.api_types import ErrorResponse
 from configdb_sync.configdb.server.contents import ContentReader, DocumentContent, check_value_count
+from configdb_sync.configdb.server.document_paths import DocumentPath
 from configdb_sync.configdb.server.errors import InvalidDataError, RequestError
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.web.errors import HTTPError, http_error
@@ -107,9 +108,11 @@ class ConfigDBRequest:
         """Parse the body as JSON."""
         return self._parse_body(jsonvalues.loads)
 
-    def read_document(self, data_source: str | int) -> DocumentContent:
-        """Parse the body as a document of a data source."""
-        return self._parse_body(lambda text: self.content_reader.read(data_source, text))
+    def read_document(self, path: DocumentPath) -> DocumentContent:
+        """Parse the body as the document at ``path``."""
+        # A node's values resemble the other nodes' values, and have little in common with its own overrides.
+        series = path.resource, path.kind
+        return self._parse_body(lambda text: self.content_reader.read(series, text))
 
     def _parse_body(self, parse: Callable[[str], Result]) -> Result:
         text = self._read_body_text()
