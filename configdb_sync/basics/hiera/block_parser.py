@@ -13,6 +13,7 @@ from typing import Generic, TypeVar
 
 from cachetools import LRUCache
 
+from configdb_sync.basics.common.blocks import MIN_LARGE_CHARS
 from configdb_sync.basics.common.jsonvalues import Json, dumps, dumps_canonical
 from configdb_sync.basics.common.yaml_input import Position
 from configdb_sync.basics.hiera.builder import Anchor, Value, parse_yaml
@@ -31,6 +32,9 @@ _MIN_SPLIT_CHARS = 6000
 """Chunks of at least this size are split further. Parsing a smaller chunk is faster than splitting it."""
 
 _MAX_SPLIT_DEPTH = 4
+
+_MAX_SMALL_CHUNKS_COST = 1 << 20
+"""In characters. The small chunks of one node take about a tenth of this."""
 
 _MAX_DUPLICATE_WARNINGS = 10
 """Per file. A run keeps the warnings of all nodes. A block keeps one more duplicate, to tell that there are more."""
@@ -65,6 +69,30 @@ class BlockCache(Generic[T]):
                 # An LRUCache cannot be resized. popitem() preserves the eviction order.
                 old_cache, self._cache = self._cache, LRUCache(max_cost, getsizeof=itemgetter(1))
                 self._cache.update(old_cache.popitem() for _ in range(len(old_cache)))
+
+
+class ChunkCache(Generic[T]):
+    """A ``BlockCache`` for top-level chunks, in which only the room for large ones can grow.
+
+    Each node has small chunks that no other node has. They would otherwise fill all the room that the large ones leave.
+    """
+
+    def __init__(self, max_cost: int) -> None:
+        self._small: BlockCache[T] = BlockCache(_MAX_SMALL_CHUNKS_COST)
+        self._large: BlockCache[T] = BlockCache(max_cost)
+
+    def get(self, key: Hashable) -> T | None:
+        """Return the cached value, or None."""
+        return self._small.get(key) or self._large.get(key)
+
+    def put(self, key: Hashable, value: T, cost: int) -> None:
+        """Cache ``value``, unless its cost alone exceeds the limit."""
+        cache = self._small if cost < MIN_LARGE_CHARS else self._large
+        cache.put(key, value, cost)
+
+    def grow(self, max_cost: int) -> None:
+        """Raise the limit for large chunks to ``max_cost`` if it is lower."""
+        self._large.grow(max_cost)
 
 
 @dataclass(frozen=True, slots=True)

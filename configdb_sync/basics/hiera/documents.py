@@ -12,12 +12,13 @@ from collections.abc import Iterable, Mapping
 from functools import cache
 from typing import TypeAlias
 
-from configdb_sync.basics.common.jsonvalues import Json, combine_digests, dumps, join_members
+from configdb_sync.basics.common.blocks import dump_member
+from configdb_sync.basics.common.jsonvalues import Json, combine_digests, join_members
 from configdb_sync.basics.hiera.block_parser import (
     MAX_JSON_BYTES,
     Block,
-    BlockCache,
     BlockParser,
+    ChunkCache,
     KeyEntry,
     format_duplicate_warnings,
     hash_anchor,
@@ -27,7 +28,7 @@ from configdb_sync.basics.hiera.errors import UnreadableDocumentError
 from configdb_sync.basics.hiera.events import DuplicateKey, KeyPosition, ScalarCache
 from configdb_sync.basics.hiera.file_text import FileText, FileTextParser
 from configdb_sync.basics.hiera.marker import read_marker
-from configdb_sync.basics.hiera.splitter import add_symlink_hint, decode, split_document
+from configdb_sync.basics.hiera.splitter import DocumentSplitter, add_symlink_hint, decode
 
 _CACHE_CHARS = 4 << 20
 """Initial size of each cache, in characters of YAML and JSON. The caches grow with the largest document."""
@@ -68,9 +69,7 @@ class HieraDocument:
         The blocks that the copy shares with the file are not encoded again.
         """
         members = (
-            entry.json_member
-            if (entry := self._entries.get(key)) and entry.value is block
-            else f"{dumps(key)}:{dumps(block)}"
+            entry.json_member if (entry := self._entries.get(key)) and entry.value is block else dump_member(key, block)
             for key, block in (self.values if values is None else values).items()
         )
         return join_members(members).encode("ascii")
@@ -86,8 +85,9 @@ class HieraReader:
     def __init__(self) -> None:
         self._scalar_cache = ScalarCache()
         self._parser = BlockParser(self._scalar_cache, _CACHE_CHARS)
-        self._block_cache: BlockCache[Block] = BlockCache(_CACHE_CHARS)
-        self._text_parser = FileTextParser(self._scalar_cache, _CACHE_CHARS)
+        self._block_cache: ChunkCache[Block] = ChunkCache(_CACHE_CHARS)
+        self._splitter = DocumentSplitter()
+        self._text_parser = FileTextParser(self._scalar_cache, self._splitter, _CACHE_CHARS)
         self._lock = threading.Lock()
 
     def read(self, raw: bytes) -> HieraDocument:
@@ -97,16 +97,18 @@ class HieraReader:
             return HieraDocument(raw, *self._parse_entries(decode(raw)), self)
 
     def _parse_entries(self, text: str) -> _EntriesAndWarnings:
-        # The caches must hold all blocks of the largest document, as YAML and as JSON, or they would never be hit.
-        self._block_cache.grow(4 * len(text))
+        # The caches must hold all blocks of a node, as YAML and as JSON, or they would never be hit. Other files repeat
+        # the blocks of the largest document, and a rule adds another version of each block that it changes.
+        self._block_cache.grow(6 * len(text))
         self._parser.child_cache.grow(6 * len(text))
-        chunks = split_document(text)
+        chunks = self._splitter.split(text)
         parsed = self._parse_chunks(text, chunks) if chunks is not None else None
         return self._parse_unsplit_cached(text) if parsed is None else parsed
 
     def parse_file_text(self, raw: bytes) -> FileText | None:
         """Split a file's text by top-level key. Returns None if the file can only be rewritten entirely."""
-        return self._text_parser.parse(raw)
+        with self._lock:
+            return self._text_parser.parse(raw)
 
     def _parse_chunks(self, text: str, chunks: list[str]) -> _EntriesAndWarnings | None:
         """Parse and combine the chunks of ``text``. A later key replaces an earlier one.

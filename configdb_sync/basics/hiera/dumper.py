@@ -19,7 +19,7 @@ from configdb_sync.basics.hiera.scalars import RubyScalar, ScalarError, check_in
 
 _PLAIN_KEY = re.compile(r"_*[A-Za-z][A-Za-z0-9_./-]*")  # Ruby 1.9 reads a plain _1 as an integer.
 _PLAIN_SYMBOL = re.compile(r":[A-Za-z_][A-Za-z0-9_]*[?!]?")
-_PLAIN_STRING = re.compile(r"[ !#-\[\]-~]*")
+_SPECIAL_CHARACTER = re.compile(r"[^ !#-\[\]-~]")
 _MAX_SIMPLE_KEY_LENGTH = 900  # libyaml looks for the colon within 1024 characters.
 _ESCAPES = {"\\": "\\\\", '"': '\\"', "\n": "\\n", "\t": "\\t", "\r": "\\r"}
 
@@ -127,9 +127,7 @@ def _dump_float(value: float) -> str:
 
 
 def _quote(text: str) -> str:
-    if _PLAIN_STRING.fullmatch(text):
-        return f'"{text}"'
-    return '"' + "".join(map(_escape, text)) + '"'
+    return '"' + _SPECIAL_CHARACTER.sub(lambda match: _escape(match[0]), text) + '"'
 
 
 def _escape(character: str) -> str:

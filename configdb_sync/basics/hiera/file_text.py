@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 
 from yaml.error import YAMLError
 
-from configdb_sync.basics.hiera.block_parser import BlockCache
+from configdb_sync.basics.hiera.block_parser import ChunkCache
 from configdb_sync.basics.hiera.dumper import YamlStyle
 from configdb_sync.basics.hiera.events import (
     ALIAS,
@@ -27,7 +27,7 @@ from configdb_sync.basics.hiera.events import (
     resolve_scalar_event,
 )
 from configdb_sync.basics.hiera.scalars import MERGE, ScalarError
-from configdb_sync.basics.hiera.splitter import BOM, split_document
+from configdb_sync.basics.hiera.splitter import BOM, DocumentSplitter
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,7 +57,8 @@ class FileText:
 
     def render(self) -> str:
         """Return the file's text."""
-        return self.head + "".join(section.text + section.gap for section in self.sections) + self.tail
+        texts_and_gaps = (part for section in self.sections for part in (section.text, section.gap))
+        return "".join([self.head, *texts_and_gaps, self.tail])
 
     def find_section_indexes(self, key: str) -> list[int]:
         """Return the indexes of the sections for ``key``. If there are several, the last one wins."""
@@ -65,10 +66,9 @@ class FileText:
 
     def replace_sections(self, texts_by_index: dict[int, str]) -> FileText:
         """Return a copy with the texts of some sections replaced, by index."""
-        sections = [
-            replace(section, text=texts_by_index.get(index, section.text))
-            for index, section in enumerate(self.sections)
-        ]
+        sections = list(self.sections)
+        for index, text in texts_by_index.items():
+            sections[index] = replace(sections[index], text=text)
         return replace(self, sections=tuple(sections))
 
     def append_section(self, key: str, text: str) -> FileText:
@@ -108,9 +108,10 @@ _REST_OF_LINE = re.compile(r"[ \t]*(?:#[^\n]*)?\r?(?=\n|\Z)")
 class FileTextParser:
     """Locates the top-level keys in files, and caches the result for each chunk. Thread-safe."""
 
-    def __init__(self, scalar_cache: ScalarCache, cache_size: int) -> None:
+    def __init__(self, scalar_cache: ScalarCache, splitter: DocumentSplitter, cache_size: int) -> None:
+        self._splitter = splitter
         self._scalar_cache = scalar_cache
-        self._layout_cache: BlockCache[_ChunkLayout] = BlockCache(cache_size)
+        self._layout_cache: ChunkCache[_ChunkLayout] = ChunkCache(cache_size)
 
     def parse(self, raw: bytes) -> FileText | None:
         """Split a file that contains a mapping or is empty.
@@ -123,9 +124,10 @@ class FileTextParser:
         text = text.removeprefix(BOM)
         if "\r" in text and _LONE_CARRIAGE_RETURN.search(text):
             return None
+        self._layout_cache.grow(4 * len(text))
         # Try the top-level chunks, which may be cached, and then the entire text as one chunk.
         ways_to_split = [["", text]]
-        if chunks := split_document(text):
+        if chunks := self._splitter.split(text):
             ways_to_split.insert(0, [text[: len(text) - sum(map(len, chunks))], *chunks])
         for split_text in ways_to_split:
             try:
@@ -143,11 +145,10 @@ class FileTextParser:
         key_column = indent = dash_offset = None
         for chunk in chunks[1:]:
             layout = self._scan_chunk_cached(chunk)
-            offsets = [*(span.start for span in layout.spans), layout.document_end_offset]
             # Each chunk was scanned alone, so it remains to check that together they form one mapping.
             follows_document_end = bool(tail)
             is_misaligned = key_column is not None and layout.key_column != key_column
-            has_stray_head = bool(sections) and offsets[0] > 0
+            has_stray_head = bool(sections and layout.head)
             if follows_document_end or is_misaligned or has_stray_head:
                 raise _UnsupportedLayoutError
             key_column = layout.key_column
@@ -157,15 +158,12 @@ class FileTextParser:
             if dash_offset is None:
                 dash_offset = layout.dash_offset
 
-            head += chunk[: offsets[0]]
-            tail = chunk[layout.document_end_offset :]
-            for span, next_start in zip(layout.spans, offsets[1:], strict=True):
-                end = _find_span_end(chunk, span, next_start)
-                dependencies = frozenset(
-                    indexes_by_anchor[name] for name in span.external_anchors if name in indexes_by_anchor
-                )
+            head += layout.head
+            tail = layout.tail
+            for span, section in layout.sections:
+                dependencies = [indexes_by_anchor[name] for name in span.external_anchors if name in indexes_by_anchor]
                 indexes_by_anchor.update(dict.fromkeys(span.anchors, len(sections)))
-                sections.append(KeyText(span.key, chunk[span.start : end], chunk[end:next_start], dependencies))
+                sections.append(replace(section, dependencies=frozenset(dependencies)) if dependencies else section)
         newline = "\r\n" if any("\r" in chunk for chunk in chunks) else "\n"
         return FileText(head, tuple(sections), tail, key_column or 0, YamlStyle(indent or 2, dash_offset or 0, newline))
 
@@ -194,13 +192,17 @@ class _KeySpan:
 
 @dataclass(frozen=True, slots=True)
 class _ChunkLayout:
-    """The positions of a chunk's top-level keys, and its indentation. None means that the chunk does not reveal it."""
+    """A chunk's text, split as in ``FileText``, and its indentation. None means that the chunk does not reveal it.
 
-    spans: list[_KeySpan]
+    The sections have no ``dependencies`` yet, because those refer to the rest of the file.
+    """
+
+    head: str
+    sections: list[tuple[_KeySpan, KeyText]]
+    tail: str
     key_column: int | None
     indent: int | None
     dash_offset: int | None
-    document_end_offset: int
 
 
 class _OpenCollection(NamedTuple):
@@ -253,7 +255,13 @@ class _ChunkScanner:
     def scan(self) -> _ChunkLayout:
         for event in iter_events(self.text):
             self._update_layout(event)
-        return _ChunkLayout(self.spans, self.key_column, self.indent, self.dash_offset, self.document_end_offset)
+        offsets = [*(span.start for span in self.spans), self.document_end_offset]
+        sections = []
+        for span, next_start in zip(self.spans, offsets[1:], strict=True):
+            end = _find_span_end(self.text, span, next_start)
+            sections.append((span, KeyText(span.key, self.text[span.start : end], self.text[end:next_start])))
+        head, tail = self.text[: offsets[0]], self.text[self.document_end_offset :]
+        return _ChunkLayout(head, sections, tail, self.key_column, self.indent, self.dash_offset)
 
     def _update_layout(self, event: Any) -> None:
         """Update the key spans, the open collections and the document's end offset for one parser event."""

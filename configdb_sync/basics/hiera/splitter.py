@@ -8,10 +8,12 @@ to parse, and the caller must fall back to the entire text. See ``docs/design/fi
 from __future__ import annotations
 
 import re
+import threading
 from dataclasses import dataclass
 from functools import lru_cache
 from itertools import pairwise
 
+from configdb_sync.basics.common.blocks import MIN_LARGE_CHARS
 from configdb_sync.basics.common.yaml_input import InvalidYamlError, Position, decode_utf8
 from configdb_sync.basics.hiera.errors import UnreadableDocumentError, build_document_error
 
@@ -19,6 +21,9 @@ MAX_DOCUMENT_BYTES = 1 << 24
 """Maximum file size. For comparison, ``astute.yaml`` has 2.3 MB in an environment of 1,000 nodes."""
 
 BOM = "\ufeff"
+
+_MAX_KNOWN_CHUNKS = 16
+"""A node's files have about five large chunks, and a rewrite may add a second version of each."""
 
 _PATH = re.compile(r"[A-Za-z0-9_.@+-]*(?:/[A-Za-z0-9_.@+-]+)+|[A-Za-z0-9_@+-][A-Za-z0-9_.@+-]*\.yaml")
 
@@ -69,22 +74,52 @@ class BlockBody:
     chunks: list[str]
 
 
-def split_document(text: str) -> list[str] | None:
-    """Split a document into top-level chunks, omitting its header (comments and one bare ``---``).
+class DocumentSplitter:
+    """Splits documents into top-level chunks, and recognizes the large chunks that it has seen before. Thread-safe.
 
-    Returns None if the text does not start with a plain key, or has unusual line breaks, document markers, directives
-    or ``?`` keys.
+    A known chunk is not searched for boundaries again, and is returned as the same object. Python stores the hash of a
+    string in the object, so looking that chunk up in a cache does not read its text again either (U13).
     """
-    if any(character in text for character in _UNSUPPORTED_ASCII):
-        return None
-    if not text.isascii() and any(character in text for character in _UNSUPPORTED_UNICODE):
-        return None
-    header = _HEADER.match(text)
-    header_end = header.end() if header else 0
-    column = _measure_indent(text, header_end)
-    if text.startswith(("---", "...", "%", "?"), header_end) or not _FIRST_KEY.match(text, header_end + column):
-        return None
-    return _split_at_boundaries(text, header_end, header_end, _compile_top_level_boundary(column))
+
+    def __init__(self) -> None:
+        self._large_chunks: list[str] = []
+        self._lock = threading.Lock()
+
+    def split(self, text: str) -> list[str] | None:
+        """Return the chunks of a document, omitting its header (comments and one bare ``---``).
+
+        Returns None if the text does not start with a plain key, or has unusual line breaks, document markers,
+        directives or ``?`` keys.
+        """
+        if any(character in text for character in _UNSUPPORTED_ASCII):
+            return None
+        if not text.isascii() and any(character in text for character in _UNSUPPORTED_UNICODE):
+            return None
+        header = _HEADER.match(text)
+        header_end = header.end() if header else 0
+        column = _measure_indent(text, header_end)
+        if text.startswith(("---", "...", "%", "?"), header_end) or not _FIRST_KEY.match(text, header_end + column):
+            return None
+        with self._lock:
+            return self._split_from(text, header_end, _compile_top_level_boundary(column))
+
+    def _split_from(self, text: str, start: int, boundary: re.Pattern[str]) -> list[str] | None:
+        chunks = []
+        known_chunks = sorted(self._large_chunks, key=len, reverse=True)
+        while start < len(text):
+            known_chunk = next((known for known in known_chunks if text.startswith(known, start)), "")
+            # This text may continue where the known chunk ended, so the search resumes at its last line break.
+            match = boundary.search(text, start + max(known_chunk.rfind("\n"), 0))
+            if match is not None and match.lastgroup == "unsupported":
+                return None
+            end = len(text) if match is None else match.start() + 1
+            chunk = known_chunk if end == start + len(known_chunk) else text[start:end]
+            if len(chunk) >= MIN_LARGE_CHARS:
+                other_chunks = [other for other in self._large_chunks if other is not chunk]
+                self._large_chunks = [chunk, *other_chunks[: _MAX_KNOWN_CHUNKS - 1]]
+            chunks.append(chunk)
+            start = end
+        return chunks
 
 
 def split_body(text: str) -> BlockBody | None:

@@ -19,6 +19,7 @@ import hashlib
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 
+from configdb_sync.basics.common.blocks import cache_large_blocks
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json, is_json_equal
 from configdb_sync.basics.hiera.documents import HieraDocument, HieraReader
 from configdb_sync.basics.hiera.dumper import YamlStyle, check_serializable, dump_block
@@ -62,6 +63,7 @@ def merge_original_texts(
     return {**earlier, **later, **combined}
 
 
+@cache_large_blocks
 def _hash_text(text: str) -> str:
     return hashlib.sha256(text.encode("utf-8")).hexdigest()
 
@@ -76,7 +78,8 @@ class Rewrite:
 
 def render_new_file(target: Mapping[str, Json], marks: Mapping[str, Json] | None = None) -> bytes:
     """Return the content of a new file. Raises ``DocumentError`` if ``target`` cannot be written as YAML for Ruby."""
-    check_serializable(dict(target))
+    for key, value in target.items():
+        _check_block(key, value)
     return _render_entire_file(_KeyRenderer(HieraReader(), target, None, (marks or {},)), YamlStyle())
 
 
@@ -102,7 +105,9 @@ def rewrite_document(
     b'debug:   no  # quiet'
     """
     reader = current.reader
-    check_serializable({key: value for key, value in target.items() if current.values.get(key, ABSENT) is not value})
+    for key, value in target.items():
+        if current.values.get(key, ABSENT) is not value:
+            _check_block(key, value)
     current_text = reader.parse_file_text(current.raw)
     original = _restore_original(reader, current, current_text, original_texts or {})
     if _has_same_values(original, target):
@@ -198,10 +203,7 @@ class _KeyRenderer:
 
     def render(self, key: str, style: YamlStyle, column: int = 0) -> str:
         """Return the lines of a top-level key, without the final newline."""
-        marks = self.get_marks(key)
-        return dump_block(
-            restore_key_type(key, marks.get("key")), restore_types(self.target[key], marks.get("value")), style, column
-        )
+        return _render_block(key, self.target[key], self.get_marks(key), style, column)
 
     def matches_target(self, document: HieraDocument, old_marks: Mapping[str, Json], written_keys: set[str]) -> bool:
         """Return whether a document has the target's values and the right types.
@@ -211,19 +213,29 @@ class _KeyRenderer:
         if not _has_same_values(document, self.target):
             return False
         marks = document.get_type_marks()
-        return all(
-            (marks.get(key) or {})
-            == (self._compute_expected_marks(key) if key in written_keys else old_marks.get(key) or {})
-            for key in self.target
-        )
+        expected_marks = dict(old_marks)
+        for key in written_keys:
+            expected_marks[key] = _compute_expected_marks(key, self.target[key], self.get_marks(key))
+        return all((marks.get(key) or {}) == (expected_marks.get(key) or {}) for key in self.target)
 
-    def _compute_expected_marks(self, key: str) -> Json:
-        """Return the type marks that a top-level key should have when it is read back after rendering."""
-        marks = self.get_marks(key)
-        typed_key = restore_key_type(key, marks.get("key"))
-        _, value_marks = to_json(restore_types(self.target[key], marks.get("value")))
-        key_marks = {} if isinstance(typed_key, str) else {"key": typed_key.kind}
-        return key_marks if value_marks is None else {**key_marks, "value": value_marks}
+
+@cache_large_blocks
+def _check_block(key: str, value: Json) -> None:
+    check_serializable({key: value})
+
+
+@cache_large_blocks
+def _render_block(key: str, value: Json, marks: Mapping[str, Json], style: YamlStyle, column: int) -> str:
+    return dump_block(restore_key_type(key, marks.get("key")), restore_types(value, marks.get("value")), style, column)
+
+
+@cache_large_blocks
+def _compute_expected_marks(key: str, value: Json, marks: Mapping[str, Json]) -> Json:
+    """Return the type marks that a top-level key should have when it is read back after rendering."""
+    typed_key = restore_key_type(key, marks.get("key"))
+    _, value_marks = to_json(restore_types(value, marks.get("value")))
+    key_marks = {} if isinstance(typed_key, str) else {"key": typed_key.kind}
+    return key_marks if value_marks is None else {**key_marks, "value": value_marks}
 
 
 def _has_same_values(document: HieraDocument, target: Mapping[str, Json]) -> bool:

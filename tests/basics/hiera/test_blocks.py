@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import random
 from typing import Any, NamedTuple
 
@@ -11,7 +12,7 @@ from configdb_sync.basics.common.jsonvalues import hash_value, is_json_equal
 from configdb_sync.basics.hiera import block_parser, builder
 from configdb_sync.basics.hiera.block_parser import format_duplicate_warnings
 from configdb_sync.basics.hiera.documents import HieraDocument, HieraReader
-from configdb_sync.basics.hiera.splitter import split_body, split_document
+from configdb_sync.basics.hiera.splitter import DocumentSplitter, split_body
 from configdb_sync.errors import DocumentError
 from tests.basics.hiera.ruby_oracle import read_or_error
 from tests.basics.hiera.yaml_generation import generate_yaml_document
@@ -113,7 +114,7 @@ def test_real_files_with_a_line_deleted_or_duplicated_match_a_single_pass() -> N
     ],
 )
 def test_document_is_split_at_plain_keys(text: str, chunks: list[str]) -> None:
-    assert split_document(text) == chunks
+    assert DocumentSplitter().split(text) == chunks
     assert "".join(chunks) == text[len(text) - sum(map(len, chunks)) :]
 
 
@@ -139,7 +140,7 @@ def test_document_is_split_at_plain_keys(text: str, chunks: list[str]) -> None:
     ],
 )
 def test_ambiguous_text_is_not_split(text: str) -> None:
-    assert split_document(text) is None
+    assert DocumentSplitter().split(text) is None
 
 
 def test_value_of_a_key_is_split_into_its_children() -> None:
@@ -199,3 +200,31 @@ def test_documents_share_only_equal_values() -> None:
     assert first.values["a"] is second.values["a"]
     assert is_json_equal(dict(first.values), {"a": {"b": 1}, "c": 2})
     assert first.digest != second.digest
+
+
+LARGE_CHUNK = "nodes:\n" + "- a node with a name\n" * 1000
+
+
+def test_known_large_chunk_is_returned_as_the_same_object() -> None:
+    """U13: the caches then need not hash it again."""
+    splitter = DocumentSplitter()
+    first, second = (splitter.split(f"uid: {uid}\n{LARGE_CHUNK}z: 1\n") or [] for uid in (1, 22))
+    assert first[1] is second[1]
+
+
+def test_known_chunks_never_change_how_a_text_is_split() -> None:
+    """A text may continue, or end, anywhere near the end of a chunk that was seen before."""
+    endings = ["", "- more\n", "z", "z:", "z: 1\n", "z:z: 1\n", "--", "---\n", "? z\n", "# note\nz: 1", LARGE_CHUNK]
+    texts = [LARGE_CHUNK[:-1], *(LARGE_CHUNK + ending for ending in endings)]
+    for earlier_text, text in itertools.product(texts, repeat=2):
+        splitter = DocumentSplitter()
+        splitter.split(earlier_text)
+        assert splitter.split(text) == DocumentSplitter().split(text)
+
+
+def test_small_chunks_do_not_use_the_room_of_large_ones() -> None:
+    cache: block_parser.ChunkCache[str] = block_parser.ChunkCache(100 << 20)
+    cache.put("large", "value", 1 << 20)
+    for number in range(2000):
+        cache.put(number, "value", 1000)
+    assert [cache.get(key) for key in ("large", 0, 1999)] == ["value", None, "value"]

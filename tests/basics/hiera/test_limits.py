@@ -13,7 +13,7 @@ from configdb_sync.basics.common.jsonvalues import Json, dumps, hash_document, i
 from configdb_sync.basics.hiera.block_parser import BlockCache
 from configdb_sync.basics.hiera.documents import HieraReader
 from configdb_sync.basics.hiera.events import ScalarCache
-from configdb_sync.basics.hiera.splitter import MAX_DOCUMENT_BYTES, split_body, split_document
+from configdb_sync.basics.hiera.splitter import MAX_DOCUMENT_BYTES, DocumentSplitter, split_body
 from configdb_sync.basics.hiera.writer import render_new_file, rewrite_document
 from configdb_sync.errors import DocumentError
 from tests.basics.hiera.ruby_oracle import read_or_error
@@ -131,7 +131,7 @@ def test_arbitrary_bytes_round_trip_or_are_rejected(raw: bytes) -> None:
 @given(st.text(alphabet="ab:- \n#'\"?|", max_size=80))
 @settings(max_examples=300, deadline=None)
 def test_chunks_join_to_the_original_text(text: str) -> None:
-    chunks = split_document(text)
+    chunks = DocumentSplitter().split(text)
     if chunks is not None:
         assert text.endswith("".join(chunks))
         assert all(chunks)

@@ -112,8 +112,8 @@ def _render_file(decision: Decision, inherited_marks: Mapping[str, Json]) -> Rew
     elif decision.file_action is FileAction.REPLACE and document is not None:
         original_texts = {} if source.record is None else source.record.original_texts
         marks = {} if source.record is None else source.record.marks
-        if (raw := replace_marker(document.raw, None)) != document.raw:
-            document = document.reader.read(raw)
+        if document.marker is not None:
+            document = document.reader.read(replace_marker(document.raw, None))
         rewrite = rewrite_document(document, decision.target, original_texts, {**marks, **inherited_marks})
     else:
         return None
