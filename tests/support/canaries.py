@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import base64
+import re
 import sqlite3
 import zlib
 from collections.abc import Iterator
@@ -105,4 +107,10 @@ def iter_cells(database: Path) -> Iterator[tuple[str, bytes]]:
                     raw = cell if isinstance(cell, bytes) else str(cell).encode()
                     with suppress(zlib.error):
                         raw = zlib.decompress(raw)
-                    yield f"{table}.{column_name}", raw
+                    yield f"{table}.{column_name}", raw + b"".join(iter_packed_values(raw))
+
+
+def iter_packed_values(text: bytes) -> Iterator[bytes]:
+    """Yield the large values in the JSON text of a record, which are compressed once more."""
+    for encoded in re.findall(rb'"packed":"([A-Za-z0-9+/=]+)"', text):
+        yield zlib.decompress(base64.b64decode(encoded))

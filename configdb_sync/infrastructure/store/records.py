@@ -7,20 +7,25 @@ wherever a run is killed.
 
 from __future__ import annotations
 
+import hashlib
+import threading
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
-from typing import NamedTuple
+from typing import NamedTuple, TypeAlias
 
 import msgspec
 import sqlalchemy as sa
+from cachetools import LRUCache
 from sqlalchemy import Connection
 
+from configdb_sync.basics.common.blocks import cache_large_blocks, is_large
 from configdb_sync.basics.common.checksums import add_checksum, verify_checksum
 from configdb_sync.basics.common.jsonvalues import (
     ABSENT,
     EMPTY_DIGEST,
     Json,
     JsonOrAbsent,
+    combine_digests,
     compress_json,
     decompress_json,
 )
@@ -93,11 +98,21 @@ LOST_RECORD = Record(values_digest="", file_digests=(), restored=True)
 """Stands for a record that is stored but unreadable, so that the file may contain any override (R8)."""
 
 
-class _StoredKey(msgspec.Struct, omit_defaults=True):
-    """The stored form of an ``OverriddenKey``. Each value is wrapped in a list, which is empty for ``ABSENT``."""
+class _PackedValue(msgspec.Struct, frozen=True):
+    """A large value that is compressed separately, so that the records of all nodes can reuse the result (U13)."""
 
-    node_value: list[Json]
-    written_values: list[list[Json]]
+    packed: bytes
+
+
+_StoredValue: TypeAlias = list[Json] | _PackedValue
+"""A small value is wrapped in a list, which is empty for ``ABSENT``. Up to 0.1.2, large values were stored so too."""
+
+
+class _StoredKey(msgspec.Struct, omit_defaults=True):
+    """The stored form of an ``OverriddenKey``."""
+
+    node_value: _StoredValue
+    written_values: list[_StoredValue]
     unknown_leaves: tuple[KeyPath, ...] = ()
 
 
@@ -107,12 +122,12 @@ class _StoredRecord(msgspec.Struct, omit_defaults=True, forbid_unknown_fields=Tr
     values_digest: str
     file_digests: tuple[str | None, ...]
     overridden: dict[str, _StoredKey]
-    original_texts: dict[str, list[str]]
+    original_texts: dict[str, list[str | _PackedValue]]
     marks: dict[str, Json]
     created: bool
     ambiguous_keys: tuple[str, ...]
     restored: bool = False
-    values_before_edits: list[tuple[KeyPath, list[Json]]] = []
+    values_before_edits: list[tuple[KeyPath, _StoredValue]] = []
     awaits_regeneration: bool = False
     has_kept_changes: bool = False
 
@@ -124,22 +139,20 @@ def encode_record(record: Record) -> bytes:
         file_digests=record.file_digests,
         overridden={
             key: _StoredKey(
-                _wrap_optional(overridden_key.node_value),
-                list(map(_wrap_optional, overridden_key.written_values)),
+                _encode_value(overridden_key.node_value),
+                list(map(_encode_value, overridden_key.written_values)),
                 overridden_key.unknown_leaves,
             )
             for key, overridden_key in record.overridden.items()
         },
-        original_texts={
-            key: [original.text, *original.replacement_digests] for key, original in record.original_texts.items()
-        },
+        original_texts={key: _encode_original_text(original) for key, original in record.original_texts.items()},
         marks=dict(record.marks),
         created=record.created,
         ambiguous_keys=record.ambiguous_keys,
         restored=record.restored,
         awaits_regeneration=record.awaits_regeneration,
         has_kept_changes=record.has_kept_changes,
-        values_before_edits=[(path, _wrap_optional(value)) for path, value in record.values_before_edits.items()],
+        values_before_edits=[(path, _encode_value(value)) for path, value in record.values_before_edits.items()],
     )
     return compress_json(add_checksum(msgspec.to_builtins(stored_record)))
 
@@ -158,31 +171,69 @@ def _build_record(stored_record: _StoredRecord) -> Record:
         file_digests=stored_record.file_digests,
         overridden={
             key: OverriddenKey(
-                _unwrap_optional(stored_key.node_value),
-                tuple(map(_unwrap_optional, stored_key.written_values)),
+                _decode_value(stored_key.node_value),
+                tuple(map(_decode_value, stored_key.written_values)),
                 stored_key.unknown_leaves,
             )
             for key, stored_key in stored_record.overridden.items()
         },
-        original_texts={
-            key: OriginalText(text, tuple(digests)) for key, (text, *digests) in stored_record.original_texts.items()
-        },
+        original_texts={key: _decode_original_text(fields) for key, fields in stored_record.original_texts.items()},
         marks=stored_record.marks,
         created=stored_record.created,
         ambiguous_keys=stored_record.ambiguous_keys,
         restored=stored_record.restored,
         awaits_regeneration=stored_record.awaits_regeneration,
         has_kept_changes=stored_record.has_kept_changes,
-        values_before_edits={path: _unwrap_optional(value) for path, value in stored_record.values_before_edits},
+        values_before_edits={path: _decode_value(value) for path, value in stored_record.values_before_edits},
     )
 
 
-def _wrap_optional(value: JsonOrAbsent) -> list[Json]:
+def _encode_original_text(original: OriginalText) -> list[str | _PackedValue]:
+    return [_pack_value(original.text) if is_large(original.text) else original.text, *original.replacement_digests]
+
+
+def _decode_original_text(fields: list[str | _PackedValue]) -> OriginalText:
+    text, *digests = (item if isinstance(item, str) else _unpack_value(item) for item in fields)
+    return OriginalText(text, tuple(digests))
+
+
+def _encode_value(value: JsonOrAbsent) -> _StoredValue:
+    if is_large(value):
+        return _pack_value(value)
     return [] if value is ABSENT else [value]
 
 
-def _unwrap_optional(wrapper: list[Json]) -> JsonOrAbsent:
-    return wrapper[0] if wrapper else ABSENT
+def _decode_value(stored_value: _StoredValue) -> JsonOrAbsent:
+    if isinstance(stored_value, _PackedValue):
+        return _unpack_value(stored_value)
+    return stored_value[0] if stored_value else ABSENT
+
+
+@cache_large_blocks
+def _pack_value(value: Json) -> _PackedValue:
+    return _PackedValue(compress_json({"value": value}))
+
+
+_UNPACKED_VALUES: LRUCache[bytes, Json] = LRUCache(16)
+_UNPACK_LOCK = threading.Lock()
+
+
+def _unpack_value(stored_value: _PackedValue) -> Json:
+    """Return a value that other records share. The cache is keyed by the stored bytes, so it hides no damage."""
+    # Without the lock, each thread of a run would parse its first node's value, and hold a copy of it.
+    with _UNPACK_LOCK:
+        if stored_value.packed not in _UNPACKED_VALUES:
+            _UNPACKED_VALUES[stored_value.packed] = decompress_json(stored_value.packed)["value"]
+        return _UNPACKED_VALUES[stored_value.packed]
+
+
+# A run executes these for every node, and building a statement takes longer than executing it.
+_IS_OF_NODE = RECORDS.c.node == sa.bindparam("node")
+_IS_IN_SCOPE = sa.and_(RECORDS.c.source == sa.bindparam("source"), RECORDS.c.environment == sa.bindparam("environment"))
+_SELECT_LOCAL_RECORDS = sa.select(RECORDS.c.data_source, RECORDS.c.body).where(_IS_IN_SCOPE, _IS_OF_NODE)
+_SELECT_ALL_RECORDS = sa.select(RECORDS).where(_IS_OF_NODE).order_by(RECORDS.c.number)
+_DELETE_RECORDS = sa.delete(RECORDS).where(_IS_IN_SCOPE, _IS_OF_NODE, RECORDS.c.data_source.in_(sa.bindparam("names")))
+_INSERT_RECORD = sa.insert(RECORDS)
 
 
 class RecordStore:
@@ -195,19 +246,25 @@ class RecordStore:
 
     def load(self, node_id: str) -> dict[str, Record]:
         """Return the node's records by data source."""
-        query = sa.select(RECORDS.c.data_source, RECORDS.c.body).where(
-            self._build_scope_filter(RECORDS), RECORDS.c.node == node_id
+        return {data_source: decode_record(body) for data_source, body in self._read_bodies(node_id).items()}
+
+    def compute_digest(self, node_id: str) -> str:
+        """Return a digest that changes when one of the node's records is replaced, damaged or lost."""
+        return combine_digests(
+            (name, hashlib.sha256(body).hexdigest()) for name, body in self._read_bodies(node_id).items()
         )
-        rows = self._database.read(lambda connection: connection.execute(query).all())
-        return {data_source: decode_record(body) for data_source, body in rows}
+
+    def _read_bodies(self, node_id: str) -> dict[str, bytes]:
+        parameters = {**self._scope, "node": node_id}
+        rows = self._database.read(lambda connection: connection.execute(_SELECT_LOCAL_RECORDS, parameters).all())
+        return {row.data_source: row.body for row in rows}
 
     def load_newer(self, node_id: str) -> dict[str, NewerRecord]:
         """Return the node's records from other environments and sources, by data source, where they are the newest.
 
         A node that has moved, or that is read from elsewhere, still has the values that we wrote in its files (U18).
         """
-        query = sa.select(RECORDS).where(RECORDS.c.node == node_id).order_by(RECORDS.c.number)
-        rows = self._database.read(lambda connection: connection.execute(query).all())
+        rows = self._database.read(lambda connection: connection.execute(_SELECT_ALL_RECORDS, {"node": node_id}).all())
         newest_rows = {row.data_source: row for row in rows}
         source, environment_id = self._scope["source"], self._scope["environment"]
         return {
@@ -229,9 +286,9 @@ class RecordStore:
 
         def replace_rows(connection: Connection) -> None:
             sequence_number = get_next_number(connection, RECORDS.c.number)
-            self._delete_rows(connection, node_id, records)
+            connection.execute(_DELETE_RECORDS, {**self._scope, "node": node_id, "names": list(records)})
             if rows:
-                connection.execute(sa.insert(RECORDS), [{**row, "number": sequence_number} for row in rows])
+                connection.execute(_INSERT_RECORD, [{**row, "number": sequence_number} for row in rows])
 
         self._database.write(replace_rows)
 
@@ -275,14 +332,6 @@ class RecordStore:
             connection.execute(sa.insert(FINGERPRINTS), rows)
 
         self._database.write(replace_rows)
-
-    def _delete_rows(self, connection: Connection, node_id: str, data_sources: Iterable[str]) -> None:
-        conditions = (
-            self._build_scope_filter(RECORDS),
-            RECORDS.c.node == node_id,
-            RECORDS.c.data_source.in_(list(data_sources)),
-        )
-        connection.execute(sa.delete(RECORDS).where(*conditions))
 
     def _build_scope_filter(self, table: sa.Table) -> sa.ColumnElement[bool]:
         return sa.and_(*(table.c[name] == value for name, value in self._scope.items()))

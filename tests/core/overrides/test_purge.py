@@ -14,6 +14,7 @@ import pytest
 from configdb_sync.api import Secret
 from configdb_sync.infrastructure.store import engine
 from tests.core.overrides.commands import delete_and_purge_tenant
+from tests.support.canaries import iter_packed_values
 from tests.support.cloud import Cloud
 
 pytestmark = pytest.mark.slow
@@ -32,7 +33,7 @@ def find_canaries(directory: Path) -> set[str]:
             with suppress(zlib.error):
                 for start in range(header.start(), header.start() + 4096, 32):
                     text += decompressor.decompress(content[start : start + 32])
-            texts.append(text)
+            texts += [text, *iter_packed_values(text)]
     return {name.decode() for text in texts for name in re.findall(rb"CANARY-([a-z]+)", text)}
 
 

@@ -10,7 +10,8 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from configdb_sync.basics.common.jsonvalues import ABSENT
+from configdb_sync.basics.common.checksums import add_checksum
+from configdb_sync.basics.common.jsonvalues import ABSENT, compress_json
 from configdb_sync.basics.hiera.writer import OriginalText
 from configdb_sync.errors import StateError
 from configdb_sync.infrastructure.store.bootstrap import open_store
@@ -97,3 +98,35 @@ def test_unusable_database_error_names_the_database_but_not_the_password(tmp_pat
     with pytest.raises(StateError) as exc_info:
         open_store("postgresql+psycopg://user:CANARY@127.0.0.1:1/x")
     assert "CANARY" not in str(exc_info.value)
+
+
+LARGE_LIST = [{"uid": number, "name": "\ud800"} for number in range(100)]
+LARGE_TEXT = "- \N{SNOWMAN}\n" * 10_000
+LARGE_RECORD = Record(
+    "v",
+    (),
+    overridden={"nodes": OverriddenKey(LARGE_LIST, (ABSENT, {"packed": "small"}))},
+    original_texts={"nodes": OriginalText(LARGE_TEXT, ("0f",))},
+    values_before_edits={("nodes",): LARGE_LIST},
+)
+
+
+def test_large_values_round_trip_and_are_shared() -> None:
+    """U13."""
+    first, second = (decode_record(encode_record(LARGE_RECORD)) for _ in range(2))
+    assert first == LARGE_RECORD
+    assert first.overridden["nodes"].node_value is second.values_before_edits["nodes",]
+
+
+def test_large_values_in_the_format_of_0_1_2_are_read() -> None:
+    fields = {
+        "values_digest": "v",
+        "file_digests": [],
+        "overridden": {"nodes": {"node_value": [LARGE_LIST], "written_values": [[], [{"packed": "small"}]]}},
+        "original_texts": {"nodes": [LARGE_TEXT, "0f"]},
+        "marks": {},
+        "created": False,
+        "ambiguous_keys": [],
+        "values_before_edits": [[["nodes"], [LARGE_LIST]]],
+    }
+    assert decode_record(compress_json(add_checksum(fields))) == LARGE_RECORD
