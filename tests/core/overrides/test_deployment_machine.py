@@ -43,6 +43,7 @@ from tests.core.overrides.deployments import (
     run_copying_plugin,
     run_dumping_plugin,
 )
+from tests.core.sync.fingerprint_audit import audit_skipped_nodes
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
 from tests.support.command_line import CommandLine, Result
 from tests.support.overview import assert_overview_is_sum_of_nodes
@@ -81,6 +82,7 @@ class DeploymentMachine(RuleBasedStateMachine):
         directory = Path(tempfile.mkdtemp(dir=parent))
         self.resources = ExitStack()
         self.resources.callback(shutil.rmtree, directory)
+        audit_skipped_nodes(self.resources.enter_context(pytest.MonkeyPatch.context()))
         cloud = Cloud(directory / "nodes", CommandLine(directory / "state"), dict(DEFAULT_SETTINGS))
         self.cloud = self.resources.enter_context(closing(cloud))
         self.fuel = self.resources.enter_context(open_fuel(cloud, "controller", "compute"))

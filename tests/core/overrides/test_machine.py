@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from tests.core.sync.fingerprint_audit import audit_skipped_nodes
 import json
 import re
 import shutil
@@ -103,6 +104,7 @@ class OverridesMachine(RuleBasedStateMachine):
         server = create_app(f"sqlite:///{self.directory}/configdb.sqlite")
         self.resources.callback(server.close)
         patch = self.resources.enter_context(pytest.MonkeyPatch.context())
+        audit_skipped_nodes(patch)
         patch.setattr(embedded, "_create_transport", lambda *_: InProcessTransport(server))
         self.cloud = Cloud(self.directory / "nodes", CommandLine(self.directory / "state"), dict(DEFAULT_SETTINGS))
         self.ruby = self.resources.enter_context(start_ruby_oracle())
@@ -419,7 +421,8 @@ class OverridesMachine(RuleBasedStateMachine):
             pytest.MonkeyPatch.context() as patch,
             closing(Cloud(self.cloud.root, CommandLine(directory / "state"), dict(self.cloud.settings))) as cloud,
         ):
-            patch.setattr(embedded, "_create_transport", lambda *_: InProcessTransport(server))
+            audit_skipped_nodes(patch)
+        patch.setattr(embedded, "_create_transport", lambda *_: InProcessTransport(server))
             report = cloud.env.sync()
         assert report.writes == 0
         assert {(problem.node, problem.data_source) for problem in report.problems} == {

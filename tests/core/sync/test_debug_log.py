@@ -70,7 +70,7 @@ def test_end_of_an_override_and_an_unchanged_node(cloud: Cloud, explain: Explain
     assert "astute.yaml: as the last sync left it; no new values" in log
     assert "overridden keys: 1 ours" in log
     assert "own values must be put back" in log
-    assert "astute.yaml: no upload, because ConfigDB is up to date; no write" in explain()
+    assert "no upload, because ConfigDB is up to date; no write" in log
     assert re.fullmatch("node 2: skipped: .* unchanged .*", explain())
 
 

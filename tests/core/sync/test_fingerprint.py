@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -10,6 +12,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.documents import HieraReader
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.rules import Scope
@@ -19,7 +22,8 @@ from tests.core.sync.helpers import (
     run_config,
     set_override,
 )
-from tests.support.command_line import CommandLine
+from tests.core.sync.master import Master
+from tests.support.command_line import SKIP_TYPO_CHECKS, CommandLine
 from tests.support.trees import create_node_tree, create_node_trees
 
 pytestmark = pytest.mark.slow
@@ -59,9 +63,10 @@ def parsed_file_sizes(monkeypatch: pytest.MonkeyPatch) -> list[int]:
 
 
 def sync(cli: CommandLine, nodes_dir: Path, *options: object) -> Any:
-    result = cli("sync", "--env", 5, "--from", nodes_dir, "--format", "json", *options)
+    report_path = nodes_dir.parent / "report.json"
+    result = cli("sync", "--env", 5, "--from", nodes_dir, "--report", report_path, *options)
     assert result.code == 0, result.err
-    return result.json
+    return json.loads(report_path.read_text())
 
 
 def test_second_run_parses_nothing_and_has_the_same_notes(
@@ -164,3 +169,74 @@ def test_unchanged_node_can_be_selected_by_fqdn(cli: CommandLine, nodes_dir: Pat
     sync(cli, nodes_dir)
     report = sync(cli, nodes_dir, "--node", "node-2.example.com")
     assert [node["node"] for node in report["nodes"]] == ["2"]
+
+
+@pytest.mark.parametrize("key", ["use_syslog", "in_a_new_file"])
+@pytest.mark.parametrize("stages", [((), ()), (("--stage", "main"), ("--stage", "post"))], ids=["sync", "stage"])
+def test_run_after_a_write_parses_nothing(
+    cli: CommandLine, nodes_dir: Path, parsed_file_sizes: list[int], key: str, stages: Sequence[Sequence[str]]
+) -> None:
+    """That holds for a file that was replaced, created or removed."""
+    sync(cli, nodes_dir)
+    writing_options, idle_options = stages
+    for change in (("set", f"{key}=false", *SKIP_TYPO_CHECKS), ("unset", key)):
+        assert cli("override", *change, "--env", 5, "--all").code == 0
+        assert sync(cli, nodes_dir, *writing_options)["writes"] > 0
+        parsed_file_sizes.clear()
+        assert sync(cli, nodes_dir, *idle_options)["writes"] == 0
+        assert parsed_file_sizes == []
+
+
+@pytest.mark.parametrize("stage", ["pre", "main"])
+def test_stages_before_the_tasks_examine_every_node(
+    cli: CommandLine, nodes_dir: Path, parsed_file_sizes: list[int], stage: str
+) -> None:
+    sync(cli, nodes_dir)
+    parsed_file_sizes.clear()
+    sync(cli, nodes_dir, "--stage", stage)
+    assert parsed_file_sizes != []
+
+
+def test_file_that_the_stage_pre_has_left_out_is_created_later(master: Master) -> None:
+    master.sync()
+    master.set_overrides("override/common", {"added": 1})
+    assert master.sync(stage=Stage.PRE).writes == 0
+    assert master.sync().writes == 1
+
+
+def test_skipped_node_has_the_notes_of_its_written_file(master: Master, parsed_file_sizes: list[int]) -> None:
+    master.get_path("globals").write_text("a: 1\na: 2\nb: 1\n")
+    master.sync_override("globals", {"b": 2})
+    parsed_file_sizes.clear()
+    (node,) = master.sync().nodes
+    assert parsed_file_sizes == []
+    assert node.plan.notes == ("globals.yaml: duplicate key a on lines 2 and 3; the last wins",)
+
+
+def test_messages_about_a_change_are_not_repeated(master: Master) -> None:
+    master.sync_override("globals", {"use_syslog": "ours"})
+    master.edit("globals", "ours", "edited")
+    master.client.put_values(*master.locate("astute"), {**master.get_values("astute"), "foreign": 1})
+    (repaired,), (skipped,) = master.sync().nodes, master.sync().nodes
+    assert [warning.kind for warning in repaired.plan.warnings] == [WarningKind.EDITED]
+    assert "someone else changed" in str(repaired.plan.notes)
+    assert (skipped.plan.warnings, skipped.plan.notes) == ((), ())
+
+
+@pytest.mark.parametrize("step", ["after-upload", "after-write"])
+@pytest.mark.parametrize("data_source", ["globals", "astute", "override/common"])
+def test_override_that_arrives_during_a_write_is_not_hidden(master: Master, step: str, data_source: str) -> None:
+    master.sync()
+    master.rewrite("globals", changed=1)
+    master.set_overrides("globals", {"first": 1})
+    master.sync_with(step, lambda: master.set_overrides(data_source, {"first": 1, "late": 2}))
+    master.sync()
+    assert master.read(data_source)["late"] == 2
+
+
+def test_edit_right_after_a_write_is_not_hidden(master: Master) -> None:
+    master.sync()
+    master.set_overrides("globals", {"use_syslog": "ours"})
+    master.sync_with("after-write", lambda: master.edit("globals", "ours", "edited"))
+    master.sync(stage=Stage.POST)
+    assert master.read("globals")["use_syslog"] == "ours"

@@ -336,7 +336,7 @@ class TestFingerprints:
 
     def test_hiera_yaml_is_part_of_the_fingerprint(self) -> None:
         snapshots = [NodeSnapshot("1", {}, {}, hiera_yaml=text) for text in (b"old", b"new")]
-        old_digest, new_digest = (compute_files_digest(snapshot, (), (), "") for snapshot in snapshots)
+        old_digest, new_digest = (compute_files_digest(snapshot, (), (), "", "") for snapshot in snapshots)
         assert old_digest != new_digest
 
     def test_new_unreadable_file_is_reported(self, master: Master) -> None:

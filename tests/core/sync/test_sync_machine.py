@@ -41,6 +41,7 @@ from tests.core.sync.editing import (
     edit_override,
     reverse_blocks,
 )
+from tests.core.sync.fingerprint_audit import audit_skipped_nodes
 from tests.core.sync.helpers import delete_local_records
 from tests.support.command_line import SKIP_TYPO_CHECKS, CommandLine, Result, create_command_line
 from tests.support.processes import fork, wait_for_child
@@ -77,6 +78,7 @@ class SyncMachine(RuleBasedStateMachine):
         super().__init__()
         self.directory = Path(tempfile.mkdtemp(prefix="sync-machine-"))
         self.patch = pytest.MonkeyPatch()
+        audit_skipped_nodes(self.patch)
         self.command_line: CommandLine = create_command_line(self.directory / "state", self.patch)
         self.nodes_dir = self.directory / "trees"
         self.numbers = itertools.count(1000)

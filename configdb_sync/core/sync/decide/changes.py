@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 
-from configdb_sync.basics.common.jsonvalues import EMPTY_DIGEST
+from configdb_sync.basics.common.jsonvalues import EMPTY_DIGEST, Document
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.keys import is_overlapping
@@ -24,9 +24,7 @@ def decide_with_overrides(node: OpenNode, node_values: NodeValues, rendering: Re
     """Return what to upload and write for one document. Raises ``NodeFileError`` if that changes who the node is."""
     source, remote = node_values.source, node.remote
     # Nothing is stored yet, so the decision rests on the overrides that ConfigDB will have after this run.
-    overrides = remote.get_overrides(source.data_source)
-    if rendering is not None and rendering.is_changed(source.data_source):
-        overrides = rendering.update_document(source.data_source, overrides)
+    overrides = predict_overrides(remote, rendering, source.data_source)
     outer_levels = remote.get_outer_levels(source.data_source)
     keys_in_force = _list_keys_in_force(node_values, rendering)
     decision = decide_document(node_values, outer_levels, overrides, keys_in_force=keys_in_force)
@@ -40,6 +38,14 @@ def decide_with_overrides(node: OpenNode, node_values: NodeValues, rendering: Re
         node_values = replace(node_values, source=replace(source, file=broken_file))
         return replace(decision, node_values=node_values, file_action=action)
     return decision
+
+
+def predict_overrides(remote: RemoteNode, rendering: Rendering | None, data_source: str) -> Document:
+    """Return the overrides that ConfigDB has at the node's level once ``rendering`` is stored."""
+    overrides = remote.get_overrides(data_source)
+    if rendering is not None and rendering.is_changed(data_source):
+        return rendering.update_document(data_source, overrides)
+    return overrides
 
 
 def _list_keys_in_force(node_values: NodeValues, rendering: Rendering | None) -> list[KeyPath]:

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator, Sequence
 from configdb_sync.basics.common.jsonvalues import Json
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import format_names, sanitize_line
+from configdb_sync.basics.hiera.documents import HieraDocument
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.keys import get_value
 from configdb_sync.core.overrides.warnings import OverrideWarning, WarningKind
@@ -85,7 +86,12 @@ def _iter_document_notes(decision: Decision, stored_digest: str, get_masker: Cal
     if source.record is not None and is_changed_externally(stored_digest, node_values.digest, source.record):
         yield f"{source.data_source}: someone else changed its values in ConfigDB; the node's values replace them"
     if source.document is not None:
-        yield from (f"{source.path}: {warning}" for warning in source.document.warnings)
+        yield from list_parser_notes(source.path, source.document)
+
+
+def list_parser_notes(path: str, document: HieraDocument) -> list[str]:
+    """Return the plan's notes for the parser's warnings about a file, such as duplicate keys."""
+    return [f"{path}: {warning}" for warning in document.warnings]
 
 
 def _build_unknown_origin_error(

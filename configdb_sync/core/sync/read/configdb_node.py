@@ -37,15 +37,20 @@ class RemoteNode:
         self._cache: dict[tuple[str, str], dict[str, Json]] = {}
         self._inferred_etags: dict[str, Etags] = {}
 
-    def compute_fingerprint_state(self, files_digest: str, etags: Mapping[int, Etags] | None = None) -> str | None:
+    def compute_fingerprint_state(
+        self, files_digest: str, changed_etags: Mapping[int, Etags] | None = None
+    ) -> str | None:
         """Return the state digest for the node's fingerprint, or None if the server provides no ETags.
 
-        ``etags`` are those at the node's level, and default to the ones read at the start.
+        It covers the ETags that were read at the start, and the ``changed_etags`` of what the run has written since, by
+        definition ID. Reading all of them again would hide what another client has written in the meantime.
         """
-        node_etags = self._etags if etags is None else etags
-        outer_etags = self._remote.get_outer_etags(self.levels) if node_etags is not None else None
+        if self._etags is None and not changed_etags:
+            return None
+        node_etags = {**(self._etags or {}), **(changed_etags or {})}
+        outer_etags = self._remote.get_outer_etags(self.levels)
         # A plan that rests on a stale document must not make later runs skip the node.
-        if node_etags is None or outer_etags is None or self._find_stale_source("overrides") is not None:
+        if outer_etags is None or self._find_stale_source("overrides") is not None:
             return None
         return compute_state_digest(
             files_digest, [*outer_etags, self._remote.omit_shared_bookkeeping_etags(self.levels, node_etags)]

@@ -1,8 +1,8 @@
 """Recognize unchanged nodes by digests alone, without parsing files or fetching documents.
 
-A node's state is one digest of all inputs to its decisions: its files, the ETags at its level and above, the settings
-and the package version. While the state equals the one in which a run left the node in sync, there is nothing to do.
-See ``docs/design/sync.md``.
+A node's state is one digest of all inputs to its decisions: its files and their records, the ETags at its level and
+above, the settings and the package version. While the state equals the one in which a run left the node in sync, there
+is nothing to do. See ``docs/design/sync.md``.
 """
 
 from __future__ import annotations
@@ -24,8 +24,19 @@ from configdb_sync.basics.common.jsonvalues import (
 from configdb_sync.basics.common.package import __version__
 from configdb_sync.configdb.client.model import Etags
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.warnings import OverrideWarning
+from configdb_sync.core.overrides.warnings import OverrideWarning, WarningKind
 from configdb_sync.fuel.nodes.node_files import NodeSnapshot
+
+_CHANGE_WARNINGS = frozenset(
+    {
+        WarningKind.EDITED,
+        WarningKind.EXPIRED,
+        WarningKind.GLOBALS_INPUT,
+        WarningKind.INTERPOLATED,
+        WarningKind.LITERAL_KEY,
+    }
+)
+"""The warnings that only the run that makes a change gives."""
 
 
 @dataclass(frozen=True)
@@ -46,6 +57,11 @@ class NodeFingerprint:
     keys_digest: str
 
 
+def select_lasting_warnings(warnings: Sequence[OverrideWarning]) -> tuple[OverrideWarning, ...]:
+    """Return those of a run's warnings that later runs repeat while the node stays as it is."""
+    return tuple(warning for warning in warnings if warning.kind not in _CHANGE_WARNINGS)
+
+
 def encode_fingerprint(fingerprint: NodeFingerprint) -> bytes:
     """Serialize a fingerprint for the database."""
     return compress_json(asdict(fingerprint))
@@ -64,8 +80,12 @@ def compute_files_digest(
     levels: Sequence[tuple[str, str]],
     data_sources: Sequence[str | Mapping[str, Any]],
     nailgun_entry: str,
+    records_digest: str,
 ) -> str | None:
-    """Return a digest of the node's files, the settings and its entry in Nailgun. None if a file is unreadable."""
+    """Return a digest of the node's files and their records, the settings, and the node's entry in Nailgun.
+
+    Returns None if a file is unreadable.
+    """
     if snapshot.errors:
         return None
     settings = [
@@ -75,7 +95,7 @@ def compute_files_digest(
         [data_source if isinstance(data_source, str) else dict(data_source) for data_source in data_sources],
     ]
     digest_and_target_by_path = {path: [file.sha256, file.target] for path, file in snapshot.files.items()}
-    inputs: list[Any] = [settings, digest_and_target_by_path, sorted(snapshot.option_types)]
+    inputs: list[Any] = [settings, records_digest, digest_and_target_by_path, sorted(snapshot.option_types)]
     if snapshot.hiera_yaml is not None:
         inputs.append(hashlib.sha256(snapshot.hiera_yaml).hexdigest())
     return hashlib.sha256(dumps_canonical(inputs).encode("ascii")).hexdigest()

@@ -8,6 +8,7 @@ from functools import partial
 from typing import TypeVar
 
 from configdb_sync.basics.common.jsonvalues import Json
+from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera import hierarchy
 from configdb_sync.basics.hiera.data_sources import NodeMap, map_data_sources_to_files
 from configdb_sync.basics.hiera.documents import HieraDocument
@@ -65,7 +66,7 @@ class OpenNode:
         base_documents: The files with the node's facts, by path.
         facts: The facts in those files, with any overrides.
         hierarchy: The node's hierarchy as JSON, or None if it is unknown.
-        files_digest: The digest of the node's files, if the run may store a fingerprint.
+        layout_notes: The plan's notes about the node's data sources and hierarchy, which no run changes.
         plan: Collects what the steps find.
         broken_files: The files that a restore replaces, by path. ``snapshot`` has their stored versions instead.
     """
@@ -79,7 +80,7 @@ class OpenNode:
     records: NodeRecords
     remote: RemoteNode
     hierarchy: Json
-    files_digest: str | None
+    layout_notes: tuple[str, ...]
     plan: PlanBuilder
     broken_files: Mapping[str, NodeFile]
 
@@ -152,8 +153,8 @@ def open_node(context: RunContext, snapshot: NodeSnapshot) -> OpenNode | NodePla
     """
     node_id, identifier = snapshot.node_id, NodeIdentifier(context.run)
     snapshot = context.run.source.prepare_snapshot(snapshot, context)
-    files_digest = _compute_files_digest(context, snapshot)
-    fingerprint = None if files_digest is None else _find_fingerprint(context, node_id)
+    fingerprint = _find_fingerprint(context, node_id)
+    files_digest = None if fingerprint is None else digest_node_files(context, snapshot)
     remote = None
     if fingerprint is not None and files_digest is not None:
         remote = context.open_remote_node(fingerprint.node.levels)
@@ -193,26 +194,30 @@ def open_node(context: RunContext, snapshot: NodeSnapshot) -> OpenNode | NodePla
         NodeRecords(context.records.load(node_id), context.records.load_newer(node_id)),
         remote,
         record_hierarchy(node_hierarchy, snapshot, facts, plan, context.run.source.parse),
-        files_digest,
+        tuple(plan.notes),
         plan,
         broken_files={path: file for path, file in files_on_node.items() if file is not snapshot.files[path]},
     )
 
 
-def _compute_files_digest(context: RunContext, snapshot: NodeSnapshot) -> str | None:
-    """Return the files' part of the node's fingerprint, or None if this run must examine the node in any case."""
+def digest_node_files(context: RunContext, snapshot: NodeSnapshot) -> str | None:
+    """Return the files' part of the node's fingerprint, or None if this run can neither use nor store one."""
     options, roster = context.run.options, context.run.roster
-    # In a stage, a missing file means something else. Accepting a side or restoring may change a node in sync.
-    is_plain_run = options.stage is None and options.ambiguity_winner is Accept.NEITHER
-    if not context.run.source.supports_writes or not is_plain_run:
+    # The stage `pre` leaves out the missing files. Accepting a side or restoring may change a node that is in sync.
+    is_ordinary_run = options.stage is not Stage.PRE and options.ambiguity_winner is Accept.NEITHER
+    if not context.run.source.supports_writes or not is_ordinary_run:
         return None
     nailgun_entry = "" if roster is None else roster.describe_node(snapshot.node_id)
-    return compute_files_digest(snapshot, options.levels, options.data_sources, nailgun_entry)
+    records_digest = context.records.compute_digest(snapshot.node_id)
+    return compute_files_digest(snapshot, options.levels, options.data_sources, nailgun_entry, records_digest)
 
 
 def _find_fingerprint(context: RunContext, node_id: str) -> NodeFingerprint | None:
-    """Return a node's stored fingerprint, unless its rules or its tracked keys have changed since."""
-    fingerprint = decode_fingerprint(context.fingerprints[node_id]) if node_id in context.fingerprints else None
+    """Return a node's stored fingerprint, unless its rules or tracked keys have changed, or a stage must examine it."""
+    # Even for unchanged files, `main` records that `globals` was regenerated and that the tasks read the overrides.
+    if context.run.options.stage is Stage.MAIN or node_id not in context.fingerprints:
+        return None
+    fingerprint = decode_fingerprint(context.fingerprints[node_id])
     if fingerprint is None or fingerprint.rules_digest != context.rules.compute_digest(fingerprint.node):
         return None
     tracked_keys = context.get_tracked_keys(node_id)

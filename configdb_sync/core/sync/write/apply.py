@@ -30,15 +30,23 @@ from configdb_sync.core.overrides.tracking.observations import (
 )
 from configdb_sync.core.overrides.tracking.pending import digest_files, list_pending_keys
 from configdb_sync.core.sync.attribute.own_values import SourceDocument
+from configdb_sync.core.sync.decide.changes import predict_overrides
 from configdb_sync.core.sync.decide.decision import Decision
+from configdb_sync.core.sync.decide.notes_and_doubts import list_parser_notes
 from configdb_sync.core.sync.node_log import log_failure, log_step
 from configdb_sync.core.sync.plan import FileAction, NodePlan
-from configdb_sync.core.sync.read.fingerprint import NodeFingerprint
-from configdb_sync.core.sync.read.node import OpenNode
+from configdb_sync.core.sync.read.fingerprint import NodeFingerprint, select_lasting_warnings
+from configdb_sync.core.sync.read.node import OpenNode, digest_node_files
 from configdb_sync.core.sync.report.outcome import NodeReport
 from configdb_sync.core.sync.write.file_content import PreparedWrite, encode_upload, find_inherited_marks, prepare_write
-from configdb_sync.errors import ConfigDBSyncError, FileChangedError, NodeFileError, UnexpectedResponseError
-from configdb_sync.fuel.nodes.node_files import format_copy_path
+from configdb_sync.errors import (
+    ConfigDBError,
+    ConfigDBSyncError,
+    FileChangedError,
+    NodeFileError,
+    UnexpectedResponseError,
+)
+from configdb_sync.fuel.nodes.node_files import NodeFile, format_copy_path
 from configdb_sync.infrastructure.store.records import EMPTY_RECORD, Record
 
 _MAX_LISTED_KEYS = 3
@@ -101,6 +109,7 @@ class _NodeApplier:
         self.changes = {change.data_source: change for change in work.plan.changes}
         self.uploaded_sources: list[str] = []
         self.written_sources: list[str] = []
+        self.files: dict[str, NodeFile] = dict(node.snapshot.files)
         self.problems: list[ConfigDBSyncError] = []
         self.transferred_bytes = 0
         self.is_ledger_changed = False
@@ -215,6 +224,7 @@ class _NodeApplier:
         if remote_environment.bookkeeping_id is not None and update(remote_node.ledger) != remote_node.ledger:
             remote_environment.overrides.update_ledger(remote_node.levels, update)
             self.is_ledger_changed = True
+            self.etags = None
 
     def _upload_document(self, data_source: str) -> None:
         self.context.remote.check_created(data_source)
@@ -302,11 +312,12 @@ class _NodeApplier:
             with suppress(FileChangedError):
                 nodes.write(self.node.id, format_copy_path(broken_file), broken_file.content, None)
         if content is not None:
-            nodes.write(self.node.id, source.path, content, source.file)
+            self.files[source.path] = nodes.write(self.node.id, source.path, content, source.file)
             log_step(self.node.id, source.path, "written")
             self.transferred_bytes += len(content)
         elif source.file is not None:
             nodes.remove(self.node.id, source.file)
+            del self.files[source.path]
             log_step(self.node.id, source.path, "removed")
 
     def _fail_documents(self, error: ConfigDBSyncError, data_sources: Iterable[str]) -> None:
@@ -351,14 +362,15 @@ class _NodeApplier:
         return any(decision.node_values.kept_values is not None for decision in self.work.decisions.values())
 
     def _build_fingerprint(self) -> NodeFingerprint | None:
-        """Return the fingerprint of a node that is in sync and whose files and ledger were not changed, else None."""
-        plan, files_digest = self.work.plan, self.node.files_digest
-        if files_digest is None or plan.inventory_node is None or self.is_ledger_changed:
+        """Return the fingerprint of the node as this run leaves it, or None if the next run must examine it (U13)."""
+        plan = self.work.plan
+        files_digest = digest_node_files(self.context, replace(self.node.snapshot, files=self.files))
+        if files_digest is None or plan.inventory_node is None or not self._is_in_sync():
             return None
-        has_problems = plan.problems or self.problems or plan.unsafe_changes
-        if has_problems or self._has_kept_changes() or self.written_sources:
-            return None
-        state = self.node.remote.compute_fingerprint_state(files_digest, self.etags)
+        try:
+            state = self.node.remote.compute_fingerprint_state(files_digest, self._collect_changed_etags())
+        except ConfigDBError:
+            return None  # The node is in sync all the same. Without a fingerprint, the next run only takes longer.
         if state is None:
             return None
         observed_keys = self.observation.keys if self.observation else ()
@@ -366,13 +378,52 @@ class _NodeApplier:
             state=state,
             node=plan.inventory_node,
             rules_digest=self.context.rules.compute_digest(plan.inventory_node, self.work.rule_set),
-            unchanged_sources=plan.examined_sources,
+            unchanged_sources=tuple(self.work.decisions),
             undeclared_files=plan.undeclared_files,
-            notes=plan.notes,
+            notes=self._list_lasting_notes(),
             required_sources=tuple(self.node.node_map.sources),
-            warnings=plan.warnings,
+            warnings=select_lasting_warnings(plan.warnings),
             keys_digest=hash_key_digests({entry.key: entry.digest for entry in observed_keys}),
         )
+
+    def _is_in_sync(self) -> bool:
+        """Return whether another run would change nothing."""
+        plan, rendering = self.work.plan, self.work.rendering
+        if plan.problems or self.problems or plan.unsafe_changes or self.pending_keys or self._has_kept_changes():
+            return False
+        if any(decision.node_values.unknown_leaves for decision in self.work.decisions.values()):
+            return False  # Nailgun may explain such a value later, although nothing changes on the node.
+        # A plugin's corrected copy stays in the ledger for one more run.
+        return not (self.changes and rendering is not None and rendering.data.ledger.plugin_copies)
+
+    def _list_lasting_notes(self) -> tuple[str, ...]:
+        """Return the notes that the next run would have. The plan's other notes describe this run's changes."""
+        notes = list(self.node.layout_notes)
+        for decision in self.work.decisions.values():
+            path, document = decision.source.path, decision.source.document
+            if document is not None and document.warnings and path in self.files:
+                # The warnings have line numbers, which a write changes.
+                notes += list_parser_notes(path, self.context.run.source.parse(self.files[path]))
+        return tuple(notes)
+
+    def _collect_changed_etags(self) -> dict[int, Etags]:
+        """Return the ETags of what this run has written to ConfigDB, by definition ID. Raises ``ConfigDBError``."""
+        if not self.changes and not self.is_ledger_changed:
+            return {}
+        client, remote = self.context.run.client, self.node.remote
+        listed_etags = self.etags or client.get_etags(self.node.options.environment, remote.levels)
+        if listed_etags is None:
+            return {}
+        bookkeeping_id = self.context.remote.bookkeeping_id
+        etags = {definition: listed for definition, listed in listed_etags.items() if definition == bookkeeping_id}
+        for name in self.changes:
+            decision = self.work.decisions[name]
+            etags[self._get_address(name).definition] = Etags(
+                values=decision.node_values.digest,
+                overrides=client.hash_document(predict_overrides(remote, self.work.rendering, name)),
+                effective=decision.effective_digest,
+            )
+        return etags
 
 
 def _may_undo_override(decision: Decision) -> bool:
