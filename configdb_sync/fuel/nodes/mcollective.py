@@ -11,6 +11,7 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass
 
 from configdb_sync.basics.common.names import natural_sort_key
+from configdb_sync.basics.hiera.splitter import DocumentSplitter
 from configdb_sync.basics.settings.loader import DEFAULT_WRITABLE
 from configdb_sync.errors import BusError, NodeError, NodeFileError, NotDeployedError
 from configdb_sync.fuel.mcollective.outcomes import ErrorReply, Outcome, Reply, Rpc
@@ -88,6 +89,7 @@ class MCollectiveNodes:
         self._expected_ids = expected_ids
         self._awaited_ids = frozenset(awaited_ids)
         self._generate_token = generate_token
+        self._splitter = DocumentSplitter()
 
     @property
     def location(self) -> str:
@@ -170,7 +172,7 @@ class MCollectiveNodes:
             self._create_writer(node_id).remove(expected)
 
     def _create_writer(self, node_id: str) -> RemoteFileWriter:
-        return RemoteFileWriter(self._agents, self._commands, node_id, self._generate_token)
+        return RemoteFileWriter(self._agents, self._commands, node_id, self._generate_token, self._splitter)
 
 
 def _advance_reader(

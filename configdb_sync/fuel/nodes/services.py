@@ -52,6 +52,9 @@ T = TypeVar("T")
 SUPERVISOR_WAIT_SECONDS = 90
 """How long Pacemaker or Apache may take to stop a program, and to start it."""
 
+_HEALTH_BATCH_SIZE = 200
+"""Each node's request has 50 KB and is kept in several forms until the call ends, which takes 100 MB for 1000 nodes."""
+
 _MIN_CHECK_TIMEOUT_SECONDS = CHECK_SECONDS + 15
 """A check that hangs must be ended in time for the others to be reported."""
 _MIN_TIMEOUT_SECONDS = 300
@@ -79,11 +82,15 @@ class NodeServices:
 
     def check_health(self, node_ids: Collection[str]) -> dict[str, HealthSample | NodeError]:
         """Run all the checks of ``health.CHECKS``, with one request per node."""
-        arguments = {
-            node_id: _build_check_arguments({check.name: check.get_arguments(node_id) for check in CHECKS})
-            for node_id in node_ids
-        }
-        return self._run("health", arguments, _parse_health, max(self.timeout, _MIN_CHECK_TIMEOUT_SECONDS))
+        ordered_ids, timeout = list(node_ids), max(self.timeout, _MIN_CHECK_TIMEOUT_SECONDS)
+        samples: dict[str, HealthSample | NodeError] = {}
+        for start in range(0, len(ordered_ids), _HEALTH_BATCH_SIZE):
+            arguments = {
+                node_id: _build_check_arguments({check.name: check.get_arguments(node_id) for check in CHECKS})
+                for node_id in ordered_ids[start : start + _HEALTH_BATCH_SIZE]
+            }
+            samples |= self._run("health", arguments, _parse_health, timeout)
+        return samples
 
     def describe_options(
         self, questions: Mapping[str, Sequence[OptionQuestion]]

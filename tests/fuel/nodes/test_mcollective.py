@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gzip
 import hashlib
 import os
 import random
@@ -11,10 +12,13 @@ import threading
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import pytest
 
+from configdb_sync.basics.common.blocks import LargeBlockCache
 from configdb_sync.errors import FileChangedError, NodeError, NodeFileError
+from configdb_sync.fuel.mcollective import broker
 from configdb_sync.fuel.mcollective.client import BusRpc
 from configdb_sync.fuel.mcollective.outcomes import Outcome
 from configdb_sync.fuel.nodes.mcollective import MCollectiveNodes
@@ -363,3 +367,22 @@ def test_wrong_psk_finds_no_nodes(lab: Laboratory, nodes_dir: Path, cli: Command
     assert "no node responded on the bus within 5 s" in result.err
     assert "another-key" not in result.err
     assert result.out == ""
+
+
+def test_block_that_nodes_share_is_compressed_once(nodes_dir: Path, nodes: MCollectiveNodes) -> None:
+    """U13: each node unpacks a file of several gzip members."""
+    shared_block = "nodes:\n" + "".join(f"- \N{SNOWMAN} {number}\n" for number in range(50_000))
+    with LargeBlockCache().activate(), mock.patch("gzip.compress", wraps=gzip.compress) as compress:
+        for node_id in NODE_IDS:
+            content = f"# header\nfqdn: node-{node_id}\n{shared_block}uid: {node_id}".encode()
+            file = nodes.write(node_id, "override/new.yaml", content, None)
+            assert (nodes_dir / node_id / "root" / file.target.lstrip("/")).read_bytes() == content
+    assert sum(b"nodes:" in call.args[0] for call in compress.call_args_list) == 1
+
+
+def test_writes_reuse_the_connection_to_the_broker(nodes: MCollectiveNodes) -> None:
+    """U13."""
+    with mock.patch.object(broker, "BrokerConnection", wraps=broker.BrokerConnection) as connect:
+        for node_id in NODE_IDS:
+            nodes.write(node_id, "override/new.yaml", b"a: 1\n", None)
+    assert connect.call_count == 1

@@ -19,6 +19,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from configdb_sync.basics.hiera.splitter import DocumentSplitter
 from configdb_sync.errors import FileChangedError, NodeFileError
 from configdb_sync.fuel.mcollective.outcomes import ErrorReply, NoReply, Outcome, Reply
 from configdb_sync.fuel.nodes.mcollective import MCollectiveNodes
@@ -376,7 +377,7 @@ def test_any_content_can_be_written(node_dir: Path, content: bytes) -> None:
 @given(st.lists(st.sampled_from([b"\n", b"a", b"bc\n", b"\n\n\n"])), st.integers(1, 5))
 def test_upload_parts_satisfy_the_agent_and_reassemble(fragments: list[bytes], limit: int) -> None:
     content = b"".join(fragments)
-    parts = pack_upload(content, limit).values()
+    parts = pack_upload(content, DocumentSplitter(), limit).values()
     assert all(part.isascii() and part.strip(b"\n") and len(part) <= limit for part in parts)
     assert gzip.decompress(base64.b64decode(b"".join(parts))) == content
 
@@ -411,7 +412,7 @@ CORRUPTIONS: dict[str, Callable[[bytes], bytes]] = {
     "empty": lambda _: b"",
     "not base64": lambda upload: b"?" + upload,
     "not gzip": lambda _: base64.b64encode(NEW_CONTENT),
-    "other content": lambda _: pack_upload(b"other: 1\n")["1"],
+    "other content": lambda _: pack_upload(b"other: 1\n", DocumentSplitter())["1"],
 }
 
 

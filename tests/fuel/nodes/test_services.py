@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import shlex
 import sys
+from contextlib import nullcontext
 from pathlib import Path
 from unittest import mock
 
@@ -15,10 +16,11 @@ import pytest
 from configdb_sync.basics.hiera.option_files import OPTION_FILES, OptionFile
 from configdb_sync.errors import NodeError
 from configdb_sync.fuel.mcollective.client import BusRpc
-from configdb_sync.fuel.mcollective.outcomes import NoReply
+from configdb_sync.fuel.mcollective.outcomes import ErrorReply, NoReply
 from configdb_sync.fuel.nodes.health import CHECKS, HealthSample
 from configdb_sync.fuel.nodes.services import NodeServices
 from tests.fuel.nodes.rooted_shell import NODE, RootedShell, create_shell, get_message, install_program, set_up_puppet
+from tests.fuel.nodes.shell import ShellRpc
 from tests.lab.laboratory import Laboratory
 from tests.support.manifests import write_files
 
@@ -301,3 +303,12 @@ def test_scripts_run_over_a_real_bus(laboratory: Laboratory) -> None:
         files = services.read_files({node_id: {"nova_config": ["DEFAULT/debug"]}})[node_id]
     assert not isinstance(files, NodeError), files
     assert files["nova_config"].own.lines == {"DEFAULT/debug": ("größe",)}
+
+
+def test_health_of_many_nodes_is_requested_in_batches() -> None:
+    """U13: the requests of all nodes together would take more memory than the rest of a stage."""
+    rpc = ShellRpc(intercept=lambda identity, *_: ErrorReply(identity, 1, "busy"))
+    node_ids = [str(number) for number in range(450)]
+    with mock.patch.object(rpc, "call_each", wraps=rpc.call_each) as call_each:
+        assert list(NodeServices(lambda: nullcontext(rpc), 1).check_health(node_ids)) == node_ids
+    assert [len(call.args[2]) for call in call_each.call_args_list] == [200, 200, 50]

@@ -22,7 +22,6 @@ from tests.support.simulator.tree import Directory, File, Link, Tree
 
 _YAML_SUFFIX = ".yaml"
 _MAX_DEPTH = 17
-_GZIP_WBITS = 31
 _HIERA_YAML_PATH_COUNT = 3
 
 
@@ -176,8 +175,8 @@ def _unpack_uploaded_chunks(
     entries = [tree.get_entry(f"{staging_dir}/{chunk_name}") for chunk_name in chunk_names]
     packed = b"".join(entry.content for entry in entries if isinstance(entry, File))
     try:
-        content = zlib.decompress(base64.b64decode(packed), _GZIP_WBITS)
-    except (ValueError, zlib.error):
+        content = gzip.decompress(base64.b64decode(packed))
+    except (ValueError, EOFError, gzip.BadGzipFile, zlib.error):
         abort("damaged")
     file = File(content, 0o600, time=tree.tick(), inode=tree.tick())
     if file.sha256 != new_sha256:

@@ -8,7 +8,9 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
+from configdb_sync.basics.common.blocks import cache_large_blocks, is_large
 from configdb_sync.basics.common.redaction import redact_ruby_strings
+from configdb_sync.basics.hiera.splitter import DocumentSplitter
 from configdb_sync.errors import NodeError, NodeFileError
 from configdb_sync.fuel.mcollective.outcomes import ErrorReply, NoReply, Outcome, Reply, Rpc
 from configdb_sync.fuel.nodes.node_files import escape_name
@@ -49,7 +51,8 @@ class Agents:
 
     def run(self, node_id: str, command: str) -> CommandOutput:
         """Run a command on one node. Raises ``NodeError`` if it returns no output, or ``BusError``."""
-        for _, output in self.run_all(command, [node_id]):
+        # A call that is not read to its end closes its connection, and the next call would have to log in again.
+        for _, output in list(self.run_all(command, [node_id])):
             if isinstance(output, NodeError):
                 raise output
             return output
@@ -128,12 +131,34 @@ def check_upload_path(path: str) -> None:
         raise NodeFileError(f"cannot be written: the upload agent rejects paths that contain {match[0]}")
 
 
-def pack_upload(content: bytes, max_part_bytes: int = MAX_UPLOAD_BYTES) -> dict[str, bytes]:
+def pack_upload(content: bytes, splitter: DocumentSplitter, max_part_bytes: int = MAX_UPLOAD_BYTES) -> dict[str, bytes]:
     """Return ``content`` as base64-encoded gzip, split into consecutive parts and keyed by their file names (U13, B19).
 
     The ``uploadfile`` agent is made for text. It rejects content that does not match ``^.+$``, and the daemon logs the
     content with an escape sequence for each binary byte. Every piece of base64 matches, and needs no escaping.
+
+    ``gzip -d`` joins consecutive members, so each large top-level key is a member that other nodes' files can reuse.
+    Pass the same ``splitter`` for all nodes.
     """
-    packed = base64.b64encode(gzip.compress(content, _COMPRESSION_LEVEL, mtime=0))
+    packed = base64.b64encode(b"".join(map(_compress_text, _split_off_large_keys(content, splitter))))
     offsets = range(0, len(packed), max_part_bytes)
     return {str(number): packed[offset : offset + max_part_bytes] for number, offset in enumerate(offsets, start=1)}
+
+
+def _split_off_large_keys(content: bytes, splitter: DocumentSplitter) -> Iterator[str]:
+    """Yield any content as consecutive texts. If it is YAML, each large top-level key is a text of its own."""
+    text = content.decode("utf-8", "surrogateescape")
+    chunks = splitter.split(text) or []
+    small_texts = [text[: len(text) - sum(map(len, chunks))]]
+    for chunk in chunks:
+        if is_large(chunk):
+            yield from ("".join(small_texts), chunk)
+            small_texts.clear()
+        else:
+            small_texts.append(chunk)
+    yield "".join(small_texts)
+
+
+@cache_large_blocks
+def _compress_text(text: str) -> bytes:
+    return gzip.compress(text.encode("utf-8", "surrogateescape"), _COMPRESSION_LEVEL, mtime=0)

@@ -17,6 +17,7 @@ import re
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 
+from configdb_sync.basics.hiera.splitter import DocumentSplitter
 from configdb_sync.errors import BusError, NodeError, NodeFileError
 from configdb_sync.fuel.nodes import node_files
 from configdb_sync.fuel.nodes.node_files import HIERA_DIR, NodeFile, is_printable_name
@@ -64,6 +65,7 @@ class RemoteFileWriter:
     commands: CommandBuilder
     node_id: str
     generate_token: Callable[[], str]
+    splitter: DocumentSplitter
 
     def replace(self, path: str, content: bytes, expected: NodeFile, writable: WritablePaths) -> NodeFile:
         """Replace the file that was read as ``expected``. Raises ``FileChangedError`` or ``NodeFileError``."""
@@ -72,7 +74,7 @@ class RemoteFileWriter:
             raise writable.build_error(expected.target)
         directory = self.commands.root + posixpath.dirname(expected.target)
         temp_name = self._generate_temp_name(expected.target)
-        parts = pack_upload(content)
+        parts = pack_upload(content, self.splitter)
         new_sha256 = hashlib.sha256(content).hexdigest()
         check_upload_path(_build_longest_upload_path(directory, temp_name))
         begin_command = self.commands.build_begin_replace_command(
@@ -88,7 +90,7 @@ class RemoteFileWriter:
     def create(self, path: str, content: bytes, writable: WritablePaths) -> NodeFile:
         """Create a file that does not exist yet. Raises the same errors as ``replace``."""
         temp_name = self._generate_temp_name(posixpath.join(HIERA_DIR, path))
-        parts = pack_upload(content)
+        parts = pack_upload(content, self.splitter)
         new_sha256 = hashlib.sha256(content).hexdigest()
         check_upload_path(
             _build_longest_upload_path(posixpath.dirname(posixpath.join(self.commands.hiera_dir, path)), temp_name)
