@@ -69,7 +69,7 @@ def is_overlapping(first: KeyPath, second: KeyPath) -> bool:
 def get_value(data: JsonOrAbsent, path: KeyPath) -> JsonOrAbsent:
     """Return the value at ``path``, or ``ABSENT``. Lists are not entered."""
     for segment in path:
-        if not isinstance(data, (dict, Mapping)):
+        if data is ABSENT or not isinstance(data, (dict, Mapping)):
             return ABSENT
         data = data.get(segment, ABSENT)
     return data

@@ -98,6 +98,8 @@ def normalize_type(name: str) -> str:
 
 def list_options(documents: Documents, key: KeyPath) -> frozenset[ServiceOption]:
     """Return the options at, above or below a key in a node's documents, with Puppet's names for their types."""
+    if key[0] != CONFIGURATION_KEY:
+        return _NO_OPTIONS
     prefix = key[: _PARAMETER_DEPTH - 1]
     options = frozenset(
         option

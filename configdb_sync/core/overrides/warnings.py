@@ -239,7 +239,8 @@ def find_globals_input_warnings(
     derived_keys_by_input = {copy.input_key[0]: (f"{copy.key[0]} in {GLOBALS}",) for copy in sorted(copies)} | dict(
         DERIVED_KEYS
     )
-    sources = list(filter(is_read_by_globals_task, {**before, **after}))
+    all_sources = filter(is_read_by_globals_task, {**before, **after})
+    sources = [source for source in all_sources if before.get(source) is not after.get(source)]
     for key, derived_keys in derived_keys_by_input.items():
         changed_sources = {
             source

@@ -94,12 +94,12 @@ def observe_keys(
     keys = {*rendering.digests, *tracked_keys}
     # A file may have held an override that nothing here remembers, as after a restore or a move between environments.
     known_keys = {*keys, *(entry.key for entry in rendering.data.ledger.synced)}
-    keys.update(key for key in known_keys if _find_differing_sources(before, after, key))
+    keys.update(key for key in known_keys - keys if _find_differing_sources(before, after, key))
     top_keys = {key[0] for key in known_keys}
     for source, document in after.items():
         if document is not before[source]:
             other_keys = {(top_key,) for top_key in {*document, *before[source]} - top_keys}
-            keys.update(key for key in other_keys if _find_differing_sources(before, after, key))
+            keys.update(key for key in other_keys if _find_differing_sources({source: document}, before, key))
     observations = []
     for key in sorted(keys):
         # Earlier releases wrote options to nodes without the service. Taking those away leaves nothing to deploy.
@@ -162,6 +162,7 @@ def _find_differing_sources(documents: Documents, other_documents: Documents, ke
         source
         for source, document in documents.items()
         if document is not other_documents.get(source)
+        and document.get(key[0], ABSENT) is not other_documents.get(source, {}).get(key[0], ABSENT)
         and not is_json_equal(
             _normalize(key, get_value(document, key)), _normalize(key, get_value(other_documents, (source, *key)))
         )
