@@ -247,9 +247,9 @@ def test_reader_caches_are_bounded() -> None:
     reader = HieraReader()
     for number in range(100):
         reader.read(f"a: {'x' * 30_000}{number}\nb:\n  c: {'y' * 30_000}{number}\n".encode())
-    assert reader._block_cache._cache.currsize <= reader._block_cache._cache.maxsize
+    assert reader._block_cache._large._cache.currsize <= reader._block_cache._large._cache.maxsize
     assert reader._parser.child_cache._cache.currsize <= reader._parser.child_cache._cache.maxsize
-    assert reader._block_cache._cache.maxsize < 5_000_000
+    assert reader._block_cache._large._cache.maxsize < 5_000_000
 
 
 def test_scalar_cache_is_bounded() -> None:

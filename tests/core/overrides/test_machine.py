@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from tests.core.sync.fingerprint_audit import audit_skipped_nodes
 import json
 import re
 import shutil
@@ -41,6 +40,7 @@ from tests.basics.hiera.ruby_oracle import start_ruby_oracle
 from tests.core.overrides.interruptions import run_until_killed
 from tests.core.overrides.model import HIERARCHY, REMOVED, Model, Rule
 from tests.core.overrides.outputs import Outputs
+from tests.core.sync.fingerprint_audit import audit_skipped_nodes
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
 from tests.support.command_line import CommandLine
 from tests.support.nailgun import create_nailgun, serve_with_login
@@ -421,8 +421,7 @@ class OverridesMachine(RuleBasedStateMachine):
             pytest.MonkeyPatch.context() as patch,
             closing(Cloud(self.cloud.root, CommandLine(directory / "state"), dict(self.cloud.settings))) as cloud,
         ):
-            audit_skipped_nodes(patch)
-        patch.setattr(embedded, "_create_transport", lambda *_: InProcessTransport(server))
+            patch.setattr(embedded, "_create_transport", lambda *_: InProcessTransport(server))
             report = cloud.env.sync()
         assert report.writes == 0
         assert {(problem.node, problem.data_source) for problem in report.problems} == {
