@@ -320,6 +320,8 @@ class SyncMachine(RuleBasedStateMachine):
                 self.resolve_ambiguity(env, side)
             else:
                 self.approve_if_withheld(result, env=env)
+                if self.has_lost_records:
+                    self.settle_announced_doubts(env)
         if self.has_disputed_values:
             self.follow_disputed_values()
         self.accepted_overrides.update(OVERRIDE_VALUE.findall(repr([text.values for text in self.node_texts.values()])))
@@ -334,6 +336,14 @@ class SyncMachine(RuleBasedStateMachine):
             assert self.command_line("approve", digest).code == ExitCode.OK
             result = self.sync(*options, env=env)
         assert result.code == ExitCode.OK, result.out + result.err
+
+    def settle_announced_doubts(self, env: int) -> None:
+        """Confirm ConfigDB's own values below an override that has replaced an ambiguous value.
+
+        The sync succeeds while that override is in force, and announces that it will ask when the override ends.
+        """
+        if "cannot tell who owns" in self.sync("--format", "json", env=env).out:
+            assert self.sync("--accept-configdb", env=env).code == ExitCode.OK
 
     def resolve_ambiguity(self, env: int, side: str) -> None:
         """Check that ambiguous keys are unchanged on both sides, then accept one side."""
@@ -536,6 +546,20 @@ def test_override_that_was_accepted_after_a_move_is_still_one_in_its_environment
     machine.node_edits_a_file("1", "globals", (2, True))
     machine.run_to_completion()
     assert machine.get_values("1", "globals")["flat"] == own_value
+
+
+@pytest.mark.slow
+def test_override_that_replaces_an_ambiguous_value_can_be_removed() -> None:
+    machine = SyncMachine()
+    machine.create_nodes()
+    machine.run_to_completion()
+    machine.add_override("1", "globals", "block.y")
+    machine.run_to_completion()
+    machine.lose_records()
+    machine.node_changes_leaf("1", "globals")
+    machine.add_override("1", "globals", "block.y")
+    machine.run_to_completion()
+    machine.teardown()
 
 
 @pytest.mark.long
