@@ -183,26 +183,28 @@ class Run(RunInputs):
         progress.missing_ids = self._find_missing_ids(context, plans, node_ids)
         progress.removed_ids = self._find_removed_ids(context, plans)
         self._update_inventory(context, plans, progress, self._collect_found_ids(plans, node_ids))
+        is_tracked = True
         if self.tracker is not None and self.source.supports_writes:
-            self._track_keys(self.tracker, context, progress)
+            is_tracked = self._track_keys(self.tracker, context, progress)
         fingerprints = {
             report.plan.node: encode_fingerprint(report.fingerprint)
             for report in progress.reports
             if report.fingerprint is not None
         }
-        context.records.save_fingerprints(fingerprints)
+        if is_tracked:  # Otherwise the watch would skip the nodes whose keys it has to count again.
+            context.records.save_fingerprints(fingerprints)
         context.records.save_fqdns({plan.node: plan.fqdn for plan in plans if plan.fqdn})
         if self.options.within is not None:  # These are only reported. It takes a full sync to mark a node as missing.
             progress.missing_ids = tuple(sorted(self.options.within.difference(node_ids), key=natural_sort_key))
 
-    def _track_keys(self, tracker: KeyTracker, context: RunContext, progress: RunProgress) -> None:
-        """Pass on what the run has left in the files. This must follow its last write to ConfigDB."""
+    def _track_keys(self, tracker: KeyTracker, context: RunContext, progress: RunProgress) -> bool:
+        """Pass on what the run has left in the files, after its last write to ConfigDB. Return whether it is stored."""
         reports = [report for report in progress.reports if report.plan.inventory_node]
         checks = {report.plan.node: KeyCheck(report.pending_keys) for report in reports}
         checks |= dict.fromkeys(progress.missing_ids, KeyCheck(is_missing=True))
         has_failed_write = any(len(report.problems) > len(report.plan.problems) for report in reports)
         is_complete = progress.fatal_error is None and not has_failed_write
-        tracker.record([report.observation for report in reports if report.observation], checks, is_complete)
+        return tracker.record([report.observation for report in reports if report.observation], checks, is_complete)
 
     def _collect_found_ids(self, plans: list[NodePlan], node_ids: list[str]) -> set[str] | None:
         """Return the IDs of all nodes that the source has, or None if the run looked only for some."""

@@ -22,7 +22,7 @@ _EXPIRATION_MILLISECONDS = "4294967000"
 
 
 @dataclass(frozen=True)
-class _Request:
+class _QueuedRequest:
     raw: bytes = field(repr=False)
     node_id: str | None
     reply_to: str
@@ -42,7 +42,7 @@ class Simulator:
     clock: Clock
     latencies: Mapping[str, float] = field(default_factory=dict)
     received_bytes: int = 0
-    _pending_reads: deque[_Request] = field(default_factory=deque)
+    _pending_reads: deque[_QueuedRequest] = field(default_factory=deque)
     _delayed_replies: list[tuple[float, int, str, OutgoingReply]] = field(default_factory=list)
     _sequence: itertools.count[int] = field(default_factory=itertools.count)
 
@@ -101,7 +101,7 @@ class Simulator:
         raw = decode(message.body, use_base64=self.settings.base64)
         self.received_bytes += message.size
         call = self.nodes.identify_call(raw) if self.latencies else ""
-        request = _Request(raw, node_id, message.reply_to, self.clock.monotonic() + self.latencies.get(call, 0.0))
+        request = _QueuedRequest(raw, node_id, message.reply_to, self.clock.monotonic() + self.latencies.get(call, 0.0))
         if call == "read":
             # Reads arrive in hundreds, and compressing their output takes seconds in all. On real nodes, that does not
             # delay the writes to other nodes, so reads run only while no other request is waiting.
@@ -109,7 +109,7 @@ class Simulator:
         else:
             self._run_request(request)
 
-    def _run_request(self, request: _Request) -> None:
+    def _run_request(self, request: _QueuedRequest) -> None:
         """Run a request on its nodes, and queue each reply for the time at which it is due."""
         for reply in self.nodes.handle_request(request.raw, request.node_id, int(self.clock.now().timestamp())):
             send_at = request.due_at + reply.delay

@@ -65,10 +65,11 @@ class KeyTracker(Protocol):
 
     def record(
         self, observations: Collection[NodeObservation], checks: Mapping[str, KeyCheck], is_complete: bool, /
-    ) -> None:
+    ) -> bool:
         """Take note of the nodes whose files a sync has examined. ``checks`` is keyed by node ID.
 
-        ``is_complete`` means that the arguments reflect everything that the sync has written to ConfigDB.
+        ``is_complete`` means that the arguments reflect everything that the sync has written to ConfigDB. Returns
+        False if they could not be stored.
         """
 
 

@@ -117,8 +117,9 @@ class SyncTracker:
 
     def record(
         self, observations: Collection[NodeObservation], checks: Mapping[str, KeyCheck], is_complete: bool
-    ) -> None:
+    ) -> bool:
         """Store what is new. Nailgun is contacted only if an observation is, or by the stage ``pre``."""
+        is_stored = False
         with log_tracking_errors():
             self.tracker.record_checks(checks)
             self._record_keys(observations, {node_id for node_id, check in checks.items() if not check.is_missing})
@@ -127,6 +128,8 @@ class SyncTracker:
                 CountStamp(self.tracker.store, self.client).advance(self.run_id)
             else:
                 self.tracker.store.save_count_stamp(None)
+            is_stored = True
+        return is_stored  # noqa: RET504  # The context manager swallows errors.
 
     def _record_keys(self, observations: Collection[NodeObservation], seen_ids: Collection[str]) -> None:
         is_first_stage = self.stage is Stage.PRE
