@@ -73,8 +73,8 @@ class Limits(NamedTuple):
 
 
 LIMITS_BY_NODE_COUNT = {
-    200: Limits(added_node=55, find=7),
-    1000: Limits(added_node=8, find=3, first_stage=12, idle_stage=2.5, clock=1.5, sent_mb=550),
+    200: Limits(added_node=45, find=7),
+    1000: Limits(added_node=9.5, find=3, first_stage=12, idle_stage=1.6, clock=1.5, sent_mb=420),
 }
 
 

@@ -73,7 +73,7 @@ def _measure_first_sync(directory: Path, node_count: int, rounds: int) -> Iterat
         with run_configdb(directory / f"bare-{round_number}") as server:
             time_pairs.append((usage.seconds, _time_bare_client(request_log, server)))
     yield _build_time_ratio(
-        f"first sync of {node_count} nodes / bare client", time_pairs, maximum=2.5, summary=Summary.FIRST_SYNC
+        f"first sync of {node_count} nodes / bare client", time_pairs, maximum=2.2, summary=Summary.FIRST_SYNC
     )
 
 
