@@ -92,7 +92,11 @@ def test_whole_mapping_is_divided_by_service(fuel: FuelCloud, *, is_raw: bool) -
 
 
 def test_first_sync_removes_what_an_earlier_release_wrote_and_leaves_nothing_to_deploy(fuel: FuelCloud) -> None:
-    with mock.patch("configdb_sync.core.overrides.node_services._ALL_TYPES", frozenset()):
+    # The version is part of a node's fingerprint, so the first sync after an upgrade examines every node (U13).
+    with (
+        mock.patch("configdb_sync.core.sync.read.fingerprint.__version__", "0.1.1"),
+        mock.patch("configdb_sync.core.overrides.node_services._ALL_TYPES", frozenset()),
+    ):
         fuel.env.overrides.set(KEY, 4, all_nodes=True)
         fuel.cloud.sync()
         assert deploy_changes(fuel) == "error"
