@@ -8,7 +8,7 @@ from __future__ import annotations
 import os
 import stat
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 
 from configdb_sync.basics.hiera.option_files import OPTION_PATHS
 from configdb_sync.errors import NodeError, NodeFileError
@@ -93,8 +93,19 @@ def read_tree(tree: NodeTree, node_id: str, limits: ReadLimits) -> NodeSnapshot:
         del reader.files[path]
         reader.record_error(path, error)
     files, errors = dict(sorted(reader.files.items())), dict(sorted(reader.errors.items()))
-    option_types = frozenset(name for name, path in OPTION_PATHS.items() if tree.is_file(path))
+    option_types = _find_option_types(tree)
     return NodeSnapshot(node_id, files, errors, hiera_yaml=_read_hiera_yaml(tree), option_types=option_types)
+
+
+def _find_option_types(tree: NodeTree) -> frozenset[str]:
+    """Return the resource types, such as ``nova_config``, whose files exist on the node (F10)."""
+    paths = OPTION_PATHS
+    # A node has few of the services, and one listing is much cheaper than a walk from the root for each missing file.
+    with suppress(OSError), tree.open_directory("/etc") as directory:
+        names = os.listdir(directory.descriptor)  # noqa: PTH208  # Path does not accept a descriptor.
+        prefixes = tuple(f"/etc/{name}/" for name in names)
+        paths = {option_type: path for option_type, path in paths.items() if path.startswith(prefixes)}
+    return frozenset(option_type for option_type, path in paths.items() if tree.is_file(path))
 
 
 def _read_hiera_yaml(tree: NodeTree) -> bytes | None:

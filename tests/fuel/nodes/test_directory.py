@@ -14,6 +14,7 @@ from pathlib import Path
 
 import pytest
 
+from configdb_sync.basics.hiera.option_files import OPTION_PATHS
 from configdb_sync.errors import FileChangedError, NodeError, NodeFileError, SettingsError
 from configdb_sync.fuel.nodes.directory import DirectoryNodes
 from configdb_sync.fuel.nodes.node_files import Nodes, NodeSnapshot, ReadLimits
@@ -37,6 +38,22 @@ def test_directory_nodes_implement_the_nodes_protocol(tmp_path: Path) -> None:
     nodes: Nodes = DirectoryNodes(tmp_path / "x" / "..", env=16)
     assert nodes.location == f"directory:{tmp_path}"
     assert nodes.list_ids() == ["46"]
+
+
+def test_each_service_is_found_once_its_file_exists(tmp_path: Path) -> None:
+    """F10. Nova's directory is a symlink, and Ceph's is empty at first."""
+    create_node(tmp_path)
+    root = tmp_path / "node-46"
+    (root / "etc/ceph").mkdir()
+    (root / "opt/nova").mkdir(parents=True)
+    (root / "etc/nova").symlink_to("../opt/nova")
+    installed_types = set()
+    for option_type, path in OPTION_PATHS.items():
+        file = root / path.lstrip("/")
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.touch()
+        installed_types.add(option_type)
+        assert read_node(open_nodes(tmp_path)).option_types == installed_types
 
 
 def test_node_ids_are_listed_in_natural_order(tmp_path: Path) -> None:
