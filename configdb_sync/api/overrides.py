@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import TypedDict, Unpack
 
 from configdb_sync.api.arguments import Key
-from configdb_sync.api.wiring.option_check import OptionChecker
+from configdb_sync.api.wiring.option_inspection import OptionChecker
 from configdb_sync.api.wiring.override_access import open_editor, open_view
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.tracking import refresh_deployments
@@ -31,10 +31,10 @@ from configdb_sync.core.overrides.export import export_overrides_file
 from configdb_sync.core.overrides.file import OverridesFile
 from configdb_sync.core.overrides.file_apply import ApplyOptions, apply_overrides_file, read_overrides_file
 from configdb_sync.core.overrides.node_data import RawOverride
-from configdb_sync.core.overrides.option_trial import ResultT, add_last_warnings
 from configdb_sync.core.overrides.raw_documents import RawDocuments, RawResult
 from configdb_sync.core.overrides.results import ApplyResult, ChangeResult, ExportResult, OverrideStatus
 from configdb_sync.core.overrides.rules import Rule
+from configdb_sync.core.overrides.validated_changes import ResultT, add_last_warnings
 from configdb_sync.core.overrides.validation import Proposal, Secret, unwrap_value
 from configdb_sync.errors import SettingsError
 

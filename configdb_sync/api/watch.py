@@ -13,7 +13,7 @@ from pathlib import Path
 
 from configdb_sync.api.environment import Environment
 from configdb_sync.api.wiring.deleted_environments import is_deleted_in_fuel, update_status_after_removals
-from configdb_sync.api.wiring.option_edits import check_option_edits
+from configdb_sync.api.wiring.option_drift_check import check_option_edits
 from configdb_sync.api.wiring.override_access import open_view
 from configdb_sync.api.wiring.rollout_findings import check_interrupted_batch, check_stages
 from configdb_sync.api.wiring.runs import build_run_options, open_run
@@ -24,7 +24,7 @@ from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
 from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.deploy.verify.health import HealthMonitor
-from configdb_sync.core.deploy.verify.untried_changes import UntriedChecker
+from configdb_sync.core.deploy.verify.unverified_changes import UntriedChecker
 from configdb_sync.core.overrides.tracking.recorders import log_tracking_errors
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.overrides.view import OverrideView

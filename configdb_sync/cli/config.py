@@ -29,7 +29,7 @@ from configdb_sync.cli.options import (
     with_environment,
 )
 from configdb_sync.cli.output import output_option, show_data, show_masking_note
-from configdb_sync.cli.override_options import dry_run_option, with_sync
+from configdb_sync.cli.override_flags import dry_run_option, with_sync
 from configdb_sync.cli.override_output import show_change_and_sync, show_raw_change
 from configdb_sync.configdb.client import typed
 from configdb_sync.core.inventory.keys import parse_key

@@ -36,7 +36,7 @@ from configdb_sync.cli.options import (
     reason_option,
     with_session,
 )
-from configdb_sync.cli.override_options import (
+from configdb_sync.cli.override_flags import (
     RULE_SETTINGS,
     with_sync,
 )

@@ -41,7 +41,7 @@ from configdb_sync.cli.output import (
     show_lines,
     show_masking_note,
 )
-from configdb_sync.cli.override_options import RULE_SETTINGS, dry_run_option, with_sync
+from configdb_sync.cli.override_flags import RULE_SETTINGS, dry_run_option, with_sync
 from configdb_sync.cli.override_output import (
     format_override_status,
     format_rule_change,

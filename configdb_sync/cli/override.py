@@ -39,7 +39,7 @@ from configdb_sync.cli.output import (
     show_notes,
 )
 from configdb_sync.cli.override_file import apply_overrides, export_overrides
-from configdb_sync.cli.override_options import (
+from configdb_sync.cli.override_flags import (
     READ_SETTINGS,
     RULE_SETTINGS,
     change_type_option,

@@ -33,7 +33,7 @@ from configdb_sync.cli.output import (
     show_notes,
     write_output_file,
 )
-from configdb_sync.cli.override_options import (
+from configdb_sync.cli.override_flags import (
     READ_SETTINGS,
     RULE_SETTINGS,
     change_type_option,

@@ -35,7 +35,7 @@ from configdb_sync.cli.output import (
     show_lines,
     write_output_file,
 )
-from configdb_sync.cli.service_options import with_service_options
+from configdb_sync.cli.serve_settings import with_service_options
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.core.overrides.expiry import format_time
 from configdb_sync.errors import identify_cause

@@ -19,7 +19,7 @@ from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.deploy.report import ServiceStoppedError
 from configdb_sync.core.inventory.selection import Names
 from configdb_sync.errors import ConfigDBSyncError
-from configdb_sync.fuel.nailgun.roster import get_skip_reason
+from configdb_sync.fuel.nailgun.node_list import get_skip_reason
 from configdb_sync.fuel.plugin.fuel_settings import PLUGIN_NAME
 from configdb_sync.infrastructure.store.runs import RunStore
 from configdb_sync.operations.backup.verification import CONFIGDB_DATABASE, STATE_DATABASE, verify_database

@@ -9,7 +9,7 @@ from configdb_sync.api.wiring.session import Session
 from configdb_sync.configdb.client.connect import CONFIGDB
 from configdb_sync.errors import SettingsError
 from configdb_sync.infrastructure.http.transport import TransferLimits
-from configdb_sync.infrastructure.keystone.login import Login, read_login
+from configdb_sync.infrastructure.keystone.authentication import Login, read_login
 from configdb_sync.infrastructure.keystone.registration import INTERFACES, Registration, RegistrationStep, register
 
 __all__ = ["INTERFACES", "Registration", "RegistrationStep", "log_in", "register_configdb"]

@@ -16,7 +16,7 @@ from configdb_sync.fuel.plugin.fuel_settings import build_no_login_error
 from configdb_sync.fuel.plugin.units import ServiceError
 from configdb_sync.infrastructure.http.listen_address import ListenAddress
 from configdb_sync.infrastructure.http.session import NO_RETRIES
-from configdb_sync.infrastructure.keystone.login import read_login
+from configdb_sync.infrastructure.keystone.authentication import read_login
 from configdb_sync.operations.services import systemd
 from configdb_sync.operations.services.presets import Preset, check_not_overridden
 from configdb_sync.operations.services.systemd import Service, ServiceStatus, ServiceUpdate

@@ -149,8 +149,8 @@ def _ask_nodes(
 ) -> LookupResult:
     """Add what the nodes have for a service option, if its file is known (U38)."""
     # Deferred: other queries read only ConfigDB.
-    from configdb_sync.api.wiring.option_check import OptionChecker
-    from configdb_sync.core.overrides.option_check import list_questions
+    from configdb_sync.api.wiring.option_inspection import OptionChecker
+    from configdb_sync.core.overrides.option_validation import list_questions
     from configdb_sync.core.queries.option_lookup import add_option_facts
 
     questions = list_questions(key, None)

@@ -10,8 +10,8 @@ from datetime import timedelta
 from functools import cache, partial
 from pathlib import Path
 
-from configdb_sync.api.wiring.option_check import OptionChecker
-from configdb_sync.api.wiring.option_edits import check_option_edits, check_reset_options
+from configdb_sync.api.wiring.option_drift_check import check_option_edits, check_reset_options
+from configdb_sync.api.wiring.option_inspection import OptionChecker
 from configdb_sync.api.wiring.override_access import open_editor, open_view
 from configdb_sync.api.wiring.readers import load_reader_map
 from configdb_sync.api.wiring.rollout_findings import check_interrupted_batch, check_stages, notify_fuel
@@ -32,7 +32,7 @@ from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.deploy.plan import BatchSize, NodeCondition, PlanOptions, RolloutPlan
 from configdb_sync.core.deploy.prepare.changed_keys import ChangeFinder
 from configdb_sync.core.deploy.prepare.edited_files import HandEditFinder
-from configdb_sync.core.deploy.prepare.option_questions import PlanOptionCheck
+from configdb_sync.core.deploy.prepare.option_preflight import PlanOptionCheck
 from configdb_sync.core.deploy.report import RolloutReport
 from configdb_sync.core.deploy.runner import run_rollout
 from configdb_sync.core.deploy.target import RolloutSelection
@@ -48,7 +48,7 @@ from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.sync.report.outcome import Report
 from configdb_sync.core.sync.run import Run
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
-from configdb_sync.fuel.nailgun.roster import FAILED_STATUSES
+from configdb_sync.fuel.nailgun.node_list import FAILED_STATUSES
 from configdb_sync.fuel.plugin.fuel_settings import build_no_nailgun_error
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.lease import Lease, lock_rollout

@@ -31,7 +31,7 @@ from configdb_sync.core.sync.stages import format_note_log_line
 from configdb_sync.errors import ConfigDBError, EnvironmentMismatchError, NailgunError, NodeError, SettingsError
 from configdb_sync.fuel.mcollective.bus_settings import BusLimits, BusSettings, read_config
 from configdb_sync.fuel.nailgun.client import NailgunClient
-from configdb_sync.fuel.nailgun.roster import Roster, get_skip_reason
+from configdb_sync.fuel.nailgun.node_list import Roster, get_skip_reason
 from configdb_sync.fuel.nodes.directory import DirectoryNodes
 from configdb_sync.fuel.nodes.hiera_backend import RemovalRequest, RemovalResult, remove_in_trees, remove_over_bus
 from configdb_sync.fuel.nodes.nailgun import NailgunNodes

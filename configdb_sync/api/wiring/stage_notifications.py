@@ -13,7 +13,7 @@ from configdb_sync.api.wiring.sources import get_provider
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.deploy.verify.health import HealthMonitor
-from configdb_sync.core.deploy.verify.untried_changes import UntriedChecker, describe_untried_keys, list_untried_keys
+from configdb_sync.core.deploy.verify.unverified_changes import UntriedChecker, describe_untried_keys, list_untried_keys
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.operations.findings.notifications import format_heading

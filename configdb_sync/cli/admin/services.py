@@ -16,7 +16,7 @@ from configdb_sync.cli.options import F
 from configdb_sync.cli.output import show_error, show_message
 from configdb_sync.cli.serve.configdb import serve_configdb
 from configdb_sync.cli.serve.tenants import check_tenants_options, serve_tenants
-from configdb_sync.cli.service_options import build_service_definition
+from configdb_sync.cli.serve_settings import build_service_definition
 from configdb_sync.cli.watch import check_watch_options, watch
 from configdb_sync.operations.services.systemd import ServiceUpdate, UnitStep
 

@@ -14,7 +14,7 @@ from configdb_sync.cli.help import command
 from configdb_sync.cli.options import STATE_SETTINGS, with_session
 from configdb_sync.cli.output import set_log_run_id
 from configdb_sync.cli.serve.options import field_option, shared_options
-from configdb_sync.cli.service_options import with_service_options
+from configdb_sync.cli.serve_settings import with_service_options
 
 _option = functools.partial(field_option, ConfigDBServerOptions)
 

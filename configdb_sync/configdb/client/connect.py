@@ -20,7 +20,7 @@ from configdb_sync.infrastructure.http.trust import Trust
 from configdb_sync.infrastructure.keystone.clouds import SERVICE_TYPE
 
 if TYPE_CHECKING:
-    from configdb_sync.infrastructure.keystone.login import Login
+    from configdb_sync.infrastructure.keystone.authentication import Login
 
 CATALOG = "catalog"
 
@@ -68,7 +68,7 @@ def connect(
     @functools.cache
     def load_login() -> Login:
         # Imported here because keystoneauth takes longer to load than everything else together.
-        from configdb_sync.infrastructure.keystone.login import read_login
+        from configdb_sync.infrastructure.keystone.authentication import read_login
 
         variables = os.environ if environ is None else environ
         keystone_trust = get_default_trust(variables.get("OS_AUTH_URL", ""))

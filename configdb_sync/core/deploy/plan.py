@@ -14,7 +14,7 @@ from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.basics.common.truth import NoTruthValue
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.option_values import WantedOption
+from configdb_sync.core.overrides.desired_options import WantedOption
 from configdb_sync.core.overrides.rules import FailedValue
 from configdb_sync.core.overrides.service_options import OptionTexts, ServiceOption, is_file_option, is_known_option
 from configdb_sync.core.sync.diff import LeafChange

@@ -16,7 +16,7 @@ from dataclasses import replace
 from configdb_sync.basics.common.names import format_names, natural_sort_key
 from configdb_sync.basics.common.wording import describe_outage, format_node_ids, group_by_line
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
-from configdb_sync.basics.hiera.option_users import list_affected_programs
+from configdb_sync.basics.hiera.option_consumers import list_affected_programs
 from configdb_sync.core.deploy.clusters import CLUSTERS, CONTROL_PLANE, list_peers
 from configdb_sync.core.deploy.execute.admission import (
     admit_batch,
@@ -35,10 +35,10 @@ from configdb_sync.core.deploy.journal import JournalEntry, OpenBatch
 from configdb_sync.core.deploy.plan import Batch, ChangedKey, RolloutPlan
 from configdb_sync.core.deploy.report import RETRY_HINT, DegradedClusterError, RolloutFailedError, RolloutReport
 from configdb_sync.core.deploy.show.report_text import format_still_open
-from configdb_sync.core.deploy.show.way_back import describe_way_back
+from configdb_sync.core.deploy.show.revert_instructions import describe_way_back
 from configdb_sync.core.deploy.verify.health import MAX_WAIT_SECONDS
 from configdb_sync.core.deploy.verify.probe import MISSING_PROBE_HINT, PROBE_ITEM, describe_missing_probe
-from configdb_sync.core.deploy.verify.untried_changes import UntriedChecker
+from configdb_sync.core.deploy.verify.unverified_changes import UntriedChecker
 from configdb_sync.core.overrides.rules import Change
 from configdb_sync.core.overrides.tracking.states import OriginalLines
 from configdb_sync.errors import ConfigDBSyncError, PlanChangedError, RunOutcomeUnknownError, UnsafeError

@@ -13,9 +13,9 @@ from configdb_sync.core.deploy.plan import Admission, NodeChanges, NodeCondition
 from configdb_sync.core.deploy.prepare.batching import build_plan
 from configdb_sync.core.deploy.prepare.changed_keys import ChangeFinder
 from configdb_sync.core.deploy.prepare.edited_files import HandEditFinder
-from configdb_sync.core.deploy.prepare.option_questions import PlanOptionCheck
+from configdb_sync.core.deploy.prepare.option_preflight import PlanOptionCheck
 from configdb_sync.core.deploy.prepare.service_starts import announce_starts
-from configdb_sync.core.deploy.show.way_back import find_causes
+from configdb_sync.core.deploy.show.revert_instructions import find_causes
 from configdb_sync.core.overrides.blocking import BlockedChanges
 from configdb_sync.core.overrides.editor import AttemptRequest
 from configdb_sync.core.overrides.rules import Change

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from configdb_sync.basics.common.names import sanitize_line
 from configdb_sync.core.overrides.service_options import ServiceOption
-from configdb_sync.fuel.nodes.option_survey import ENABLED_BACKENDS, OptionFacts, PlannedLines
+from configdb_sync.fuel.nodes.option_facts import ENABLED_BACKENDS, OptionFacts, PlannedLines
 from configdb_sync.fuel.nodes.service_files import Daemon
 
 _DEFAULT = "DEFAULT"

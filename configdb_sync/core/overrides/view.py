@@ -23,7 +23,7 @@ from configdb_sync.core.overrides.rendering import Rendering, render
 from configdb_sync.core.overrides.results import OverrideStatus, RemovedOverride
 from configdb_sync.core.overrides.rules import Rule, RuleSet, select_active_rules
 from configdb_sync.core.overrides.storage import OverrideStorage, check_rules_exist
-from configdb_sync.core.overrides.tracking.alike_nodes import is_described
+from configdb_sync.core.overrides.tracking.equivalent_nodes import is_described
 from configdb_sync.core.overrides.tracking.pending import iter_key_states
 from configdb_sync.core.overrides.tracking.states import Deployments, KeyState, NodeState, State, TrackedNode
 
@@ -39,7 +39,7 @@ class OverrideView:
         now: The time that decides which rules have expired.
         load_tracked: Returns what the tracker has, by node ID. It is called once.
         load_edited_keys: Returns the keys of a node whose own values come from an edit.
-        is_tracker_current: Returns whether the tracker knows of all that ConfigDB has at a time. See ``count_stamp``.
+        is_tracker_current: Returns whether the tracker is up to date at the given time. See ``count_validity``.
     """
 
     storage: OverrideStorage
@@ -95,7 +95,7 @@ class OverrideView:
     ) -> dict[str, Node]:
         """Return, by ID of each node, the first one on which the overrides are known to do the same. It may be itself.
 
-        ``describe`` returns whatever else the caller's result depends on. See ``tracking.alike_nodes``.
+        ``describe`` returns whatever else the caller's result depends on. See ``tracking.equivalent_nodes``.
         """
         # The stable overrides of a blocked change differ from node to node.
         if len(nodes) < 2 or rule_set.attempts or not self.is_tracker_current(self.now):

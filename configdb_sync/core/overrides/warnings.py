@@ -21,12 +21,12 @@ from configdb_sync.core.overrides.derived_values import (
     find_stale_copies,
     is_read_by_globals_task,
 )
+from configdb_sync.core.overrides.desired_options import find_blocking_entries, list_wanted_options
 from configdb_sync.core.overrides.effects import compute_state, find_hidden_list_sources
 from configdb_sync.core.overrides.expiry import format_time
 from configdb_sync.core.overrides.ledger import ChangedList, CopiedValue, HeldBackValue, compute_digest
 from configdb_sync.core.overrides.literal_keys import describe_literal_keys
 from configdb_sync.core.overrides.node_data import Documents, NodeData, RawOverride
-from configdb_sync.core.overrides.option_values import find_blocking_entries, list_wanted_options
 from configdb_sync.core.overrides.rendering import Rendering, get_block_value
 from configdb_sync.core.overrides.rules import Failure, Rule, RuleSet, Scope
 from configdb_sync.core.overrides.service_options import iter_option_parameters

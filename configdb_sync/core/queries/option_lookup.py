@@ -14,12 +14,12 @@ from configdb_sync.basics.common.names import format_names, sanitize_line
 from configdb_sync.basics.common.value_format import format_value
 from configdb_sync.basics.common.wording import group_by_line
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
-from configdb_sync.core.overrides.option_check import mask_option_value
+from configdb_sync.core.overrides.option_validation import mask_option_value
 from configdb_sync.core.overrides.service_options import format_option_texts
 from configdb_sync.core.queries.explanation import ExplainedOption
 from configdb_sync.core.queries.results import LookupResult, MissingKeyError
 from configdb_sync.errors import SettingsError
-from configdb_sync.fuel.nodes.option_survey import OptionFacts
+from configdb_sync.fuel.nodes.option_facts import OptionFacts
 
 
 def add_option_facts(

@@ -11,14 +11,14 @@ from configdb_sync.basics.hiera.layouts import NodeFacts, extract_facts
 from configdb_sync.core.inventory.keys import get_value, is_overlapping
 from configdb_sync.core.overrides.debug_log import log_rule_outcomes
 from configdb_sync.core.overrides.rendering import Rendering
+from configdb_sync.core.sync.attribute.base_values import NodeValues
 from configdb_sync.core.sync.attribute.documents import load_documents
 from configdb_sync.core.sync.attribute.evidence import iter_versions
-from configdb_sync.core.sync.attribute.own_values import NodeValues
 from configdb_sync.core.sync.decide.changes import add_change, decide_with_overrides
 from configdb_sync.core.sync.decide.decision import Decision
 from configdb_sync.core.sync.decide.failed_files import is_affected_by_overrides
-from configdb_sync.core.sync.decide.notes_and_doubts import add_notes_and_doubts
 from configdb_sync.core.sync.decide.override_warnings import find_override_warnings
+from configdb_sync.core.sync.decide.plan_notes import add_notes_and_doubts
 from configdb_sync.core.sync.decide.rendered_rules import follow_plugin_copies, render_rules
 from configdb_sync.core.sync.decide.unsafe_changes import withhold_shrunken_uploads
 from configdb_sync.core.sync.node_log import log_failure, log_step

@@ -32,7 +32,7 @@ from configdb_sync.errors import (
     UnknownOriginError,
     UnsafeError,
 )
-from configdb_sync.fuel.nailgun.roster import DEPLOYING, READY
+from configdb_sync.fuel.nailgun.node_list import DEPLOYING, READY
 
 
 class FailureKind(Enum):

@@ -41,7 +41,7 @@ from configdb_sync.fuel.nailgun.model import (
     PluginSettings,
     UndeployedChange,
 )
-from configdb_sync.fuel.nailgun.roster import READY
+from configdb_sync.fuel.nailgun.node_list import READY
 from configdb_sync.fuel.nailgun.transactions import TaskDefinition, TaskRun, TaskStatus, Transaction
 from configdb_sync.infrastructure.http import json_bodies, urls
 from configdb_sync.infrastructure.http.session import ApiCall, ApiSession, RetryPolicy, Timing, get_auth_scheme

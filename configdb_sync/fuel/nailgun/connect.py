@@ -94,7 +94,7 @@ def connect(
             login_environ = {**environ, "OS_AUTH_URL": f"{base_url}/keystone"}
         login_environ = {**login_environ, **get_master_defaults(login_environ, {get_host(base_url)})}
         # Imported late, because loading keystoneauth takes longer than a small run.
-        from configdb_sync.infrastructure.keystone.login import read_login
+        from configdb_sync.infrastructure.keystone.authentication import read_login
 
         keystone_trust = get_keystone_trust(trust, login_environ, base_url)
         return read_login(

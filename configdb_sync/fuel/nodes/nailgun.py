@@ -16,7 +16,7 @@ from functools import cached_property
 from configdb_sync.basics.common.jsonvalues import Json, dumps, hash_value
 from configdb_sync.errors import ConfigDBSyncError, NodeError, NodeFileError
 from configdb_sync.fuel.nailgun.client import NODES_PER_REQUEST, NailgunClient
-from configdb_sync.fuel.nailgun.roster import Roster
+from configdb_sync.fuel.nailgun.node_list import Roster
 from configdb_sync.fuel.nodes.node_files import NAILGUN_LOCATION, NodeFile, NodeSnapshot
 
 ASTUTE_FILE = "astute.yaml"

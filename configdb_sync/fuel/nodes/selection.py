@@ -12,7 +12,7 @@ from functools import cached_property
 
 from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.errors import NodeError, NotDeployedError
-from configdb_sync.fuel.nailgun.roster import DEPLOYING, READY, Roster, get_skip_reason
+from configdb_sync.fuel.nailgun.node_list import DEPLOYING, READY, Roster, get_skip_reason
 from configdb_sync.fuel.nodes.node_files import NodeFile, Nodes, NodeSnapshot, SkippedNode
 
 

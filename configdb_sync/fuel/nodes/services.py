@@ -14,7 +14,7 @@ from configdb_sync.basics.hiera.option_files import OPTION_FILES
 from configdb_sync.errors import NodeError
 from configdb_sync.fuel.mcollective.outcomes import Rpc
 from configdb_sync.fuel.nodes.health import CHECK_SECONDS, CHECKS, HealthSample, parse_health
-from configdb_sync.fuel.nodes.option_descriptions import (
+from configdb_sync.fuel.nodes.option_definitions import (
     OptionDescriptions,
     OptionQuestion,
     RejectedLine,

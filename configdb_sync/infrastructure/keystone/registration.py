@@ -12,8 +12,8 @@ from keystoneauth1.plugin import AUTH_INTERFACE
 
 from configdb_sync.errors import AccessError, SettingsError, UnexpectedResponseError
 from configdb_sync.infrastructure.http import urls
+from configdb_sync.infrastructure.keystone.authentication import Login, choose_version_url
 from configdb_sync.infrastructure.keystone.clouds import SERVICE_TYPE, Domain
-from configdb_sync.infrastructure.keystone.login import Login, choose_version_url
 
 KeystoneObject = Mapping[str, Any]
 """A resource as the API returns it. It always has an ``id``."""

@@ -14,11 +14,11 @@ from configdb_sync.core.readers.model import ReaderMap
 from configdb_sync.errors import SettingsError, StateError
 from configdb_sync.fuel.nailgun.client import NailgunClient
 from configdb_sync.fuel.nailgun.connect import get_keystone_trust, get_nailgun_trust
-from configdb_sync.fuel.nailgun.roster import get_skip_reason
+from configdb_sync.fuel.nailgun.node_list import get_skip_reason
 from configdb_sync.infrastructure.http.trust import Trust
 from configdb_sync.infrastructure.http.urls import get_host
+from configdb_sync.infrastructure.keystone.authentication import read_login
 from configdb_sync.infrastructure.keystone.clouds import MASTER_DOMAIN, Cloud
-from configdb_sync.infrastructure.keystone.login import read_login
 from configdb_sync.operations.backup.state_copy import verify_secrets
 from configdb_sync.operations.doctor.results import HealthCheck
 

@@ -45,7 +45,7 @@ from configdb_sync.operations.findings.overrides import OverrideFindings, collec
 from configdb_sync.operations.findings.store import DELETED, FORGOTTEN, FindingStore, WatchRound
 
 if TYPE_CHECKING:
-    from configdb_sync.core.deploy.execute.option_edits import OptionEdit
+    from configdb_sync.core.deploy.execute.option_drift import OptionEdit
     from configdb_sync.core.sync.run import Run
 
 _PLAN_FAILURE_KINDS = frozenset(

@@ -221,7 +221,7 @@ class KeystoneSessions(Sessions):
 
 def _create_login(environ: Mapping[str, str], limits: TransferLimits) -> Any:
     # Imported here because keystoneauth is slow to load and only needed with Keystone.
-    from configdb_sync.infrastructure.keystone.login import read_login
+    from configdb_sync.infrastructure.keystone.authentication import read_login
 
     return read_login(environ, limits=limits)
 

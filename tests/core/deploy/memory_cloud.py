@@ -31,10 +31,10 @@ from configdb_sync.core.deploy.journal import JournalEntry, RolloutJournal
 from configdb_sync.core.deploy.plan import Batch, BatchSize, NodeChanges, PlanOptions, RolloutPlan
 from configdb_sync.core.deploy.prepare.batching import build_plan
 from configdb_sync.core.deploy.prepare.changed_keys import ChangeFinder
-from configdb_sync.core.deploy.prepare.option_questions import PlanOptionCheck
+from configdb_sync.core.deploy.prepare.option_preflight import PlanOptionCheck
 from configdb_sync.core.deploy.report import RolloutReport
 from configdb_sync.core.deploy.runner import run_rollout
-from configdb_sync.core.deploy.show.way_back import find_causes
+from configdb_sync.core.deploy.show.revert_instructions import find_causes
 from configdb_sync.core.deploy.verify.health import MAX_WAIT_SECONDS, HealthMonitor
 from configdb_sync.core.deploy.verify.probe import CommandProbe
 from configdb_sync.core.inventory.keys import parse_key
@@ -56,7 +56,7 @@ from configdb_sync.core.sync.plan import EnvironmentChange, NodePlan
 from configdb_sync.core.sync.report.outcome import NodeReport, Report
 from configdb_sync.errors import NodeError
 from configdb_sync.fuel.nailgun.client import NailgunClient
-from configdb_sync.fuel.nodes.option_survey import OptionSurveyor
+from configdb_sync.fuel.nodes.option_facts import OptionSurveyor
 from configdb_sync.infrastructure.http.transport import InProcessTransport
 from configdb_sync.infrastructure.store.bootstrap import open_store
 from configdb_sync.infrastructure.store.database import Database

@@ -7,14 +7,14 @@ from typing import Any
 
 import pytest
 
-from configdb_sync.core.deploy.execute.option_edits import OptionEditFinder, list_deployed_options
+from configdb_sync.core.deploy.execute.option_drift import OptionEditFinder, list_deployed_options
 from configdb_sync.core.deploy.execute.service_restarts import ServiceSupervisor
 from configdb_sync.core.deploy.plan import NodeCondition
 from configdb_sync.core.deploy.prepare.batching import build_plan
 from configdb_sync.core.deploy.prepare.direct_or_tasks import find_data_obstacle, find_release_obstacle
-from configdb_sync.core.deploy.prepare.option_questions import PlanOptionCheck
-from configdb_sync.fuel.nodes.option_descriptions import OptionDescription
-from configdb_sync.fuel.nodes.option_survey import OptionFacts, OptionQuestions, Survey
+from configdb_sync.core.deploy.prepare.option_preflight import PlanOptionCheck
+from configdb_sync.fuel.nodes.option_definitions import OptionDescription
+from configdb_sync.fuel.nodes.option_facts import OptionFacts, OptionQuestions, Survey
 from configdb_sync.fuel.nodes.service_files import Daemon, OptionSource, ServiceFile
 from tests.core.deploy.memory_cloud import MASKER, OPTION, SECRET, SERVICE, TITLE, MemoryCloud
 

@@ -8,7 +8,7 @@ from unittest import mock
 
 import pytest
 
-from configdb_sync.fuel.nodes.option_descriptions import OptionDescription
+from configdb_sync.fuel.nodes.option_definitions import OptionDescription
 from tests.core.deploy.memory_cloud import MemoryCloud, open_memory_cloud
 
 BACKENDS, VOLUME = "DEFAULT/enabled_backends", "cinder-volume"

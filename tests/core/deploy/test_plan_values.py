@@ -12,9 +12,9 @@ from configdb_sync.core.deploy.plan import Batch, ChangedKey, NodeChanges, Plann
 from configdb_sync.core.deploy.prepare.old_and_new_values import add_option_facts
 from configdb_sync.core.deploy.show.plan_text import render_rollout_plan
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.option_check import collect_warnings
-from configdb_sync.fuel.nodes.option_descriptions import OptionDescription, OptionQuestion
-from configdb_sync.fuel.nodes.option_survey import OptionFacts, build_failed_survey
+from configdb_sync.core.overrides.option_validation import collect_warnings
+from configdb_sync.fuel.nodes.option_definitions import OptionDescription, OptionQuestion
+from configdb_sync.fuel.nodes.option_facts import OptionFacts, build_failed_survey
 from configdb_sync.fuel.nodes.service_files import OptionSource, ServiceFile
 from tests.core.deploy.conftest import (
     MANAGED_OPTION,

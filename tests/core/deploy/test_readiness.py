@@ -14,7 +14,7 @@ from configdb_sync.core.deploy.verify.stability import ERROR_SECONDS, SETTLE_SEC
 from configdb_sync.fuel.nodes.health import get_program
 from configdb_sync.fuel.nodes.readiness import GALERA_ITEM
 from tests.core.deploy.memory_cloud import OPTION, SERVICE, BeforeBatch, MemoryCloud
-from tests.core.deploy.test_untried_changes import deploy_untried, list_blocked, run_job
+from tests.core.deploy.test_unverified_changes import deploy_untried, list_blocked, run_job
 
 API, ROUTER, NETWORK = f"api:{SERVICE}", "router:r", "dhcp:n"
 FATAL = "fatal"

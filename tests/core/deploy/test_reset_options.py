@@ -9,7 +9,7 @@ import pytest
 
 from configdb_sync.api import ExitCode
 from configdb_sync.basics.common.stages import Stage
-from configdb_sync.core.deploy.execute.option_edits import mark_reset_options
+from configdb_sync.core.deploy.execute.option_drift import mark_reset_options
 from configdb_sync.errors import BusError
 from tests.core.deploy.conftest import NEW_OPTION, NOVA, FuelCloud, format_option_key
 from tests.core.deploy.memory_cloud import OPTION, SERVICE, TITLE, MemoryCloud

@@ -7,14 +7,14 @@ from typing import Any
 
 import pytest
 
-from configdb_sync.basics.hiera.option_files import OPTION_FILES
-from configdb_sync.basics.hiera.option_users import (
+from configdb_sync.basics.hiera.option_consumers import (
     SERVER_DEFAULT_OPTIONS,
     SERVER_SECTIONS,
     list_affected_programs,
     list_unaffected_programs,
 )
-from configdb_sync.core.deploy.execute.option_edits import OptionEditFinder, list_deployed_options
+from configdb_sync.basics.hiera.option_files import OPTION_FILES
+from configdb_sync.core.deploy.execute.option_drift import OptionEditFinder, list_deployed_options
 from configdb_sync.errors import UnsafeError
 from configdb_sync.fuel.nodes.service_files import Daemon, OptionSource, ServiceFile
 from tests.core.deploy.memory_cloud import BAD, MemoryCloud

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.core.deploy.show.way_back import find_causes
+from configdb_sync.core.deploy.show.revert_instructions import find_causes
 from configdb_sync.core.history.undo import UndoConflictError
 from configdb_sync.core.overrides.rules import RuleSet
 from configdb_sync.operations.status.parameters import OverridesQuery

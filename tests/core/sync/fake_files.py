@@ -6,8 +6,8 @@ from configdb_sync.basics.common.jsonvalues import Document
 from configdb_sync.basics.hiera.documents import HieraReader
 from configdb_sync.basics.hiera.marker import Marker, replace_marker
 from configdb_sync.basics.hiera.writer import render_new_file
+from configdb_sync.core.sync.attribute.base_values import SourceDocument
 from configdb_sync.core.sync.attribute.origin import Evidence
-from configdb_sync.core.sync.attribute.own_values import SourceDocument
 from configdb_sync.infrastructure.store.records import Record
 
 

@@ -27,7 +27,7 @@ from configdb_sync.core.sync.report.progress import NullListener, RunProgress
 from configdb_sync.core.sync.run import Run
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.fuel.nailgun.model import NailgunNode
-from configdb_sync.fuel.nailgun.roster import Roster
+from configdb_sync.fuel.nailgun.node_list import Roster
 from configdb_sync.fuel.nodes.directory import DirectoryNodes
 from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse
 from configdb_sync.infrastructure.store.database import Database

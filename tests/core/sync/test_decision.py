@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from configdb_sync.basics.common.jsonvalues import hash_document
 from configdb_sync.basics.hiera.marker import Marker
 from configdb_sync.configdb.client.level_merge import merge_levels
-from configdb_sync.core.sync.attribute.own_values import derive_node_values
+from configdb_sync.core.sync.attribute.base_values import derive_node_values
 from configdb_sync.core.sync.decide.decision import Decision, decide_document, get_keys_overridden_after_write
 from configdb_sync.core.sync.plan import FileAction
 from configdb_sync.infrastructure.store.records import Record, decode_record, encode_record

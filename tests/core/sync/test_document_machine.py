@@ -33,10 +33,10 @@ from configdb_sync.configdb.client.level_merge import merge_levels
 from configdb_sync.core.inventory.keys import get_value, is_overlapping
 from configdb_sync.core.overrides.ledger import KeyDigest, Ledger, compute_digest
 from configdb_sync.core.overrides.rules import NO_RULES
+from configdb_sync.core.sync.attribute.base_values import SourceDocument
 from configdb_sync.core.sync.attribute.documents import derive_file_values
 from configdb_sync.core.sync.attribute.lost_records import attach_record
 from configdb_sync.core.sync.attribute.origin import Evidence
-from configdb_sync.core.sync.attribute.own_values import SourceDocument
 from configdb_sync.core.sync.decide.decision import Decision, decide_document
 from configdb_sync.core.sync.options import Accept, RunOptions
 from configdb_sync.core.sync.plan import FileAction

@@ -9,7 +9,7 @@ import pytest
 from configdb_sync.core.overrides.ledger import Ledger, PluginCopy, compute_digest
 from configdb_sync.core.overrides.node_data import NodeData
 from configdb_sync.core.overrides.rules import Rule
-from configdb_sync.core.sync.attribute.own_values import NodeValues, SourceDocument
+from configdb_sync.core.sync.attribute.base_values import NodeValues, SourceDocument
 from configdb_sync.core.sync.attribute.plugin_copies import follow_copies
 from configdb_sync.core.sync.options import Accept
 from configdb_sync.infrastructure.store.records import OverriddenKey, Record

@@ -14,7 +14,7 @@ from configdb_sync.errors import AccessError, SettingsError, UnavailableError, U
 from configdb_sync.fuel.nailgun.connect import connect
 from configdb_sync.infrastructure.http.session import RetryPolicy
 from configdb_sync.infrastructure.http.tokens import FixedToken
-from configdb_sync.infrastructure.keystone import login
+from configdb_sync.infrastructure.keystone import authentication
 from tests.configdb.client.support import fake_timing
 from tests.fuel.nailgun.conftest import create_small_nailgun
 from tests.infrastructure.keystone.fake import ENVIRON, KEYSTONE, FakeKeystone
@@ -89,7 +89,7 @@ def test_keystone_on_nailguns_host_uses_the_same_ca_file(
         trust_settings.append({"ca": default_ca, "ignore_hostname": ignore_hostname})
         return FixedToken("CANARY")
 
-    monkeypatch.setattr(login, "read_login", read_login)
+    monkeypatch.setattr(authentication, "read_login", read_login)
     for url in ("https://master.example:8443/keystone/v3", "https://elsewhere.example:5000/v3"):
         environ = ENVIRON | {"OS_AUTH_URL": url}
         with connect(NAILGUN, environ=environ, ca_file=ca_file) as client:

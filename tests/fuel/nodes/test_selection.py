@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 
 from configdb_sync.errors import NodeError, NodeFileError
 from configdb_sync.fuel.nailgun.model import NailgunNode
-from configdb_sync.fuel.nailgun.roster import Roster
+from configdb_sync.fuel.nailgun.node_list import Roster
 from configdb_sync.fuel.nodes.node_files import NodeFile, NodeSnapshot, SkippedNode
 from configdb_sync.fuel.nodes.selection import SelectedNodes
 

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from configdb_sync.infrastructure.keystone.login import build_discovery_url, choose_version_url
+from configdb_sync.infrastructure.keystone.authentication import build_discovery_url, choose_version_url
 
 PROXY_URL = "https://master:8443/keystone/"
 

@@ -12,8 +12,8 @@ from configdb_sync.errors import AccessError
 from configdb_sync.fuel.plugin.fuel_settings import Master, add_master_defaults
 from configdb_sync.infrastructure.http.transport import TransferLimits
 from configdb_sync.infrastructure.keystone import clouds
+from configdb_sync.infrastructure.keystone.authentication import read_login
 from configdb_sync.infrastructure.keystone.clouds import Domain
-from configdb_sync.infrastructure.keystone.login import read_login
 from configdb_sync.infrastructure.web.access import KeystoneAccess
 from configdb_sync.tenant_service.status_page.sessions import KeystoneSessions, log_in
 from tests.peers.keystone import Keystone

@@ -17,7 +17,7 @@ from configdb_sync.core.deploy.execute.rollout import Rollout
 from configdb_sync.core.deploy.plan import Batch, ChangedKey, RolloutPlan
 from configdb_sync.core.deploy.report import RETRY_HINT, RolloutFailedError
 from configdb_sync.core.deploy.verify.probe import MISSING_PROBE_HINT, PROBE_ITEM
-from configdb_sync.core.deploy.verify.untried_changes import UntriedChecker, find_likely_causes
+from configdb_sync.core.deploy.verify.unverified_changes import UntriedChecker, find_likely_causes
 from configdb_sync.core.overrides.attempts import KeyDigests
 from configdb_sync.core.overrides.editor import AttemptRequest
 from configdb_sync.core.overrides.rules import Failure

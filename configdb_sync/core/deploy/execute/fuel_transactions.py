@@ -35,7 +35,7 @@ from configdb_sync.errors import (
 )
 from configdb_sync.fuel.nailgun.client import NailgunClient
 from configdb_sync.fuel.nailgun.model import MASTER_UID, NailgunNode
-from configdb_sync.fuel.nailgun.roster import FAILED_STATUSES, READY, get_skip_reason
+from configdb_sync.fuel.nailgun.node_list import FAILED_STATUSES, READY, get_skip_reason
 from configdb_sync.fuel.nailgun.transactions import (
     PARENT_NAME,
     TaskStatus,

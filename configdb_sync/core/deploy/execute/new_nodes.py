@@ -4,7 +4,7 @@ Fuel writes an option that no manifest declares after it has started the service
 ``deploy`` may restart that service. A new node has no instances yet, so the last stage starts this. A new controller
 already serves requests, so it waits for ``deploy``, which checks its peers first.
 
-The same background job checks the deployed nodes that got an untried change. See ``verify.untried_changes``.
+The same background job checks the deployed nodes that got an untried change. See ``verify.unverified_changes``.
 """
 
 from __future__ import annotations
@@ -20,15 +20,15 @@ from configdb_sync.core.deploy.execute.service_restarts import ServiceSupervisor
 from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.deploy.plan import Batch, NodeChanges
 from configdb_sync.core.deploy.prepare.direct_or_tasks import find_key_obstacle
-from configdb_sync.core.deploy.prepare.option_verdicts import Replies, drop_keys, find_ignored_keys, list_questions
+from configdb_sync.core.deploy.prepare.preflight_results import Replies, drop_keys, find_ignored_keys, list_questions
 from configdb_sync.core.deploy.report import RolloutFailedError, ServiceStoppedError
 from configdb_sync.core.deploy.verify.health import HealthMonitor
-from configdb_sync.core.deploy.verify.untried_changes import UntriedChecker
+from configdb_sync.core.deploy.verify.unverified_changes import UntriedChecker
 from configdb_sync.core.overrides.attempts import KeyDigests
 from configdb_sync.core.overrides.editor import AttemptRequest
 from configdb_sync.core.overrides.tracking.states import UntriedChange
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
-from configdb_sync.fuel.nodes.option_survey import ENABLED_BACKENDS
+from configdb_sync.fuel.nodes.option_facts import ENABLED_BACKENDS
 
 _LOG = logging.getLogger(__name__)
 

@@ -59,7 +59,7 @@ class RolloutTarget(Protocol):
         """Return what is left to deploy on some nodes, by node ID. Those that have left the environment are omitted."""
 
     def find_causes(self, keys: Collection[tuple[str, KeyPath]]) -> list[Change]:
-        """Return the changes of the overrides behind some pairs of node ID and key. See ``way_back``."""
+        """Return the changes of the overrides behind some pairs of node ID and key. See ``revert_instructions``."""
 
     def change_attempts(self, request: AttemptRequest, /) -> BlockedChanges:
         """Record an event of the rollout with the rules. See ``OverrideEditor.change_attempts``."""

@@ -12,8 +12,8 @@ from dataclasses import dataclass, field
 from itertools import chain
 
 from configdb_sync.basics.common.names import format_names
+from configdb_sync.basics.hiera.option_consumers import list_affected_programs
 from configdb_sync.basics.hiera.option_files import KNOWN_PROGRAMS, OPTION_FILES
-from configdb_sync.basics.hiera.option_users import list_affected_programs
 from configdb_sync.core.deploy.plan import Batch, NodeChanges
 from configdb_sync.core.deploy.prepare.file_checks import (
     NodeFacts,
@@ -23,7 +23,7 @@ from configdb_sync.core.deploy.prepare.file_checks import (
 )
 from configdb_sync.core.deploy.prepare.traffic_hazards import ROUTING_AGENTS
 from configdb_sync.core.deploy.report import RETRY_HINT, RolloutFailedError, build_node_error, unwrap_results
-from configdb_sync.core.overrides.option_check import describe_unreached_readers, is_ignored, list_planned_lines
+from configdb_sync.core.overrides.option_validation import describe_unreached_readers, is_ignored, list_planned_lines
 from configdb_sync.core.overrides.service_options import (
     OptionTexts,
     ServiceOption,
@@ -34,8 +34,8 @@ from configdb_sync.core.overrides.service_options import (
 from configdb_sync.core.overrides.tracking.states import Deployments, list_kept_options, list_untouched_options
 from configdb_sync.errors import NodeError, SettingsError, UnsafeError
 from configdb_sync.fuel.nodes.health import QUORUM_ITEM, HealthSample, get_program, is_daemon
-from configdb_sync.fuel.nodes.option_descriptions import OptionQuestion
-from configdb_sync.fuel.nodes.option_survey import OptionSurveyor
+from configdb_sync.fuel.nodes.option_definitions import OptionQuestion
+from configdb_sync.fuel.nodes.option_facts import OptionSurveyor
 from configdb_sync.fuel.nodes.service_files import Daemon, group_titles
 from configdb_sync.fuel.nodes.services import NodeServices
 

@@ -15,7 +15,7 @@ from configdb_sync.basics.common.names import natural_sort_key
 from configdb_sync.basics.common.stages import LATE_TASK_ADVICE
 from configdb_sync.basics.common.wording import group_by_line
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
-from configdb_sync.basics.hiera.option_users import list_affected_programs
+from configdb_sync.basics.hiera.option_consumers import list_affected_programs
 from configdb_sync.core.deploy.clusters import CONTROL_PLANE
 from configdb_sync.core.deploy.execute.rollout import Rollout
 from configdb_sync.core.deploy.journal import OpenBatch

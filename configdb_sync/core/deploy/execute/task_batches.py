@@ -10,7 +10,7 @@ from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.common.wording import format_node_ids
 from configdb_sync.basics.hiera.option_files import OPTION_FILES
 from configdb_sync.core.deploy.execute.admission import record_failure
-from configdb_sync.core.deploy.execute.option_edits import mark_reset_options
+from configdb_sync.core.deploy.execute.option_drift import mark_reset_options
 from configdb_sync.core.deploy.execute.rollout import Rollout
 from configdb_sync.core.deploy.execute.shared_steps import activate_options, close_batch, inspect_batch, report_outcome
 from configdb_sync.core.deploy.journal import OpenBatch

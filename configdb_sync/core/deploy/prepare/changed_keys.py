@@ -18,9 +18,9 @@ from configdb_sync.core.deploy.prepare.old_and_new_values import ValueFinder
 from configdb_sync.core.inventory.keys import get_value, is_overlapping
 from configdb_sync.core.inventory.nodes import Inventory, Node
 from configdb_sync.core.overrides.derived_values import GLOBALS
+from configdb_sync.core.overrides.desired_options import list_wanted_options
 from configdb_sync.core.overrides.ledger import compute_digest
 from configdb_sync.core.overrides.node_data import Documents
-from configdb_sync.core.overrides.option_values import list_wanted_options
 from configdb_sync.core.overrides.rendering import Rendering, render
 from configdb_sync.core.overrides.rule_readers import list_reading_tasks
 from configdb_sync.core.overrides.rules import RuleSet

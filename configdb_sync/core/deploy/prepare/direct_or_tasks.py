@@ -14,8 +14,8 @@ from configdb_sync.basics.common.names import CONFIGURATION_KEY, format_names
 from configdb_sync.basics.hiera.keys import OPTION_PARAMETERS, KeyPath, format_key
 from configdb_sync.basics.hiera.option_files import OPTION_FILES
 from configdb_sync.core.deploy.plan import ChangedKey
+from configdb_sync.core.overrides.desired_options import WantedOption
 from configdb_sync.core.overrides.node_data import Documents
-from configdb_sync.core.overrides.option_values import WantedOption
 from configdb_sync.core.overrides.service_options import (
     ServiceOption,
     find_missing_mapping,

@@ -20,7 +20,7 @@ from typing import TypeAlias
 from configdb_sync.basics.common.names import sanitize_line
 from configdb_sync.core.overrides.service_options import ServiceOption
 from configdb_sync.errors import NodeError
-from configdb_sync.fuel.nodes.option_survey import OptionFacts
+from configdb_sync.fuel.nodes.option_facts import OptionFacts
 from configdb_sync.fuel.nodes.service_files import Daemon, ServiceFile
 from configdb_sync.fuel.nodes.services import NodeServices
 

@@ -22,12 +22,12 @@ from configdb_sync.core.inventory.keys import get_value, is_overlapping, is_pref
 from configdb_sync.core.overrides.derived_values import GLOBALS
 from configdb_sync.core.overrides.ledger import compute_digest
 from configdb_sync.core.overrides.node_data import Documents, NodeData
-from configdb_sync.core.overrides.option_check import find_secret_options, mask_option_value
+from configdb_sync.core.overrides.option_validation import find_secret_options, mask_option_value
 from configdb_sync.core.overrides.rendering import Rendering, get_blocks, render
 from configdb_sync.core.overrides.rules import NO_RULES, Rule, RuleSet
 from configdb_sync.core.overrides.service_options import ServiceOption, is_file_option, iter_option_leaves, parse_option
 from configdb_sync.core.overrides.tracking.states import NO_OVERRIDE, KeyDeployment
-from configdb_sync.fuel.nodes.option_survey import OptionFacts, Survey, parse_texts
+from configdb_sync.fuel.nodes.option_facts import OptionFacts, Survey, parse_texts
 
 _UNKNOWN, _FUELS_VALUE = ShownValue("unknown"), ShownValue("fuel")
 _NO_FACTS = OptionFacts(problem="the node was not asked")

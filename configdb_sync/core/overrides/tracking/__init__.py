@@ -37,11 +37,11 @@ Code that has a node's data at hand anyway also computes a part of the answer, s
 =================  ==============================================================================
 a sync             ``observations`` (what it found and left), ``pending``, ``recorders``
 a change of rules  ``pending``, ``recorders``
-a list or a plan   ``pending``, and ``alike_nodes`` to read one node of those that are alike
+a list or a plan   ``pending``, and ``equivalent_nodes`` to read one node of those that are alike
 ``status``         ``recount``, if someone else has written to ConfigDB
 ``deploy``         ``stage_runs`` (did the stages run?), ``task_effects`` (what do tasks do?)
 =================  ==============================================================================
 
 The rest is private. ``transitions`` decides every arrow to and from deployed, ``fuel_history`` reads Nailgun's history
-for it, ``rows`` encodes the result, and ``count_stamp`` knows whether that still describes ConfigDB.
+for it, ``rows`` encodes the result, and ``count_validity`` knows whether that still describes ConfigDB.
 """

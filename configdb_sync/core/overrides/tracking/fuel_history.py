@@ -14,7 +14,7 @@ from configdb_sync.core.overrides.tracking.states import Deployments, KeyDeploym
 from configdb_sync.core.overrides.tracking.task_effects import REWRITING_TASKS
 from configdb_sync.core.overrides.tracking.transitions import NodeHistory
 from configdb_sync.fuel.nailgun.model import MASTER_UID
-from configdb_sync.fuel.nailgun.roster import UNDEPLOYED_STATUSES
+from configdb_sync.fuel.nailgun.node_list import UNDEPLOYED_STATUSES
 from configdb_sync.fuel.nailgun.transactions import TaskStatus, Transaction, find_running_id, get_next_id
 from configdb_sync.infrastructure.store.database import Database
 

@@ -15,8 +15,8 @@ from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.core.overrides.rendering import Rendering
-from configdb_sync.core.overrides.tracking.alike_nodes import digest_inputs
-from configdb_sync.core.overrides.tracking.count_stamp import CountStamp
+from configdb_sync.core.overrides.tracking.count_validity import CountStamp
+from configdb_sync.core.overrides.tracking.equivalent_nodes import digest_inputs
 from configdb_sync.core.overrides.tracking.fuel_history import find_first_usable_id, find_wiped_nodes
 from configdb_sync.core.overrides.tracking.observations import NodeObservation
 from configdb_sync.core.overrides.tracking.pending import list_pending_keys

@@ -10,8 +10,8 @@ from typing import Protocol
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.core.inventory.nodes import Inventory
 from configdb_sync.core.overrides.rendering import Rendering
-from configdb_sync.core.overrides.tracking.alike_nodes import digest_inputs
-from configdb_sync.core.overrides.tracking.count_stamp import CountStamp
+from configdb_sync.core.overrides.tracking.count_validity import CountStamp
+from configdb_sync.core.overrides.tracking.equivalent_nodes import digest_inputs
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary, KeyProgress
 from configdb_sync.core.overrides.tracking.recorders import log_tracking_errors
 from configdb_sync.core.overrides.tracking.states import DeploymentState, InputDigest, KeyState, State
@@ -68,7 +68,7 @@ def count_keys(
 def _compute_states(
     tracker: DeploymentTracker, reader: StateReader
 ) -> tuple[Sequence[KeyState], dict[str, frozenset[InputDigest]]]:
-    """Return all states, and the digests for ``alike_nodes`` by node ID. A tracked node that is not read has none."""
+    """Return all states, and the digests for ``equivalent_nodes`` by node ID. Unread nodes have no digests."""
     tracked = tracker.list_keys()
     inputs: dict[str, frozenset[InputDigest]] = dict.fromkeys(tracker.store.load(), frozenset())
 

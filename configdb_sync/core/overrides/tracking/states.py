@@ -257,7 +257,7 @@ def list_kept_options(keys: NodeKeys) -> frozenset[ServiceOption]:
 
 
 class InputDigest(NamedTuple):
-    """The digest of all that a key's overrides depend on. The empty key has what all depend on. See ``alike_nodes``.
+    """A digest of the inputs of a key's overrides. The empty key holds the shared inputs. See ``equivalent_nodes``.
 
     ``may_equal_fuel`` means that the result also depends on whether the node's own value comes from an edit (U36).
     """
@@ -301,7 +301,7 @@ class TrackedNode(msgspec.Struct, frozen=True):
     Attributes:
         is_restored: It comes from a backup, and lacks the syncs since.
         unwatched_id: The first transaction after which no sync is known to have seen the node's files.
-        inputs: Like ``check``, they are true only while the ``count_stamp`` is current.
+        inputs: Like ``check``, they are true only while the ``count_validity`` is current.
         is_new: Fuel's latest deployment is the node's first.
         untried: What Fuel has given to it since its last batch of ``deploy``, if anything.
     """

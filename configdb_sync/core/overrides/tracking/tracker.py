@@ -16,7 +16,7 @@ from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.core.overrides.ledger import KeyDigest
 from configdb_sync.core.overrides.rendering import Rendering
 from configdb_sync.core.overrides.tracking import transitions
-from configdb_sync.core.overrides.tracking.count_stamp import CountStamp
+from configdb_sync.core.overrides.tracking.count_validity import CountStamp
 from configdb_sync.core.overrides.tracking.fuel_history import FindOwnTransaction, FuelHistory
 from configdb_sync.core.overrides.tracking.observations import NodeObservation, observe_keys
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary, KeyProgress
@@ -71,7 +71,7 @@ class DeploymentTracker:
         return decode_keys(self.store.load())
 
     def is_current(self, client: ConfigDBClient, now: datetime) -> bool:
-        """Return whether what is stored still describes ConfigDB. See ``count_stamp``. Raises ``ConfigDBError``."""
+        """Return whether what is stored still describes ConfigDB. See ``count_validity``. Raises ``ConfigDBError``."""
         return CountStamp(self.store, client).is_current(now)
 
     def summarize(self, unknown_reason: str | None = None) -> DeploymentSummary:

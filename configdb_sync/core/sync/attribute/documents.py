@@ -12,6 +12,12 @@ from configdb_sync.core.inventory.keys import get_value
 from configdb_sync.core.overrides.derived_values import GLOBALS
 from configdb_sync.core.overrides.ledger import compute_digest
 from configdb_sync.core.overrides.rules import RuleSet
+from configdb_sync.core.sync.attribute.base_values import (
+    NodeValues,
+    SourceDocument,
+    compute_values_digest,
+    derive_node_values,
+)
 from configdb_sync.core.sync.attribute.evidence import collect_evidence
 from configdb_sync.core.sync.attribute.hand_edits import handle_node_changes, is_globals_due
 from configdb_sync.core.sync.attribute.lost_records import (
@@ -21,12 +27,6 @@ from configdb_sync.core.sync.attribute.lost_records import (
     remove_unrecorded_overrides,
 )
 from configdb_sync.core.sync.attribute.origin import Evidence
-from configdb_sync.core.sync.attribute.own_values import (
-    NodeValues,
-    SourceDocument,
-    compute_values_digest,
-    derive_node_values,
-)
 from configdb_sync.core.sync.node_log import log_step
 from configdb_sync.core.sync.options import Accept, RunOptions
 from configdb_sync.core.sync.read.active_rules import RunRules

@@ -9,9 +9,9 @@ from configdb_sync.basics.common.jsonvalues import ABSENT, EMPTY_DIGEST, Documen
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.keys import get_value, iter_leaves
+from configdb_sync.core.sync.attribute.base_values import NodeValues
 from configdb_sync.core.sync.attribute.origin import Evidence, RetiredSecret
 from configdb_sync.core.sync.attribute.overridden_leaves import iter_written_leaves, replace_leaves
-from configdb_sync.core.sync.attribute.own_values import NodeValues
 from configdb_sync.core.sync.read.configdb_node import RemoteNode
 
 _NODE_LISTS = frozenset({"nodes", "network_metadata"})

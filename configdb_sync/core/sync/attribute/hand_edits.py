@@ -29,9 +29,9 @@ from configdb_sync.core.inventory.keys import get_value, iter_leaves
 from configdb_sync.core.overrides.derived_values import GLOBALS
 from configdb_sync.core.overrides.ledger import Ledger, compute_digest
 from configdb_sync.core.overrides.rules import Rule
+from configdb_sync.core.sync.attribute.base_values import NodeValues, SourceDocument, compute_values_digest
 from configdb_sync.core.sync.attribute.origin import Evidence, Origin, find_origin
 from configdb_sync.core.sync.attribute.overridden_leaves import OverriddenLeaf, replace_leaves
-from configdb_sync.core.sync.attribute.own_values import NodeValues, SourceDocument, compute_values_digest
 from configdb_sync.core.sync.attribute.plugin_copies import is_operator_file
 from configdb_sync.core.sync.options import ChangeHandling, RunOptions
 from configdb_sync.core.sync.read.active_rules import RunRules

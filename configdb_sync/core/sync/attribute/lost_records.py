@@ -28,6 +28,7 @@ from configdb_sync.basics.hiera.marker import replace_marker
 from configdb_sync.basics.hiera.writer import render_new_file
 from configdb_sync.core.inventory.keys import get_value, is_overlapping, is_prefix
 from configdb_sync.core.overrides.ledger import Ledger, compute_digest
+from configdb_sync.core.sync.attribute.base_values import NodeValues, SourceDocument, compute_values_digest
 from configdb_sync.core.sync.attribute.hand_edits import format_masked_keys
 from configdb_sync.core.sync.attribute.overridden_leaves import (
     OverriddenLeaf,
@@ -35,7 +36,6 @@ from configdb_sync.core.sync.attribute.overridden_leaves import (
     iter_written_leaves,
     replace_leaves,
 )
-from configdb_sync.core.sync.attribute.own_values import NodeValues, SourceDocument, compute_values_digest
 from configdb_sync.core.sync.attribute.plugin_copies import may_have_copies
 from configdb_sync.core.sync.options import Accept, RunOptions
 from configdb_sync.core.sync.read.configdb_node import RemoteNode

@@ -23,8 +23,8 @@ from configdb_sync.core.overrides.ledger import PluginCopy, compute_digest
 from configdb_sync.core.overrides.node_data import Documents
 from configdb_sync.core.overrides.rendering import Rendering
 from configdb_sync.core.overrides.service_options import PRESENT, is_ensure_key
+from configdb_sync.core.sync.attribute.base_values import NodeValues, compute_values_digest
 from configdb_sync.core.sync.attribute.overridden_leaves import iter_written_leaves, replace_leaves
-from configdb_sync.core.sync.attribute.own_values import NodeValues, compute_values_digest
 from configdb_sync.core.sync.options import Accept
 from configdb_sync.infrastructure.store.records import OverriddenKey
 

@@ -10,8 +10,8 @@ from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.keys import is_overlapping
 from configdb_sync.core.overrides.rendering import Rendering
+from configdb_sync.core.sync.attribute.base_values import NodeValues
 from configdb_sync.core.sync.attribute.overridden_leaves import replace_leaves
-from configdb_sync.core.sync.attribute.own_values import NodeValues
 from configdb_sync.core.sync.decide.decision import Decision, decide_document
 from configdb_sync.core.sync.decide.unsafe_changes import check_safety
 from configdb_sync.core.sync.diff import DiffMemo, LeafChange, add_provenance, diff_documents, diff_new_document

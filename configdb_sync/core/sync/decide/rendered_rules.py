@@ -27,9 +27,9 @@ from configdb_sync.core.overrides.warnings import (
     find_changed_lists,
     find_held_back_values,
 )
+from configdb_sync.core.sync.attribute.base_values import NodeValues
 from configdb_sync.core.sync.attribute.documents import fetch_outdated_values
 from configdb_sync.core.sync.attribute.overridden_leaves import iter_written_changes
-from configdb_sync.core.sync.attribute.own_values import NodeValues
 from configdb_sync.core.sync.attribute.plugin_copies import follow_copies
 from configdb_sync.core.sync.node_log import log_step
 from configdb_sync.core.sync.options import Accept

@@ -8,8 +8,8 @@ from dataclasses import replace
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document
 from configdb_sync.basics.common.names import sanitize_line
 from configdb_sync.core.inventory.nodes import Node
+from configdb_sync.core.sync.attribute.base_values import NodeValues, SourceDocument, compute_values_digest
 from configdb_sync.core.sync.attribute.documents import fetch_outdated_values
-from configdb_sync.core.sync.attribute.own_values import NodeValues, SourceDocument, compute_values_digest
 from configdb_sync.core.sync.decide.decision import Decision
 from configdb_sync.core.sync.node_log import log_step
 from configdb_sync.core.sync.options import ChangeHandling

@@ -17,7 +17,7 @@ from configdb_sync.core.sync.options import RunOptions
 from configdb_sync.core.sync.read.active_rules import RunRules
 from configdb_sync.core.sync.read.configdb_environment import RemoteEnvironment
 from configdb_sync.core.sync.read.configdb_node import RemoteNode
-from configdb_sync.fuel.nailgun.roster import Roster
+from configdb_sync.fuel.nailgun.node_list import Roster
 from configdb_sync.fuel.nodes.node_files import NodeFile, Nodes, NodeSnapshot
 from configdb_sync.infrastructure.store.approvals import UnsafeChange
 from configdb_sync.infrastructure.store.records import RecordStore

@@ -6,9 +6,9 @@ import logging
 from collections import Counter
 
 from configdb_sync.basics.common.jsonvalues import EMPTY_DIGEST, is_json_equal
+from configdb_sync.core.sync.attribute.base_values import NodeValues, SourceDocument
 from configdb_sync.core.sync.attribute.hand_edits import is_written_by_deployment
 from configdb_sync.core.sync.attribute.origin import Origin
-from configdb_sync.core.sync.attribute.own_values import NodeValues, SourceDocument
 from configdb_sync.core.sync.decide.decision import Decision
 from configdb_sync.core.sync.node_log import LOG, log_step
 from configdb_sync.core.sync.options import ChangeHandling, RunOptions

@@ -21,7 +21,7 @@ from configdb_sync.core.overrides.ledger import Ledger
 from configdb_sync.core.overrides.node_data import Documents
 from configdb_sync.core.overrides.rendering import Rendering
 from configdb_sync.core.overrides.rules import NO_RULES, RuleSet
-from configdb_sync.core.overrides.tracking.alike_nodes import digest_inputs
+from configdb_sync.core.overrides.tracking.equivalent_nodes import digest_inputs
 from configdb_sync.core.overrides.tracking.observations import (
     NodeObservation,
     hash_key_digests,
@@ -29,10 +29,10 @@ from configdb_sync.core.overrides.tracking.observations import (
     select_restored_keys,
 )
 from configdb_sync.core.overrides.tracking.pending import digest_files, list_pending_keys
-from configdb_sync.core.sync.attribute.own_values import SourceDocument
+from configdb_sync.core.sync.attribute.base_values import SourceDocument
 from configdb_sync.core.sync.decide.changes import predict_overrides
 from configdb_sync.core.sync.decide.decision import Decision
-from configdb_sync.core.sync.decide.notes_and_doubts import list_parser_notes
+from configdb_sync.core.sync.decide.plan_notes import list_parser_notes
 from configdb_sync.core.sync.node_log import log_failure, log_step
 from configdb_sync.core.sync.plan import FileAction, NodePlan
 from configdb_sync.core.sync.read.fingerprint import NodeFingerprint, select_lasting_warnings

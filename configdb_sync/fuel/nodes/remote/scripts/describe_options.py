@@ -1,6 +1,6 @@
 """Ask an installed service about its options (U38). This runs on a node, under Python 2.7 or 3.
 
-``fuel/nodes/option_descriptions.py`` documents the requests and the replies. No reply quotes a value from a question
+``fuel/nodes/option_definitions.py`` documents the requests and the replies. No reply quotes a value from a question
 or from a file.
 """
 

@@ -25,8 +25,8 @@ from configdb_sync.core.overrides.service_options import (
     parse_option,
 )
 from configdb_sync.core.overrides.warnings import OverrideWarning, WarningKind
-from configdb_sync.fuel.nodes.option_descriptions import OptionQuestion
-from configdb_sync.fuel.nodes.option_survey import OptionFacts, OptionLines, PlannedLines, Survey
+from configdb_sync.fuel.nodes.option_definitions import OptionQuestion
+from configdb_sync.fuel.nodes.option_facts import OptionFacts, OptionLines, PlannedLines, Survey
 from configdb_sync.fuel.nodes.service_files import Daemon, OptionSource
 
 _REFERENCE = re.compile(r"\$(?:\$|(?P<named>[_a-z][.\w]*)|\{(?P<braced>[_a-z][.\w]*)\})", re.ASCII | re.IGNORECASE)

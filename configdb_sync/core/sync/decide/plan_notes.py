@@ -11,12 +11,12 @@ from configdb_sync.basics.hiera.documents import HieraDocument
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.keys import get_value
 from configdb_sync.core.overrides.warnings import OverrideWarning, WarningKind
+from configdb_sync.core.sync.attribute.base_values import NodeValues, SourceDocument
 from configdb_sync.core.sync.attribute.hand_edits import (
     build_unrestored_error,
     describe_lost_symbols,
     is_changed_externally,
 )
-from configdb_sync.core.sync.attribute.own_values import NodeValues, SourceDocument
 from configdb_sync.core.sync.decide.decision import Decision
 from configdb_sync.core.sync.options import ChangeHandling
 from configdb_sync.core.sync.plan import PlanBuilder

@@ -15,7 +15,7 @@ from configdb_sync.core.deploy.plan import Batch, ChangedKey, NodeChanges, PlanO
 from configdb_sync.core.deploy.prepare.direct_or_tasks import find_key_obstacle
 from configdb_sync.core.deploy.prepare.file_checks import NodeFacts, list_deciding_readers, list_outdated_readers
 from configdb_sync.core.overrides.cinder_backends import find_wrong_section
-from configdb_sync.core.overrides.option_check import (
+from configdb_sync.core.overrides.option_validation import (
     collect_warnings,
     describe_rejection,
     describe_repeated_sections,
@@ -24,8 +24,8 @@ from configdb_sync.core.overrides.option_check import (
 )
 from configdb_sync.core.overrides.service_options import OptionTexts, ServiceOption, is_same_option
 from configdb_sync.errors import NodeError
-from configdb_sync.fuel.nodes.option_descriptions import OptionQuestion
-from configdb_sync.fuel.nodes.option_survey import OptionFacts, OptionQuestions, Survey
+from configdb_sync.fuel.nodes.option_definitions import OptionQuestion
+from configdb_sync.fuel.nodes.option_facts import OptionFacts, OptionQuestions, Survey
 from configdb_sync.fuel.nodes.service_files import ServiceFile
 
 _REJECTION_HINT = "correct or remove the override"

@@ -1,4 +1,4 @@
-"""Ask the nodes of a plan about its options, before anything restarts (U38, U40). ``option_verdicts`` decides."""
+"""Ask the nodes of a plan about its options, before anything restarts (U38, U40). ``preflight_results`` decides."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from configdb_sync.basics.hiera.option_files import OPTION_FILES
 from configdb_sync.core.deploy.plan import ChangedKey, NodeChanges, PlanOptions, RolloutPlan
 from configdb_sync.core.deploy.prepare.file_checks import find_file_errors
 from configdb_sync.core.deploy.prepare.old_and_new_values import add_option_facts
-from configdb_sync.core.deploy.prepare.option_verdicts import (
+from configdb_sync.core.deploy.prepare.preflight_results import (
     FileReplies,
     Replies,
     add_endangered_files,
@@ -24,10 +24,10 @@ from configdb_sync.core.deploy.prepare.option_verdicts import (
     list_questions,
     select_wanted,
 )
-from configdb_sync.core.overrides.option_cache import update_name_problems
+from configdb_sync.core.overrides.option_warning_cache import update_name_problems
 from configdb_sync.errors import BusError
-from configdb_sync.fuel.nodes.option_descriptions import OptionQuestion
-from configdb_sync.fuel.nodes.option_survey import OptionQuestions, Survey
+from configdb_sync.fuel.nodes.option_definitions import OptionQuestion
+from configdb_sync.fuel.nodes.option_facts import OptionQuestions, Survey
 from configdb_sync.fuel.nodes.services import NodeServices
 
 

@@ -11,8 +11,8 @@ from pathlib import Path
 import msgspec
 
 from configdb_sync.basics.common.private_files import write_file_atomically
-from configdb_sync.core.overrides.option_check import find_name_problems
-from configdb_sync.fuel.nodes.option_survey import Survey
+from configdb_sync.core.overrides.option_validation import find_name_problems
+from configdb_sync.fuel.nodes.option_facts import Survey
 
 _LOG = logging.getLogger(__name__)
 

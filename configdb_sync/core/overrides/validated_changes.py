@@ -1,4 +1,7 @@
-"""Have the services judge the options of a change before it is stored (U38). ``option_check`` words the verdicts."""
+"""Validate the service options of a change on the nodes before the change is stored (U38).
+
+This module controls the flow. ``option_validation`` turns the nodes' responses into errors and warnings.
+"""
 
 from __future__ import annotations
 
@@ -9,14 +12,14 @@ from pathlib import Path
 from typing import TypeVar
 
 from configdb_sync.basics.common.jsonvalues import is_json_equal
-from configdb_sync.core.overrides import option_check
-from configdb_sync.core.overrides.option_cache import read_name_problems, update_name_problems
+from configdb_sync.core.overrides import option_validation
+from configdb_sync.core.overrides.option_warning_cache import read_name_problems, update_name_problems
 from configdb_sync.core.overrides.results import ChangeResult, OverrideStatus, RemovedOverride
 from configdb_sync.core.overrides.rules import Change, Rule
 from configdb_sync.core.overrides.validation import InvalidRuleError
 from configdb_sync.core.overrides.warnings import OverrideWarning, WarningKind
-from configdb_sync.fuel.nodes.option_descriptions import OptionQuestion
-from configdb_sync.fuel.nodes.option_survey import (
+from configdb_sync.fuel.nodes.option_definitions import OptionQuestion
+from configdb_sync.fuel.nodes.option_facts import (
     OptionFacts,
     OptionQuestions,
     Survey,
@@ -47,15 +50,15 @@ def check_and_change(
             questions[node_id].append(question)
     survey = ask(questions)
     warnings = _check_values(result, survey)
-    secret_options = option_check.find_secret_options(survey, result.masker)
+    secret_options = option_validation.find_secret_options(survey, result.masker)
     if needs_trial or secret_options:
         result = change(dry_run=dry_run, secret_options=secret_options)
     name_problems = update_name_problems(cache_file, survey, dry_run=dry_run)
-    warnings |= option_check.collect_warnings(survey, name_problems, result.masker)
+    warnings |= option_validation.collect_warnings(survey, name_problems, result.masker)
     return replace(
         result,
         warnings={**result.warnings, **warnings},
-        value_changes=tuple(option_check.add_old_values(result.value_changes, survey, result.masker)),
+        value_changes=tuple(option_validation.add_old_values(result.value_changes, survey, result.masker)),
     )
 
 
@@ -64,7 +67,7 @@ def add_last_warnings(statuses: Sequence[OverrideStatus], cache_file: Path) -> l
     problems = read_name_problems(cache_file)
 
     def add_warnings(status: OverrideStatus) -> OverrideStatus:
-        names = [option_check.format_option(question) for _, question in _iter_questions([status])]
+        names = [option_validation.format_option(question) for _, question in _iter_questions([status])]
         messages = (problems.get(node_id, {}).get(name) for name in names for node_id in status.nodes)
         return replace(status, warnings=(*status.warnings, *dict.fromkeys(filter(None, messages))))
 
@@ -74,7 +77,7 @@ def add_last_warnings(statuses: Sequence[OverrideStatus], cache_file: Path) -> l
 def _iter_questions(statuses: Sequence[OverrideStatus]) -> Iterator[tuple[OverrideStatus, OptionQuestion]]:
     for status in statuses:
         if not isinstance(status.override, RemovedOverride):
-            for question in option_check.list_questions(status.key, status.override.value):
+            for question in option_validation.list_questions(status.key, status.override.value):
                 yield status, question
 
 
@@ -94,11 +97,11 @@ def _check_values(result: ChangeResult, survey: Survey) -> dict[OverrideWarning,
             facts = OptionFacts(problem="it applies to no known node")
             message = f"{status.override} was not checked: {facts.problem}"
             warnings[OverrideWarning(WarningKind.OPTION_UNCHECKED, status.key, message)] = []
-            for warning in option_check.find_reference_warnings(question, facts, result.masker):
+            for warning in option_validation.find_reference_warnings(question, facts, result.masker):
                 warnings[warning] = []
         if node_ids := [node_id for node_id in status.nodes if survey[node_id][question].description.is_rejected]:
             facts = survey[node_ids[0]][question]
-            message = option_check.describe_rejection(status.key, question, facts, result.masker)
+            message = option_validation.describe_rejection(status.key, question, facts, result.masker)
             if isinstance(status.override, Rule) and _has_new_value(status.override, result.change):
                 errors.append(message)
             else:

@@ -10,9 +10,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from configdb_sync.api.wiring.session import Session
-from configdb_sync.core.overrides.option_trial import ResultT, check_and_change
+from configdb_sync.core.overrides.validated_changes import ResultT, check_and_change
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
-from configdb_sync.fuel.nodes.option_survey import (
+from configdb_sync.fuel.nodes.option_facts import (
     OptionQuestions,
     OptionSurveyor,
     Survey,
@@ -41,7 +41,7 @@ class OptionChecker:
 
     @property
     def cache_file(self) -> Path:
-        """The file for ``core.overrides.option_cache``."""
+        """The file for ``core.overrides.option_warning_cache``."""
         return self.session.state.get_option_cache_file(self.environment_id)
 
     @cached_property
@@ -98,7 +98,7 @@ class OptionChecker:
         return None
 
     def check_and_change(self, change: Callable[..., ResultT], *, dry_run: bool) -> ResultT:
-        """See ``option_trial.check_and_change``."""
+        """See ``validated_changes.check_and_change``."""
         return check_and_change(
             change, self.survey, self.cache_file, can_ask=self.services is not None, dry_run=dry_run
         )

@@ -11,7 +11,7 @@ from configdb_sync.api import ExitCode, Secret
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.core.deploy.report import ServiceStoppedError
 from configdb_sync.core.deploy.verify.health import HealthMonitor
-from configdb_sync.core.deploy.verify.untried_changes import UntriedChecker, list_untried_keys
+from configdb_sync.core.deploy.verify.unverified_changes import UntriedChecker, list_untried_keys
 from tests.core.deploy.conftest import MANAGED_OPTION, NOVA, FuelCloud, format_option_key
 from tests.core.deploy.memory_cloud import BAD, OPTION, SERVICE, TITLE, MemoryCloud
 

@@ -19,8 +19,8 @@ from configdb_sync.core.overrides.ledger import ChangedList, CopiedValue, KeyDig
 from configdb_sync.core.overrides.node_data import NodeData, RawAddress, RawOverride
 from configdb_sync.core.overrides.rendering import render
 from configdb_sync.core.overrides.rules import NO_RULES, Rule, Scope
-from configdb_sync.core.overrides.tracking.alike_nodes import digest_inputs
-from configdb_sync.core.overrides.tracking.count_stamp import CountStamp
+from configdb_sync.core.overrides.tracking.count_validity import CountStamp
+from configdb_sync.core.overrides.tracking.equivalent_nodes import digest_inputs
 from configdb_sync.core.overrides.tracking.recorders import SyncTracker
 from configdb_sync.core.overrides.tracking.rows import decode_nodes, encode_node
 from configdb_sync.core.overrides.tracking.states import InputDigest

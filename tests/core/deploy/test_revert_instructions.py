@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from configdb_sync.core.deploy.show.way_back import find_causes
+from configdb_sync.core.deploy.show.revert_instructions import find_causes
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.rules import ALL_NODES, Change, Rule
 

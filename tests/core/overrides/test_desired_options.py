@@ -11,9 +11,9 @@ import pytest
 
 from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.core.overrides import rendering as rendering_module
+from configdb_sync.core.overrides.desired_options import list_wanted_options
 from configdb_sync.core.overrides.effects import compute_state
 from configdb_sync.core.overrides.node_data import RawAddress, RawOverride
-from configdb_sync.core.overrides.option_values import list_wanted_options
 from configdb_sync.core.overrides.rendering import Rendering
 from configdb_sync.core.overrides.service_options import format_option_texts
 from configdb_sync.core.overrides.tracking.observations import observe_keys

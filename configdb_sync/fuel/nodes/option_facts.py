@@ -14,10 +14,10 @@ from types import MappingProxyType
 from typing import TYPE_CHECKING, NamedTuple, TypeAlias, TypeVar
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json, JsonOrAbsent
+from configdb_sync.basics.hiera.option_consumers import list_unaffected_programs
 from configdb_sync.basics.hiera.option_files import OPTION_FILES, OptionOrigin
-from configdb_sync.basics.hiera.option_users import list_unaffected_programs
 from configdb_sync.errors import ConfigDBSyncError, NodeError
-from configdb_sync.fuel.nodes.option_descriptions import OptionDescription, OptionQuestion
+from configdb_sync.fuel.nodes.option_definitions import OptionDescription, OptionQuestion
 from configdb_sync.fuel.nodes.service_files import Daemon, OptionName, ServiceFile, group_titles
 
 if TYPE_CHECKING:

@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from configdb_sync.basics.common.jsonvalues import ABSENT
-from configdb_sync.core.sync.attribute.own_values import derive_node_values
+from configdb_sync.core.sync.attribute.base_values import derive_node_values
 from configdb_sync.core.sync.options import Accept
 from configdb_sync.infrastructure.store.records import OverriddenKey, Record
 from tests.core.sync.fake_files import build_source

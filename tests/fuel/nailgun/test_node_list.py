@@ -8,7 +8,7 @@ import pytest
 
 from configdb_sync.errors import NodeError
 from configdb_sync.fuel.nailgun.model import NailgunNode
-from configdb_sync.fuel.nailgun.roster import Roster, get_skip_reason
+from configdb_sync.fuel.nailgun.node_list import Roster, get_skip_reason
 
 NODE = NailgunNode(46, "node-1.example.com", "ready", online=True, pending_deletion=False, roles=())
 OTHER = replace(NODE, id=47, fqdn="node-47.example.com", status="deploying")

@@ -9,7 +9,7 @@ from configdb_sync.api.wiring.override_access import open_view
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.sources import get_provider
 from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
-from configdb_sync.core.deploy.execute.option_edits import OptionEditFinder, list_deployed_options, mark_reset_options
+from configdb_sync.core.deploy.execute.option_drift import OptionEditFinder, list_deployed_options, mark_reset_options
 from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.deploy.prepare.changed_keys import ChangeFinder
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker

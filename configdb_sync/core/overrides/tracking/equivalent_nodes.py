@@ -1,7 +1,7 @@
 """Tell which nodes must have the same states and the same plan, without reading them (U29, U34). No I/O.
 
 Reading a node from ConfigDB is slow, and most nodes differ only in keys that nobody overrides. So whoever renders a
-node for the tracker also stores digests of all that its overrides depend on. While the ``count_stamp`` is current, a
+node for the tracker also stores digests of all that its overrides depend on. While the ``count_validity`` is current, a
 list or a dry run reads one node of each group with the same digests, and lets it stand in for the others. Only digests
 are stored, so every result still comes from the one full computation.
 """

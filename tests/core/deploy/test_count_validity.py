@@ -11,7 +11,7 @@ from unittest import mock
 
 import pytest
 
-from configdb_sync.core.overrides.tracking.count_stamp import CountStamp
+from configdb_sync.core.overrides.tracking.count_validity import CountStamp
 from configdb_sync.core.overrides.tracking.states import KeyState
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.infrastructure.store.tracked_nodes import TrackedNodeStore

@@ -20,10 +20,10 @@ from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import format_names, natural_sort_key, sanitize_line
 from configdb_sync.basics.common.wording import format_node_ids
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
+from configdb_sync.basics.hiera.option_consumers import list_affected_programs
 from configdb_sync.basics.hiera.option_files import OPTION_FILES
-from configdb_sync.basics.hiera.option_users import list_affected_programs
 from configdb_sync.core.deploy.journal import RolloutJournal
-from configdb_sync.core.deploy.show.way_back import find_last_change
+from configdb_sync.core.deploy.show.revert_instructions import find_last_change
 from configdb_sync.core.deploy.verify.health import HealthMonitor
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.attempts import KeyDigests
