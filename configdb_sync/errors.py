@@ -178,7 +178,7 @@ class FileChangedError(NodeFileError):
 
 
 class UnsafeError(ConfigDBSyncError):
-    """The safety check withheld a change (F5, S01)."""
+    """The safety check withheld a change (F5, RUN-01)."""
 
 
 class DoubtError(ConfigDBSyncError):
@@ -193,7 +193,10 @@ class UnknownOriginError(DoubtError, AmbiguousError):
 
 
 class WithheldUploadError(DoubtError, UnsafeError):
-    """A computed file has lost so many keys that ConfigDB keeps its old version until the change is approved (S01)."""
+    """A computed file has lost so many keys that ConfigDB keeps its old version until the change is approved.
+
+    Requirements: RUN-01.
+    """
 
 
 class BusyError(ConfigDBSyncError):

@@ -1,4 +1,4 @@
-"""Values on a command line. Other users can see them, so they must not be secrets (Y20)."""
+"""Values on a command line. Other users can see them, so they must not be secrets (YAML-20)."""
 
 from __future__ import annotations
 

@@ -49,7 +49,7 @@ SHARED_DATA_SOURCES = re.compile(
 """The default data sources that have the same path on every node. Asking ConfigDB would hide a missing upload."""
 
 # Runs on Ruby 1.9 and later. ConfigDB stores a Symbol as text with a leading colon. It also keeps a MAC address
-# of digits as text (Y01), which an old Ruby would read as a number in base 60.
+# of digits as text (YAML-01), which an old Ruby would read as a number in base 60.
 _DUMP_FILES = """
 class Symbol; def to_json(*); inspect.to_json; end; end
 class Psych::ScalarScanner; alias_method :convert, :tokenize

@@ -1,4 +1,4 @@
-"""U20, Y20: no command, page or result object shows a secret, whatever its form, unless asked to."""
+"""U20, YAML-20: no command, page or result object shows a secret, whatever its form, unless asked to."""
 
 from __future__ import annotations
 

@@ -13,7 +13,7 @@ ROOT = Path(__file__).resolve().parents[2]
 PAGE = ROOT / "docs/reference/requirements.md"
 DIRECTORIES = ("configdb_sync", "tests", "docs", "deployment_scripts")
 SUFFIXES = {".py", ".md", ".rb", ".sh", ".yaml", ".toml", ".txt", ".j2", ".html", ".conf"}
-ID = re.compile(r"(?<![\w%/.#+:-])(?:[UTSRF][1-9]\d?|[BYSWT]0\d|[BYW][1-9]\d)(?!\w|:\d)")
+ID = re.compile(r"(?<![\w%/.#+:-])(?:[UTSRF]\d\d?|[BYW]\d\d|(?:BUS|YAML|RUN|FILE|PATH)-\d\d)(?!\w|:\d)")
 RANGE = re.compile(r"\b([UTSRF])([1-9]\d?)-(?:\1)?([1-9]\d?)\b")
 
 
@@ -25,7 +25,7 @@ def find_ids(text: str) -> Iterator[str]:
 
 
 def list_defined_ids() -> list[str]:
-    return re.findall(r"^\| ([A-Z]\d+) \|", PAGE.read_text(encoding="utf-8"), flags=re.MULTILINE)
+    return re.findall(r"^\| ([A-Z]+-?\d+) \|", PAGE.read_text(encoding="utf-8"), flags=re.MULTILINE)
 
 
 @pytest.mark.slow
@@ -55,9 +55,9 @@ def test_the_requirements_have_no_gaps() -> None:
 @pytest.mark.parametrize(
     ("text", "expected"),
     [
-        ("(U18, R3; B01).", ["U18", "R3", "B01"]),
+        ("(U18, R3; BUS-01).", ["U18", "R3", "BUS-01"]),
         ("T4-T6 and S1-S3", ["T4", "S1", "T4", "T5", "T6", "S1", "S2", "S3"]),
-        ("Y99: unknown", ["Y99"]),
+        ("YAML-99: unknown", ["YAML-99"]),
         ("%F0%F2 ruby -W1 2026-11-01T12:00 U+0085 V2 v1.0 SHA256", []),
     ],
 )

@@ -75,7 +75,7 @@ def test_command_runs_in_each_nodes_private_directories(laboratory: Laboratory, 
 
 
 def test_command_output_is_returned_byte_for_byte(laboratory: Laboratory, rpc: BusRpc) -> None:
-    """B01: ASCII, UTF-8, invalid UTF-8, all byte values, and large output with many NULs."""
+    """BUS-01: ASCII, UTF-8, invalid UTF-8, all byte values, and large output with many NULs."""
     all_bytes = bytes(range(256)) * 4
     large_content = hashlib.sha256(b"x").digest() * 30_000 + bytes(500_000)
     for content in (b"plain\n", "naïve ∑\n".encode(), b"\xff\xfe", all_bytes, large_content):
@@ -168,7 +168,7 @@ class LaggingClock(SystemClock):
 
 
 def test_clock_skew_matters_only_with_a_short_ttl(laboratory: Laboratory) -> None:
-    """B11: a node ignores a request that has expired by its clock. With Fuel's ttl, that never happens."""
+    """BUS-11: a node ignores a request that has expired by its clock. With Fuel's ttl, that never happens."""
     settings = laboratory.build_settings()
     for ttl, expected_type in ((1, NoReply), (settings.signer.ttl, Reply)):
         with BusRpc(replace(settings, signer=replace(settings.signer, ttl=ttl)), LaggingClock()) as rpc:
@@ -178,7 +178,7 @@ def test_clock_skew_matters_only_with_a_short_ttl(laboratory: Laboratory) -> Non
 
 @pytest.mark.parametrize("wrong_setting", ["password", "user", "vhost"])
 def test_login_error_has_the_reason_but_not_the_password(laboratory: Laboratory, wrong_setting: str) -> None:
-    """B03: a refused login looks like a hang unless the real broker's own reason is reported."""
+    """BUS-03: a refused login looks like a hang unless the real broker's own reason is reported."""
     settings = laboratory.build_settings()
     if wrong_setting == "vhost":
         settings = replace(settings, vhost="/mcollective")
@@ -264,7 +264,7 @@ def test_missing_ca_file_is_reported(laboratory: Laboratory) -> None:
 
 
 def test_only_a_call_with_a_long_timeout_survives_a_broker_restart(laboratory: Laboratory) -> None:
-    """B04, B17: a call with a long timeout recovers, and one with a short timeout reports the broker."""
+    """BUS-04, BUS-17: a call with a long timeout recovers, and one with a short timeout reports the broker."""
     command = "test -e /etc/hiera/begun && exec echo done; touch /etc/hiera/begun; sleep 30"
     outcomes: list[Outcome] = []
     errors: list[BusError] = []

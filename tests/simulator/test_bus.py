@@ -1,4 +1,4 @@
-"""Simulated nodes on a real broker, and how the client handles each injected fault (U14, B08, B10, B18)."""
+"""Simulated nodes on a real broker, and how the client handles each injected fault (U14, BUS-08, BUS-10, BUS-18)."""
 
 from __future__ import annotations
 
@@ -116,7 +116,7 @@ def test_benchmark_nodes_have_latency_and_count_bytes(lab: Laboratory, tmp_path:
 
 
 def test_faulty_nodes_do_not_affect_the_others(lab: Laboratory) -> None:
-    """U14, B08, B10, B18: a silent node, or a repeated or unreadable reply, must fail only its own node."""
+    """U14, BUS-08, BUS-10, BUS-18: a silent node, or a repeated or unreadable reply, must fail only its own node."""
     faults_by_node = dict(enumerate(ERRORS_BY_FAULT, start=3))
     node_ids = [str(number) for number in range(1, len(ERRORS_BY_FAULT) + 5)]
     with (

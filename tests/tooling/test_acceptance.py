@@ -427,7 +427,7 @@ def test_failed_command_shows_the_problems_of_its_report_but_no_data() -> None:
 
 @pytest.mark.needs("node-ruby")
 def test_address_of_digits_stays_text_on_an_old_ruby(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Y01: Nailgun does not quote such an address if it begins with a zero, as those of VirtualBox do."""
+    """YAML-01: Nailgun does not quote such an address if it begins with a zero, as those of VirtualBox do."""
 
     def run_on_node(_master: object, _node: object, *arguments: str) -> str:
         command = [argument.replace("/etc/hiera", str(tmp_path)) for argument in arguments]

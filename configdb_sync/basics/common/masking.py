@@ -1,4 +1,4 @@
-"""Masking of secrets in a cloud's settings (U3, U20, Y20).
+"""Masking of secrets in a cloud's settings (U3, U20, YAML-20).
 
 A secret is displayed as a short HMAC under a key from the state directory. Equal secrets look equal, but cannot be
 guessed without that key. ``secret_patterns`` recognizes secrets, and ``core.overrides.secrets`` builds the masker for

@@ -1,4 +1,4 @@
-"""Recognition of secrets by their names, their text and their neighbors (U20, Y20).
+"""Recognition of secrets by their names, their text and their neighbors (U20, YAML-20).
 
 Settings are untrusted input, so every pattern here takes time proportional to the length of the text.
 """

@@ -228,7 +228,7 @@ class ConfigDBClient:
     ) -> StoredEnvironment:
         """Create an environment and return it.
 
-        Raises ``ConflictError`` if it already exists with different components or levels (S04).
+        Raises ``ConflictError`` if it already exists with different components or levels (RUN-04).
         """
         for level in level_names:
             api_paths.quote_segment(level, "the level")
@@ -485,7 +485,7 @@ class ConfigDBClient:
             raise DocumentError("a ConfigDB document must be a JSON object")
 
         def is_stored() -> bool:
-            # The write may have succeeded even though its response was lost (S07).
+            # The write may have succeeded even though its response was lost (RUN-07).
             try:
                 stored_document, _ = self.get_with_etag(env_id, levels, definition_id, kind)
                 return jsonvalues.is_json_equal(stored_document, jsonvalues.loads(body))

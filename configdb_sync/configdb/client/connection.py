@@ -126,7 +126,7 @@ class ServerConnection:
         """POST ``body`` and return the new object.
 
         If the request fails or its outcome is unknown, the result of ``find_existing`` is returned instead, unless
-        that is None (S04).
+        that is None (RUN-04).
         """
         existing_object: T | None = None
 

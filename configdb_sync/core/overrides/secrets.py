@@ -1,4 +1,4 @@
-"""What is secret in one environment (U20, Y20). No I/O.
+"""What is secret in one environment (U20, YAML-20). No I/O.
 
 Besides what looks like a secret, that is the fields that Fuel declares as passwords, the values of sensitive rules, and
 copies of all these. A sync stores the fields in the environment's bookkeeping, so that they are known without Nailgun.

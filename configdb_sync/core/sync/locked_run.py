@@ -1,4 +1,4 @@
-"""Run a sync under the environment's lock, and keep its journal and its approvals (U14, S01)."""
+"""Run a sync under the environment's lock, and keep its journal and its approvals (U14, RUN-01)."""
 
 from __future__ import annotations
 

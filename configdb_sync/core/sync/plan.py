@@ -1,7 +1,7 @@
 """The plan of a run: what it would upload and write, by node and data source (U20).
 
 A plan holds only digests and masked changes, so it is safe to store and display. A run can be pinned to a plan, which
-is then checked before the run starts and again for each node (``ExpectedPlan``, S07).
+is then checked before the run starts and again for each node (``ExpectedPlan``, RUN-07).
 """
 
 from __future__ import annotations

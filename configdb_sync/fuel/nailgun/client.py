@@ -215,7 +215,10 @@ class NailgunClient:
         return settings
 
     def get_secret_fields(self, env: int) -> frozenset[tuple[str, ...]]:
-        """Return the keys of an environment's settings that the Fuel UI treats as secret, including plugins' (Y20)."""
+        """Return the keys of an environment's settings that the Fuel UI treats as secret, including plugins'.
+
+        Requirements: YAML-20.
+        """
         return self._get_cluster_resource(env, "attributes", model.parse_cluster_secret_fields)
 
     def get_node_secret_fields(self, node_id: str) -> frozenset[tuple[str, ...]]:

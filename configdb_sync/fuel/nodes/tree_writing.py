@@ -1,4 +1,4 @@
-"""Atomically replaces, creates and removes files in a local node tree (W01, W02, R3).
+"""Atomically replaces, creates and removes files in a local node tree (FILE-01, FILE-02, R3).
 
 New content goes to a temporary file with mode 0600 in the same directory, gets the old file's attributes, and is
 verified and renamed, so readers see either the old or the new file. If the process is killed, the temporary file

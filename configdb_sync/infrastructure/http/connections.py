@@ -1,4 +1,4 @@
-"""The transport over HTTP, with a deadline for each request (S05).
+"""The transport over HTTP, with a deadline for each request (RUN-05).
 
 This is separate from ``transport`` because requests is slow to import, and not every command needs it.
 """

@@ -1,4 +1,4 @@
-"""Calls to a JSON API, with authentication, retries, redirects and error mapping (U13, S05-S07)."""
+"""Calls to a JSON API, with authentication, retries, redirects and error mapping (U13, RUN-05 to RUN-07)."""
 
 from __future__ import annotations
 
@@ -117,7 +117,7 @@ def _is_transient(status: int | None, *, retry_on_conflict: bool) -> bool:
 
 
 def may_have_taken_effect(status: int | None) -> bool:
-    """Return whether a failed request may have taken effect: a lost connection or a gateway error (S07)."""
+    """Return whether a failed request may have taken effect: a lost connection or a gateway error (RUN-07)."""
     return status in {None, 502, 504}
 
 
@@ -240,7 +240,7 @@ class ApiSession:
         return f"{call.method} {self.base_url}{urls.redact_url(call.path)}"
 
     def _send_authenticated(self, call: ApiCall) -> tuple[HttpResponse, str | None]:
-        """Return the response and the token that was used. A rejected token is renewed once (S06)."""
+        """Return the response and the token that was used. A rejected token is renewed once (RUN-06)."""
         if self._token_source is None:
             response = self._send_following_redirects(call, None)
             if self._load_login is None or response.status != 401 or get_auth_scheme(response) != "keystone":

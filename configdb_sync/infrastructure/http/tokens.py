@@ -1,4 +1,4 @@
-"""Sources of authentication tokens, which renew a token after it is rejected (S06). Errors never show a token."""
+"""Sources of authentication tokens, which renew a token after it is rejected (RUN-06). Errors never show a token."""
 
 from __future__ import annotations
 

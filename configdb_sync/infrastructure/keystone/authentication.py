@@ -1,4 +1,4 @@
-"""Log in to Keystone v3 or v2.0 and read its service catalog (U5, U12, S06)."""
+"""Log in to Keystone v3 or v2.0 and read its service catalog (U5, U12, RUN-06)."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ _UNAVAILABLE_ERRORS = (
 class Login:
     """A Keystone login that provides tokens.
 
-    keystoneauth1 renews tokens that are about to expire; ``renew`` replaces one that a server rejected (S06).
+    keystoneauth1 renews tokens that are about to expire; ``renew`` replaces one that a server rejected (RUN-06).
     ``display_url`` is the auth URL without credentials. ``unscoped`` is the same login without its project, if it has
     one.
     """

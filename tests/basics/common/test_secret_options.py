@@ -1,4 +1,5 @@
-"""U20, Y20: a service's option is masked by its own name, and every option that OpenStack calls secret is masked."""
+"""U20, YAML-20: a service's option is masked by its own name, and every option that OpenStack calls secret is
+masked."""
 
 from __future__ import annotations
 

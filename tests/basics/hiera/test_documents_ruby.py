@@ -81,7 +81,7 @@ def _assert_ruby_reads_new_files(ruby: RubyOracle, documents: list[dict[str, Any
 
 @pytest.mark.slow
 def test_ruby_reads_new_files(ruby: RubyOracle) -> None:
-    """Y12: ambiguous strings, numbers, keys and nested values keep their types and order."""
+    """YAML-12: ambiguous strings, numbers, keys and nested values keep their types and order."""
     rng = random.Random(0)
     _assert_ruby_reads_new_files(ruby, [generate_json_document(rng) for _ in range(1000)])
 

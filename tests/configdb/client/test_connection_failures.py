@@ -327,7 +327,7 @@ def test_missing_endpoint_falls_back_to_nailgun(
 def test_sync_succeeds_although_tokens_expire_during_the_run(
     servers: Servers, cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Each token is revoked after a few requests, as if it had expired (S06)."""
+    """Each token is revoked after a few requests, as if it had expired (RUN-06)."""
     request_counts: dict[str, int] = {}
 
     def get_status(token: str) -> int:

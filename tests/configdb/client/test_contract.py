@@ -51,7 +51,7 @@ def test_capabilities_are_detected(client: ConfigDBClient, request: pytest.Fixtu
 
 
 def test_creating_a_component_is_idempotent(client: ConfigDBClient) -> None:
-    """The second call returns the existing component (S04)."""
+    """The second call returns the existing component (RUN-04)."""
     env_id = next(_UNIQUE_IDS)
     component = client.create_component(f"c-{env_id}", ["a", "b/c"])
     assert [definition.name for definition in component.definitions] == ["a", "b/c"]
@@ -61,7 +61,7 @@ def test_creating_a_component_is_idempotent(client: ConfigDBClient) -> None:
 
 
 def test_clients_that_create_an_environment_concurrently_all_get_the_same_one(client: ConfigDBClient) -> None:
-    """Clients that lose the race read the winner's environment (S04)."""
+    """Clients that lose the race read the winner's environment (RUN-04)."""
     env_id = next(_UNIQUE_IDS)
     component = client.create_component(f"c-{env_id}", ["a"])
     with ThreadPoolExecutor(6) as pool:
@@ -70,7 +70,7 @@ def test_clients_that_create_an_environment_concurrently_all_get_the_same_one(cl
 
 
 def test_existing_environment_with_other_levels_is_a_conflict(client: ConfigDBClient) -> None:
-    """An existing environment is only reused if it matches the request (S04)."""
+    """An existing environment is only reused if it matches the request (RUN-04)."""
     env_id = next(_UNIQUE_IDS)
     component = client.create_component(f"c-{env_id}", ["a"])
     client.create_environment(env_id, [component.id], ["nodes"])

@@ -299,7 +299,7 @@ def test_invalid_response_fails_only_its_document(
 
 @pytest.mark.slow
 def test_unexpected_effective_data_is_never_written(cli: CommandLine, nodes_dir: Path) -> None:
-    """S01, U20: an empty but successful response must not empty the file."""
+    """RUN-01, U20: an empty but successful response must not empty the file."""
     assert sync(cli, nodes_dir).code == ExitCode.OK
     set_override(cli, "globals", "2", "use_syslog", False)
     before = snapshot_contents(nodes_dir)
@@ -379,7 +379,7 @@ def test_file_with_only_overrides_is_no_first_upload(cli: CommandLine, nodes_dir
 
 @pytest.mark.slow
 def test_undeclared_file_is_reported(cli: CommandLine, tmp_path: Path) -> None:
-    """S13: a file that belongs to no data source is ignored with a note, until it is declared (U7)."""
+    """RUN-13: a file that belongs to no data source is ignored with a note, until it is declared (U7)."""
     nodes_dir = tmp_path / "trees"
     create_node_tree(nodes_dir, "1", extra="a: 1\n")
     code, text = sync(cli, nodes_dir)
@@ -393,7 +393,7 @@ def test_undeclared_file_is_reported(cli: CommandLine, tmp_path: Path) -> None:
 def test_missing_data_source_is_created_and_removed_override_is_deleted_from_the_file(
     cli: CommandLine, nodes_dir: Path
 ) -> None:
-    """W06: documents are independent, so one that a node lacks must not hold up the others."""
+    """FILE-06: documents are independent, so one that a node lacks must not hold up the others."""
     assert sync(cli, nodes_dir).code == ExitCode.OK
     set_override(cli, "globals", "2", "added", 1)
     create_node_tree(nodes_dir, "4", plugins__ldap="ldap: {enabled: true}\n")

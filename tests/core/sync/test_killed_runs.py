@@ -1,4 +1,4 @@
-"""U14, U18, F5, W01: after a real process is killed at any point, the next run converges without redoing work."""
+"""U14, U18, F5, FILE-01: after a real process is killed at any point, the next run converges without redoing work."""
 
 from __future__ import annotations
 

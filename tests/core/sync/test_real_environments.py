@@ -83,7 +83,7 @@ def test_first_sync_uploads_everything_and_the_second_is_idle(
 def test_override_changes_only_its_key_and_is_reversible(
     environment_id: int, environment: Callable[[int], Path], cli: CommandLine
 ) -> None:
-    """U13: no values are uploaded again. S08: nothing outside the overridden key changes."""
+    """U13: no values are uploaded again. RUN-08: nothing outside the overridden key changes."""
     root = environment(environment_id)
     first_sync = cli("sync", "--env", environment_id, "--from", root, "--format", "json")
     data_sources = get_data_sources_by_file(first_sync.json)

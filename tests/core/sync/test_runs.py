@@ -62,7 +62,7 @@ class TestPlan:
     def test_sync_with_a_digest_applies_only_the_matching_plan(
         self, cli: CommandLine, sync: Sync, nodes_dir: Path
     ) -> None:
-        """S07: a change between plan and sync stops the sync before anything is written."""
+        """RUN-07: a change between plan and sync stops the sync before anything is written."""
         old_plan = sync("--format", "json", command="plan").json
         path = nodes_dir / "node-2/etc/hiera/globals.yaml"
         path.write_text(path.read_text() + "new: 1\n")
@@ -82,7 +82,7 @@ class TestPlan:
 
     @pytest.mark.slow
     def test_concurrent_change_stops_a_sync_with_a_digest(self, cli: CommandLine, sync: Sync, nodes_dir: Path) -> None:
-        """S07: the override changes after the digest is compared, but before its node is processed."""
+        """RUN-07: the override changes after the digest is compared, but before its node is processed."""
         assert sync().code == ExitCode.OK
         set_override(cli, "globals", "2", "use_syslog", False)
         digest = sync("--format", "json", command="plan").json["digest"]

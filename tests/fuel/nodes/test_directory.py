@@ -1,4 +1,4 @@
-"""Listing, writing and removing files in local node trees (U10, U23, W02, W04)."""
+"""Listing, writing and removing files in local node trees (U10, U23, FILE-02, FILE-04)."""
 
 import errno
 import os
@@ -342,7 +342,7 @@ def test_write_removes_stale_temp_files(tmp_path: Path) -> None:
 
 
 def test_full_disk_fails_only_that_file_and_leaves_it_intact(small_disk: Path) -> None:
-    """W04: a failed write must leave neither a truncated file nor a temporary one."""
+    """FILE-04: a failed write must leave neither a truncated file nor a temporary one."""
     create_node(small_disk, "46")
     create_node(small_disk.parent, "47")
     (small_disk.parent / "node-46").mkdir()

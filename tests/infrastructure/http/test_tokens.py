@@ -1,4 +1,4 @@
-"""Tokens and their renewal (S06)."""
+"""Tokens and their renewal (RUN-06)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Keystone login and catalog lookup (U5, S06), in situations that are hard to produce with a real server."""
+"""Keystone login and catalog lookup (U5, RUN-06), in situations that are hard to produce with a real server."""
 
 from __future__ import annotations
 
@@ -127,7 +127,7 @@ def test_fallback_returning_404_counts_as_no_endpoint(mock_http: responses.Reque
 
 
 def test_rejected_token_is_renewed_once(mock_http: responses.RequestsMock) -> None:
-    """Each call logs in again at most once after a 401 (S06)."""
+    """Each call logs in again at most once after a 401 (RUN-06)."""
     keystone = FakeKeystone(mock_http)
 
     def respond(request: object) -> tuple[int, dict[str, str], str]:

@@ -1,4 +1,4 @@
-"""Fuel's two MCollective agents on an in-memory tree, including the input validation from their DDLs (B19)."""
+"""Fuel's two MCollective agents on an in-memory tree, including the input validation from their DDLs (BUS-19)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Withhold the changes that remove too many keys until the operator approves them (F5, S01)."""
+"""Withhold the changes that remove too many keys until the operator approves them (F5, RUN-01)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Wrappers for the two MCollective agents that every Fuel node has (U8, B19)."""
+"""Wrappers for the two MCollective agents that every Fuel node has (U8, BUS-19)."""
 
 from __future__ import annotations
 
@@ -120,7 +120,7 @@ def _to_bytes(value: object) -> bytes:
 
 
 def check_upload_path(path: str) -> None:
-    """Raise ``NodeFileError`` if the ``uploadfile`` agent would reject ``path`` (B19)."""
+    """Raise ``NodeFileError`` if the ``uploadfile`` agent would reject ``path`` (BUS-19)."""
     if len(path) > MAX_PATH_LENGTH:
         raise NodeFileError(
             f"cannot be written: the path is too long; the upload agent accepts {MAX_PATH_LENGTH} characters, which"
@@ -132,7 +132,9 @@ def check_upload_path(path: str) -> None:
 
 
 def pack_upload(content: bytes, splitter: DocumentSplitter, max_part_bytes: int = MAX_UPLOAD_BYTES) -> dict[str, bytes]:
-    """Return ``content`` as base64-encoded gzip, split into consecutive parts and keyed by their file names (U13, B19).
+    """Return ``content`` as base64-encoded gzip, split into consecutive parts and keyed by their file names.
+
+    Requirements: U13, BUS-19.
 
     The ``uploadfile`` agent is made for text. It rejects content that does not match ``^.+$``, and the daemon logs the
     content with an escape sequence for each binary byte. Every piece of base64 matches, and needs no escaping.
