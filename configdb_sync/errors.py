@@ -181,18 +181,18 @@ class UnsafeError(ConfigDBSyncError):
     """The safety check withheld a change (F5, RUN-01)."""
 
 
-class DoubtError(ConfigDBSyncError):
+class DecisionRequiredError(ConfigDBSyncError):
     """A file and ConfigDB differ until the user decides, but the file has every override that is in force (F8).
 
     The node has not failed: a deployment or a rollout continues, and a finding names the command that settles it.
     """
 
 
-class UnknownOriginError(DoubtError, AmbiguousError):
+class UnknownOriginError(DecisionRequiredError, AmbiguousError):
     """An override has ended, but its value stays in the file because it may be Fuel's own by now (U36)."""
 
 
-class WithheldUploadError(DoubtError, UnsafeError):
+class WithheldUploadError(DecisionRequiredError, UnsafeError):
     """A computed file has lost so many keys that ConfigDB keeps its old version until the change is approved.
 
     Requirements: RUN-01.

@@ -27,7 +27,7 @@ from configdb_sync.errors import (
     AmbiguousError,
     ConfigDBError,
     ConfigDBSyncError,
-    DoubtError,
+    DecisionRequiredError,
     UnavailableError,
     UnknownOriginError,
     UnsafeError,
@@ -86,7 +86,7 @@ def may_cause_wrong_values(problem: ConfigDBSyncError, node: NodeReport, stage: 
     plan = node.plan
     # The Hiera backend is off from the start of a deployment until the stage `main` has finished.
     reads_configdb = plan.uses_hiera_backend and stage is not Stage.PRE
-    if isinstance(problem, DoubtError):
+    if isinstance(problem, DecisionRequiredError):
         return reads_configdb and problem.file in plan.doubtful_secret_files
     # What remains of these two classes is a lost state, and a base file that has lost most of its keys.
     is_damage = isinstance(problem, AmbiguousError | UnsafeError)

@@ -19,7 +19,7 @@ from configdb_sync.core.overrides.tracking.progress import DeploymentSummary
 from configdb_sync.core.sync.options import ChangeHandling, RunOptions
 from configdb_sync.core.sync.plan import Plan
 from configdb_sync.core.sync.report.outcome import NodeReport, Report
-from configdb_sync.errors import DoubtError
+from configdb_sync.errors import DecisionRequiredError
 from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
 from configdb_sync.infrastructure.store.runs import RunStore
 from configdb_sync.infrastructure.store.tracked_nodes import TrackedNodeStore
@@ -229,7 +229,10 @@ def build_recheck_filter(plan: Plan | None) -> Callable[[Finding], bool]:
     nodes = () if plan is None else plan.nodes
     unread_node_ids = {node.node for node in nodes if node.is_skipped or is_unreadable(node)}
     failed_documents = {
-        (node.node, error.data_source) for node in nodes for error in node.problems if not isinstance(error, DoubtError)
+        (node.node, error.data_source)
+        for node in nodes
+        for error in node.problems
+        if not isinstance(error, DecisionRequiredError)
     }
 
     def was_rechecked(finding: Finding) -> bool:

@@ -21,7 +21,7 @@ from configdb_sync.core.overrides.warnings import (
     describe_unfinished_change,
 )
 from configdb_sync.core.sync.plan import NodePlan, Plan
-from configdb_sync.errors import DoubtError
+from configdb_sync.errors import DecisionRequiredError
 from configdb_sync.operations.findings.model import BLOCKED_KINDS, Finding, FindingKind
 
 _PER_OVERRIDE_KINDS = {
@@ -95,7 +95,7 @@ class OverrideFindings:
         return {
             node.node: nodes_by_id.get(node.node)
             for node in self.plan.nodes
-            if node.is_skipped or not all(isinstance(problem, DoubtError) for problem in node.problems)
+            if node.is_skipped or not all(isinstance(problem, DecisionRequiredError) for problem in node.problems)
         }
 
     @cached_property

@@ -158,7 +158,9 @@ def test_log_names_the_approve_command_for_withheld_changes() -> None:
 def test_reference_says_what_each_kind_of_error_does_to_a_stage() -> None:
     """F8: a new kind of error needs a decision, and a row in the table."""
     reference = (Path(__file__).parents[3] / "docs/reference/plugin.md").read_text()
-    kinds = {*errors.ConfigDBSyncError.__subclasses__(), *errors.DoubtError.__subclasses__()} - {errors.DoubtError}
+    kinds = {*errors.ConfigDBSyncError.__subclasses__(), *errors.DecisionRequiredError.__subclasses__()} - {
+        errors.DecisionRequiredError
+    }
     names = [kind.__name__ for kind in kinds if kind.__module__ == errors.__name__]
     assert [name for name in names if f"`{name}`" not in reference] == []
 

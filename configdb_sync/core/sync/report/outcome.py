@@ -18,7 +18,7 @@ from configdb_sync.errors import (
     BusyError,
     ConfigDBError,
     ConfigDBSyncError,
-    DoubtError,
+    DecisionRequiredError,
     EnvironmentMismatchError,
     OutOfTimeError,
     PlanChangedError,
@@ -53,7 +53,7 @@ class NodeReport:
     @property
     def failures(self) -> tuple[ConfigDBSyncError, ...]:
         """The problems other than doubts. A node without any has every override that is in force (F8)."""
-        return tuple(problem for problem in self.problems if not isinstance(problem, DoubtError))
+        return tuple(problem for problem in self.problems if not isinstance(problem, DecisionRequiredError))
 
     @property
     def journal_entry(self) -> RunNode:
@@ -153,7 +153,7 @@ class Report(NoTruthValue):
     @property
     def failures(self) -> tuple[ConfigDBSyncError, ...]:
         """The problems other than doubts."""
-        return tuple(problem for problem in self.problems if not isinstance(problem, DoubtError))
+        return tuple(problem for problem in self.problems if not isinstance(problem, DecisionRequiredError))
 
     @property
     def totals(self) -> dict[str, int | str]:
