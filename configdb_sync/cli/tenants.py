@@ -114,7 +114,7 @@ def _with_tenants(function: F, *, needs_state: bool = True) -> F:
 
 
 def _get_single_value(_context: click.Context, _option: click.Parameter, values: tuple[Any, ...]) -> Any:
-    """Return an option's only value. Click would silently use the last of several."""
+    """Return an option's value, and reject conflicting values. By default, Click silently uses the last value."""
     if len(set(values)) > 1:
         raise click.BadParameter("this command takes only one value")
     return values[0] if values else None
@@ -198,8 +198,7 @@ def show_tenant(
         fields["Environment"] = str(details.environment)
         if details.home:
             fields["Environment"] += " (home)"
-        if details.data_sources:
-            table_lines = _DATA_SOURCES.format(details.data_sources)
+        table_lines = _format_data_sources(details.data_sources)
     else:
         fields |= {"Environment": str(details.environment), "Data source": details.name}
     fields["Status"] = details.status or "unknown"
@@ -232,7 +231,7 @@ def create_tenant(tenants: Tenants, *, tenant: str, metadata: dict[str, str], fi
 def set_metadata(tenants: Tenants, *, tenant: str, metadata: dict[str, str], unset: tuple[str, ...]) -> None:
     """Change a tenant's metadata.
 
-    Keys that you do not name keep their values.
+    Keys that you do not specify are left unchanged.
     """
     changes = tenants.set(tenant, metadata, unset=unset)
     show_message(f"Changed the metadata of tenant {tenant!r}:" if changes else f"Tenant {tenant!r} is unchanged.")
@@ -255,7 +254,7 @@ def set_metadata(tenants: Tenants, *, tenant: str, metadata: dict[str, str], uns
 def delete_tenant(tenants: Tenants, *, tenant: str, retention: float) -> None:
     """Mark a tenant for deletion.
 
-    Its data sources stop syncing at once. It can be recovered until the retention period is over.
+    The tenant's data sources stop syncing immediately. You can recover the tenant until the retention period ends.
     """
     deletion = tenants.delete(tenant, retention=timedelta(days=retention))
     show_message(f"Marked tenant {tenant!r} for deletion.")
@@ -292,7 +291,7 @@ def move(
 ) -> None:
     """Move environments or data sources to another tenant.
 
-    By default, everything that TENANT owns moves to DESTINATION. If any part cannot be moved, nothing is.
+    By default, everything that TENANT owns moves to DESTINATION. If any part cannot be moved, nothing is changed.
     """
     transfer = tenants.move(tenant, destination, environment=environment, data_sources=data_sources, dry_run=dry_run)
     if transfer.data_sources:
@@ -305,12 +304,12 @@ def move(
 @tenant_group.command("adopt", example="configdb-sync tenant adopt acme --env 1")
 @_with_tenants
 @_tenant_argument
-@_env_option("The environment's ID.  [default: the setting env, else the only environment]")
+@_env_option("The environment's ID.  [default: the env setting, or the only environment]")
 @_data_sources_option("Adopt only this data source; may be repeated.")
 def adopt(tenants: Tenants, *, tenant: str, environment: int | None, data_sources: tuple[str, ...]) -> None:
     """Give a tenant the data sources that have no owner.
 
-    An older plugin may have left such data sources. The tenant is created if it does not exist.
+    Data sources that were created by an older plugin may have no owner. The tenant is created if it does not exist.
     """
     transfer = tenants.adopt(tenant, environment=environment, data_sources=data_sources)
     show_message(f"Tenant {tenant!r} adopted:" if transfer.data_sources else "All data sources already have an owner.")
@@ -323,18 +322,20 @@ def adopt(tenants: Tenants, *, tenant: str, environment: int | None, data_source
 @click.option("--limit", type=click.IntRange(1), default=50, show_default=True, metavar="N", help="Number of entries.")
 @table_options(TenantAuditTrail, _AUDIT_ENTRIES)
 def show_audit_trail(tenants: Tenants, *, tenant: str | None, limit: int, output: TableOutput) -> None:
-    """Show who changed one tenant or all tenants, newest first."""
+    """Show the audit trail of one or all tenants, newest first."""
     output.show(TenantAuditTrail(tenants.audit(tenant, limit=limit)), empty_message="The audit trail is empty.")
 
 
 @tenant_group.command("purge", example="configdb-sync tenant purge")
 @_with_tenants
-@click.option("--clock-is-right", is_flag=True, help="Purge even if the clock seems to be ahead.")
+@click.option("--clock-is-right", is_flag=True, help="Purge even if the system clock seems to have jumped forward.")
 def purge(tenants: Tenants, *, clock_is_right: bool) -> None:
     """Permanently delete tenants whose retention period is over.
 
-    Their data sources are deleted from ConfigDB too. This cannot be undone, and depends on this machine's clock. If the
-    clock is a day or more ahead of the newest audit entry, confirm it with --clock-is-right.
+    The tenants' data sources are also deleted from ConfigDB. This cannot be undone.
+
+    The retention period is measured with this machine's clock. If the clock is a day or more ahead of the newest audit
+    entry, you must confirm that the time is correct with --clock-is-right.
     """
     purge_result = tenants.purge(clock_is_right=clock_is_right)
     for tenant_id in purge_result.tenant_ids:
@@ -349,7 +350,7 @@ def purge(tenants: Tenants, *, clock_is_right: bool) -> None:
 def repair(tenants: Tenants) -> None:
     """Finish interrupted moves and purges in ConfigDB.
 
-    Makes the components in ConfigDB match the owners in the tenant registry.
+    Updates ConfigDB's components (groups of data sources) to match the ownership recorded in the tenant registry.
     """
     results = tenants.repair()
     _show_configdb_changes_or_raise(results)
@@ -364,8 +365,10 @@ def repair(tenants: Tenants) -> None:
 def show_token(tenants: Tenants, *, tenant: str, replace: bool) -> None:
     """Print or replace a tenant's token for the public endpoint.
 
-    The tenant's users send it with each request. A service that uses Keystone accepts it only if tenant_tokens is set.
-    It stops working when it is replaced, for example because it has leaked, and when the tenant is purged.
+    The tenant's users send the token with each request. If the tenant service uses Keystone, it accepts these tokens
+    only when tenant_tokens is enabled.
+
+    A token is valid until it is replaced or the tenant is purged. If a token has leaked, use --replace.
     """
     click.echo(tenants.replace_token(tenant) if replace else tenants.get_token(tenant))
 
@@ -383,15 +386,15 @@ def check_proxy(*, url: str) -> None:
 
 @tenant_group.command("usage", example="configdb-sync tenant usage usage.log usage.log.1 --since 2026-11")
 @click.argument("files", nargs=-1, required=True, type=click.Path(path_type=Path))
-@click.option("--since", metavar="TIME", help="Start in UTC, such as 2026-11, or 7d for a week ago.")
-@click.option("--until", metavar="TIME", help="End in UTC, which is not included.")
+@click.option("--since", metavar="TIME", help="Start time in UTC, such as 2026-11, or 7d for a week ago.")
+@click.option("--until", metavar="TIME", help="End time in UTC (exclusive).")
 @table_options(UsageReport, _USAGE)
 def show_usage(*, files: tuple[Path, ...], since: str | None, until: str | None, output: TableOutput) -> ExitCode:
     """Sum the usage log by tenant, for chargeback.
 
-    FILES are written by `serve tenants --usage-log`; include the rotated ones. If they contain lines that are not usage
-    entries, those are skipped and the exit code is 3. The row "(no tenant)" sums the requests whose URL names no
-    valid tenant ID, such as health checks.
+    FILES are the logs written by `serve tenants --usage-log`, including rotated logs. If a log contains invalid lines,
+    the command skips them and exits with code 3. The "(no tenant)" row counts requests without a valid tenant ID in the
+    URL, such as health checks.
     """
     report = summarize_usage(files, since, until)
     output.show(report, empty_message="There were no requests in this period.")
@@ -404,11 +407,23 @@ def show_usage(*, files: tuple[Path, ...], since: str | None, until: str | None,
 @tenant_group.command("policy", example="configdb-sync tenant policy /etc/configdb-sync/policy.yaml")
 @click.argument("file", required=False, type=click.Path(path_type=Path))
 def show_policy(*, file: Path | None) -> None:
-    """Print the default policy of both services, or validate FILE."""
+    """Print the default access policy, or validate FILE.
+
+    The policy applies to both the ConfigDB server and the tenant service.
+    """
     if file is None:
         click.echo(render_policy_sample(), nl=False)
     else:
         show_message(f"{file} is valid and has {format_count(len(validate_policy_file(file)), 'rule')}.")
+
+
+def _format_data_sources(data_sources: Sequence[TenantDataSource]) -> list[str]:
+    """Return a table of the data sources that are in use, followed by a line that counts the unused data sources."""
+    used_sources = [source for source in data_sources if source.status or source.status_details]
+    lines = _DATA_SOURCES.format(used_sources) if used_sources else []
+    if unused_count := len(data_sources) - len(used_sources):
+        lines.append(f"Not shown: {format_count(unused_count, 'unused data source')}. Use --format json to list all.")
+    return lines
 
 
 def _show_environments(environments: Sequence[TenantEnvironment], consequence: str) -> None:
@@ -429,7 +444,7 @@ def _show_transfer(transfer: TenantTransfer) -> None:
 
 
 def _show_configdb_changes_or_raise(results: Sequence[OutboxResult], *, verbose: bool = True) -> None:
-    """Print the actions taken in ConfigDB if ``verbose``. Raises ``ConfigDBError`` if any of them failed."""
+    """Raise ``ConfigDBError`` if a ConfigDB update failed. With ``verbose``, first print the completed actions."""
     for result in results if verbose else ():
         for action in result.actions:
             show_message(sanitize_line(f"Environment {result.environment}: {action}"))

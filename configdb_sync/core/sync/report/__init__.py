@@ -1,1 +1,1 @@
-"""The last step of a sync: its outcome and exit code, and plans and reports as text, Markdown and JSON."""
+"""Determine the outcome and exit code of a sync, and format plans and reports as text, Markdown or JSON."""

@@ -1,4 +1,7 @@
-"""Explain a run's decisions in the debug log: whose change a file was taken for, and what is done with it."""
+"""Write a sync's decisions to the debug log.
+
+For each file, the log explains who a change was attributed to, and why the file is or is not uploaded and written.
+"""
 
 from __future__ import annotations
 
@@ -7,7 +10,7 @@ from collections import Counter
 
 from configdb_sync.basics.common.jsonvalues import EMPTY_DIGEST, is_json_equal
 from configdb_sync.core.sync.attribute.base_values import NodeValues, SourceDocument
-from configdb_sync.core.sync.attribute.hand_edits import is_written_by_deployment
+from configdb_sync.core.sync.attribute.manual_edits import is_written_by_deployment
 from configdb_sync.core.sync.attribute.origin import Origin
 from configdb_sync.core.sync.decide.decision import Decision
 from configdb_sync.core.sync.node_log import LOG, log_step
@@ -17,21 +20,21 @@ from configdb_sync.core.sync.read.configdb_node import RemoteNode
 from configdb_sync.core.sync.read.node import OpenNode
 
 _ORIGIN_TEXTS = {
-    Origin.OVERRIDE: "ours",
-    Origin.COPY: "copied by a task from our override",
-    Origin.FUEL: "taken for Fuel's",
-    Origin.PERSON: "taken for a hand edit and discarded",
+    Origin.OVERRIDE: "written by configdb-sync",
+    Origin.COPY: "copied by a task from an override",
+    Origin.FUEL: "attributed to Fuel",
+    Origin.PERSON: "discarded as a manual edit",
     Origin.UNKNOWN: "of unknown origin",
 }
 
 
 def log_attribution(node: OpenNode, node_values: NodeValues) -> None:
-    """Log what has happened to a file since the last sync, and who is taken to have done it (U36)."""
+    """Log how a file has changed since the last sync, and who the change is attributed to (U36)."""
     if not LOG.isEnabledFor(logging.DEBUG) or not node.supports_writes:
         return
     source = node_values.source
     if source.file is None and (source.record is None or source.matches_record):
-        return  # Most data sources have no file. The decision says so.
+        return  # Most data sources have no file, and log_decision() already logs that case.
     author = _describe_author(node_values, node.remote, node.options)
     log_step(node.id, source.path, f"{_describe_file(source)}; {author}")
     if node_values.origins:
@@ -40,7 +43,7 @@ def log_attribution(node: OpenNode, node_values: NodeValues) -> None:
 
 
 def log_decision(node: OpenNode, decision: Decision) -> None:
-    """Log why a file is to be uploaded and written, or not."""
+    """Log whether a file will be uploaded and written, and why."""
     if not LOG.isEnabledFor(logging.DEBUG):
         return
     source = decision.source
@@ -49,54 +52,59 @@ def log_decision(node: OpenNode, decision: Decision) -> None:
     if node.supports_writes:
         write = _explain_write(source, decision)
     log_step(node.id, source.path, f"{upload}; {write}")
-    if doubt_count := len(decision.undecided_leaves):
-        log_step(node.id, source.path, "keys left alone on both sides until you accept one", str(doubt_count))
+    if undecided_count := len(decision.undecided_leaves):
+        log_step(
+            node.id,
+            source.path,
+            "keys left unchanged until you choose between the node and ConfigDB",
+            str(undecided_count),
+        )
 
 
 def _describe_file(source: SourceDocument) -> str:
     if source.file is None:
         return "missing"
     if source.record is None or not source.record.values_digest:
-        return "has no record"
+        return "has no sync record"
     if source.matches_record:
-        return "as the last sync left it"
+        return "unchanged since the last sync"
     if not source.is_rewritten:
-        return "changed, and has kept our marker"
-    return "changed, and has no marker"
+        return "changed, and still has the override marker"
+    return "changed, and has no override marker"
 
 
 def _describe_author(node_values: NodeValues, remote: RemoteNode, options: RunOptions) -> str:
-    """Put into words what ``handle_node_changes`` has concluded about the node's own values."""
+    """Describe who the file's base values were attributed to by ``handle_node_changes``, and why."""
     source = node_values.source
     if node_values.is_changed_on_node:
-        author = "its new values are taken for a hand edit, because no running deployment accounts for them"
+        author = "its new values are treated as a manual edit, because no running deployment explains them"
     elif source.unrecorded_keys:
-        author = "its marker names overrides whose records are lost"
+        author = "its override marker lists overrides that are missing from the sync records"
     elif source.is_new_node:
-        author = "its values are taken for Fuel's, because this is the node's first sync"
+        author = "its values are attributed to Fuel, because this is the node's first sync"
     elif is_written_by_deployment(source, options.stage):
-        author = "its values are taken for Fuel's, because the deployment writes it before this stage"
+        author = "its values are attributed to Fuel, because the deployment writes the file before this stage"
     elif options.node_changes is ChangeHandling.UNDO:
-        author = "any hand edits are to be undone, because this is a restore"
+        author = "any manual edits will be undone, because this is a restore"
     elif node_values.digest in {source.uploaded_digest, remote.get_values_digest(source.data_source)}:
-        author = "no new values of its own"
+        author = "no new base values"
     else:
-        author = "its new values are taken for Fuel's, because Fuel has the same ones"
+        author = "its new values are attributed to Fuel, because they match Fuel's data"
     return author
 
 
 def _explain_upload(source: SourceDocument, node_values: NodeValues, stored_digest: str) -> str:
     if node_values.digest == stored_digest:
         if node_values.kept_values is not None:
-            return "no upload, because this run leaves the changes on the node"
+            return "no upload, because this sync ignores the changes made on the node"
         return "no upload, because ConfigDB is up to date"
     if node_values.kept_values is not None:
-        return "upload in part, because this run leaves some changes on the node"
+        return "partial upload, because this sync ignores some changes made on the node"
     if stored_digest == EMPTY_DIGEST:
         return "upload, because ConfigDB has no values yet"
     if node_values.digest == source.uploaded_digest:
         return "upload, because someone else has changed the values in ConfigDB"
-    return "upload, because the node's own values differ from ConfigDB's"
+    return "upload, because the base values differ from the values in ConfigDB"
 
 
 def _explain_write(source: SourceDocument, decision: Decision) -> str:
@@ -104,15 +112,15 @@ def _explain_write(source: SourceDocument, decision: Decision) -> str:
     if action is FileAction.CREATE:
         reason = "create, because ConfigDB has data for this missing file"
     elif action is FileAction.REMOVE:
-        reason = "remove, because we created it for overrides that have ended"
+        reason = "remove, because the file was created for overrides that are no longer active"
     elif source.file is None:
-        reason = "no write, because the file neither exists nor is needed"
+        reason = "no write, because the file does not exist and is not needed"
     elif action is FileAction.NONE:
-        reason = "no write, because there is no override to add or take out"
+        reason = "no write, because there is no override to add or remove"
     elif is_json_equal(dict(decision.target), dict(source.file_values)):
-        reason = "write, because only its marker is out of date"
+        reason = "write, because the override marker is out of date"
     elif decision.marker is None:
-        reason = "write, because the node's own values must be put back"
+        reason = "write, because the base values must be restored"
     else:
-        reason = "write, because it differs from the node's own values with the present overrides"
+        reason = "write, because the file does not match the base values plus the active overrides"
     return reason

@@ -17,7 +17,7 @@ _FORMAT_BY_SUFFIX = {".json": "json", ".md": "markdown", ".txt": "text"}
 
 
 def detect_format(path: Path) -> str:
-    """Return the format that a report file's extension implies. Raises ``SettingsError`` for an unknown one."""
+    """Return the report format for a file extension. Raises ``SettingsError`` if the extension is unknown."""
     try:
         return _FORMAT_BY_SUFFIX[path.suffix.lower()]
     except KeyError:
@@ -29,7 +29,8 @@ def detect_format(path: Path) -> str:
 def render_result(result: Plan | Report, output_format: str, *, brief: bool = False) -> Iterator[str]:
     """Yield the lines of a plan or report as ``text`` or ``markdown``.
 
-    With ``brief``, identical changes are grouped (in a run, if many nodes changed), and an idle run has three lines.
+    With ``brief``, a plan groups identical changes instead of listing them for each node. A brief text report groups
+    changes only if many nodes changed, and is shortened to three lines if the sync changed nothing.
     """
     if isinstance(result, Plan):
         render_plan = render_plan_markdown if output_format == "markdown" else render_plan_text

@@ -1,6 +1,6 @@
 """Render plans and reports as Markdown, for example for a ticket (U20).
 
-All untrusted text goes into code spans. No character has a special meaning there in CommonMark or on GitHub, so a key,
+All untrusted text is placed in code spans, which CommonMark and GitHub display literally. As a result, a key,
 value or file name cannot inject HTML, a link, a mention or a heading.
 """
 
@@ -20,6 +20,7 @@ from configdb_sync.core.sync.report.plan_lines import (
     collect_notes,
     find_shared_notes,
     format_leaf_change,
+    format_new_data_sources,
     format_upload_size,
     format_warnings,
 )
@@ -49,7 +50,7 @@ def render_plan_markdown(plan: Plan, *, brief: bool = False) -> Iterator[str]:
         f"{format_count(len(plan.nodes), 'node')}, {format_count(plan.uploads, 'document')} to upload,"
         f" {format_count(plan.writes, 'file')} to write. Digest {format_code(plan.digest)}"
     )
-    yield from _render_environment_change(plan.environment_change)
+    yield from _render_environment_change(plan.environment_change, plan.nodes)
     yield from _render_change_groups(plan.nodes) if brief else _render_nodes(plan.nodes)
     yield from _render_section("Notes", append_node_ids(find_shared_notes(plan.nodes, min_nodes=1 if brief else 2)))
     yield from _render_section("Warnings", format_warnings(plan.nodes, plan.warnings))
@@ -67,7 +68,7 @@ def render_report_markdown(report: Report) -> Iterator[str]:
         f" started at {report.started_at.isoformat(' ', 'seconds')}."
         f" Outcome {format_code(report.exit_code.name)}: {format_code(summarize_outcome(report))}"
     )
-    yield from _render_environment_change(report.environment_change)
+    yield from _render_environment_change(report.environment_change, [node.plan for node in report.nodes])
     applied_plans = [
         replace(node.plan, changes=tuple(filter(_uploads_or_writes, node.applied_changes))) for node in report.nodes
     ]
@@ -84,12 +85,12 @@ def _uploads_or_writes(change: DocumentChange) -> bool:
     return change.uploads_values or change.file_action is not FileAction.NONE
 
 
-def _render_environment_change(change: EnvironmentChange) -> Iterator[str]:
+def _render_environment_change(change: EnvironmentChange, plans: Sequence[NodePlan]) -> Iterator[str]:
     if change:
         action = "Creates the environment" if change.creates_environment else "Adds"
-        names = ", ".join(map(format_code, change.data_sources))
+        data_sources = format_new_data_sources(change.data_sources, plans, format_code)
         yield ""
-        yield f"{action} in ConfigDB: data sources {names} in component {format_code(change.component)}"
+        yield f"{action} in ConfigDB: {data_sources} in component {format_code(change.component)}"
 
 
 def _render_nodes(plans: Sequence[NodePlan]) -> Iterator[str]:

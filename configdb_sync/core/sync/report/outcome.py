@@ -1,4 +1,4 @@
-"""The report of a run, and the exit code that follows from it (U14)."""
+"""The sync report, and the rules that derive an exit code from it (U14)."""
 
 from __future__ import annotations
 
@@ -30,14 +30,15 @@ from configdb_sync.infrastructure.store.runs import DONE, FAILED, RunNode
 
 @dataclass(frozen=True)
 class NodeReport:
-    """The outcome for one node: its plan, and the parts of it that were applied.
+    """The sync result for one node: the planned changes, and which of them were applied.
 
     Attributes:
-        fingerprint: Lets the next run skip the node. None unless the node is in sync.
+        fingerprint: Allows the next sync to skip the node if nothing has changed. None if the node is not in sync.
         transferred_bytes: The total size of the uploaded values and the written files.
-        observation: The keys that are or were overridden. None if the node has none, or was not examined.
-        pending_keys: Those of them that the run has left pending.
-        has_kept_changes: The files have changes that the run has neither uploaded nor undone.
+        observation: The node's currently or previously overridden keys. None if there are no such keys, or if the node
+            was not examined.
+        pending_keys: The overridden keys that are still pending after the sync.
+        has_kept_changes: Whether the files contain local changes that the sync neither uploaded nor undid.
     """
 
     plan: NodePlan
@@ -52,12 +53,15 @@ class NodeReport:
 
     @property
     def failures(self) -> tuple[ConfigDBSyncError, ...]:
-        """The problems other than doubts. A node without any has every override that is in force (F8)."""
+        """The node's problems, excluding differences that require an operator's decision.
+
+        If there are no failures, the node has received every active override (F8).
+        """
         return tuple(problem for problem in self.problems if not isinstance(problem, DecisionRequiredError))
 
     @property
     def journal_entry(self) -> RunNode:
-        """The summary that the run's journal stores."""
+        """The summary of this node that is stored in the run history."""
         outcome = FAILED if self.failures else DONE
         return RunNode(
             self.plan.node, outcome, len(self.uploaded_sources), len(self.written_sources), len(self.failures)
@@ -86,15 +90,18 @@ class NodeReport:
 
 @dataclass(frozen=True)
 class Report(NoTruthValue):
-    """The outcome of a run.
+    """The outcome of a sync.
 
     Attributes:
-        environment_change: What the run created in ConfigDB.
-        planned_change: What the run had to create. None means the same as ``environment_change``.
-        fatal_error: The error that stopped the run before all nodes were processed.
-        unattempted_nodes: The IDs of the nodes that were not processed because of that error.
-        missing_ids, removed_ids, default_source: As in ``Plan``. A missing node may be gone, so it is no failure.
-        deployment: Which keys are deployed, after a ``post`` stage or a manual sync that changed overridden keys (U34).
+        environment_change: The environment and data sources that the sync created in ConfigDB.
+        planned_change: The environment and data sources that the sync planned to create. If None, the plan was the same
+            as ``environment_change``.
+        fatal_error: The error that stopped the sync before all nodes were processed.
+        unattempted_nodes: The IDs of the nodes that were not processed because of ``fatal_error``.
+        missing_ids, removed_ids, default_source: See ``Plan``. A missing node is not treated as a failure, because it
+            may have been removed.
+        deployment: The deployment state of the overridden keys. Set after a ``post`` stage, and after a manual sync
+            that changed overridden keys (U34).
     """
 
     _truth_hint = "`exit_code` against ExitCode.OK"
@@ -116,7 +123,7 @@ class Report(NoTruthValue):
 
     @property
     def changed_keys(self) -> set[tuple[str, KeyPath]]:
-        """The node IDs and the overridden keys whose values in the files the run has changed."""
+        """A ``(node ID, key)`` pair for each overridden key that the sync changed in a node's files."""
         return {
             (node.plan.node, entry.key)
             for node in self.nodes
@@ -146,18 +153,18 @@ class Report(NoTruthValue):
 
     @property
     def problems(self) -> tuple[ConfigDBSyncError, ...]:
-        """All errors, starting with the fatal one."""
+        """All errors. If there is a fatal error, it comes first."""
         fatal_errors = () if self.fatal_error is None else (self.fatal_error,)
         return (*fatal_errors, *(problem for node in self.nodes for problem in node.problems))
 
     @property
     def failures(self) -> tuple[ConfigDBSyncError, ...]:
-        """The problems other than doubts."""
+        """All errors, excluding differences that require an operator's decision."""
         return tuple(problem for problem in self.problems if not isinstance(problem, DecisionRequiredError))
 
     @property
     def totals(self) -> dict[str, int | str]:
-        """The counts and the digest that the run's journal stores."""
+        """The counts and the plan digest that are stored in the run history."""
         return {
             "nodes": len(self.nodes),
             "uploads": self.uploads,
@@ -174,24 +181,31 @@ class Report(NoTruthValue):
 
     @property
     def unsafe_digest(self) -> str | None:
-        """The digest that approves exactly the withheld changes, or None if there are none."""
+        """The digest to pass to ``approve`` to allow the withheld changes, or None if nothing was withheld."""
         return hash_unsafe_changes(self.unsafe_changes) if self.unsafe_changes else None
 
     @property
     def plan_digest(self) -> str:
-        """The digest that a plan of the same nodes would have had just before the run."""
+        """The digest that ``plan`` would have printed for the same nodes immediately before this sync."""
         change = self.environment_change if self.planned_change is None else self.planned_change
         nodes = tuple(node.plan for node in self.nodes)
         return Plan(self.environment, change, nodes).digest
 
     @property
     def exit_code(self) -> ExitCode:
-        """The exit code of ``sync``. Outside a deployment it shows doubts too, because the user can settle them now."""
+        """The exit code of the ``sync`` command.
+
+        Differences that require a decision affect the exit code of a manual sync, because the user can resolve them
+        immediately. They do not affect the exit code of a deployment stage.
+        """
         return self._get_exit_code(self.problems) if self.stage is None else self.outcome
 
     @property
     def outcome(self) -> ExitCode:
-        """The result for the history and its alerts. Doubts have their own findings, and do not fail a run (F8)."""
+        """The result that is stored in the run history and used for alerts.
+
+        Differences that require a decision do not count as a failure, because they are reported as findings (F8).
+        """
         return self._get_exit_code(self.failures)
 
     def _get_exit_code(self, problems: Sequence[ConfigDBSyncError]) -> ExitCode:
@@ -211,7 +225,7 @@ _EXIT_PRIORITY: tuple[tuple[type[ConfigDBSyncError], ExitCode], ...] = (
 
 
 def get_run_exit_code(problems: Sequence[ConfigDBSyncError], *, successful_nodes: int) -> ExitCode:
-    """Return the exit code for a run's errors, based on the one that the operator must fix first."""
+    """Return the exit code for a sync's errors. The most urgent error determines the code."""
     if not problems:
         return ExitCode.OK
     for error_class, code in _EXIT_PRIORITY:

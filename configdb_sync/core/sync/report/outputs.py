@@ -1,4 +1,4 @@
-"""The JSON form of plans and reports (U14, U20). Unlike the text form, it omits no node and no change."""
+"""The JSON form of plans and reports (U14, U20). Unlike the text form, it includes every node and change."""
 
 from __future__ import annotations
 
@@ -64,7 +64,7 @@ class RunWarningOutput(Struct, frozen=True):
 
 
 class LeafChangeOutput(KeyedOutput, frozen=True):
-    """A changed key. ``before`` and ``after`` are masked and shortened texts, or null if the key is absent.
+    """A changed key. ``before`` and ``after`` are masked, truncated strings, or null if the key is absent.
 
     ``override`` describes the rule that causes the change, if any.
     """
@@ -76,7 +76,11 @@ class LeafChangeOutput(KeyedOutput, frozen=True):
 
 
 class DocumentChangeOutput(Struct, frozen=True):
-    """The changes to one document's values in ConfigDB and to its file, and those that were made on the node."""
+    """The changes for one data source on one node.
+
+    The sync uploads ``value_changes`` to ConfigDB and writes ``file_changes`` to the file. ``node_changes`` lists the
+    edits that were made on the node.
+    """
 
     data_source: str
     file: str
@@ -113,14 +117,14 @@ class NodePlanOutput(Struct, frozen=True):
 
 
 class NodeReportOutput(NodePlanOutput, frozen=True):
-    """The outcome for one node. ``documents`` are as planned."""
+    """The sync result for one node. ``documents`` lists the planned changes, even if they were not applied."""
 
     uploaded_sources: list[str]
     written_sources: list[str]
 
 
 class PlanOutput(Struct, frozen=True):
-    """What a sync would do."""
+    """The changes that a sync would make."""
 
     environment: int
     digest: str
@@ -151,7 +155,7 @@ class PlanOutput(Struct, frozen=True):
 
 
 class ReportOutput(Struct, frozen=True):
-    """What a sync did. ``started_at`` is in ISO 8601 format."""
+    """The result of a sync. ``started_at`` is in ISO 8601 format."""
 
     run: str
     environment: int
@@ -192,7 +196,10 @@ class ReportOutput(Struct, frozen=True):
 
     @classmethod
     def from_stored(cls, fields: Any, environment_id: int) -> Self | None:
-        """Parse the ``json`` member of a stored report, and complete its hints. Return None if it has another shape."""
+        """Parse the ``json`` member of a stored report, and add ``--env`` to the commands in its hints.
+
+        Returns None if the stored data does not match the current schema.
+        """
         try:
             return msgspec.convert(add_environment_to_fields(fields, environment_id), cls)
         except msgspec.ValidationError:

@@ -1,9 +1,9 @@
-"""The lines for a plan's changes, notes and warnings, which its renderers share."""
+"""Format a plan's changes, notes and warnings. The text and Markdown renderers share these functions."""
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable, Sequence
 
 from configdb_sync.basics.common.names import sanitize_line
 from configdb_sync.basics.common.wording import format_count, group_by_line
@@ -35,8 +35,26 @@ def format_upload_size(change: DocumentChange) -> str:
     return f"{format_count(count, 'change')}{' from the node' if change.node_changes else ''}"
 
 
+def format_new_data_sources(
+    names: Sequence[str], plans: Iterable[NodePlan], format_name: Callable[[str], str] = sanitize_line
+) -> str:
+    """Return a phrase such as ``data sources astute, globals and 11 more that are not in use yet``.
+
+    A sync creates a data source for every file that Fuel might write, but most clouds use only a few of these files.
+    Only the ``names`` that have a document in ``plans`` are listed. ``format_name`` escapes a name for the output.
+    """
+    changed_sources = {change.data_source for plan in plans for change in plan.changes}
+    used_names = [name for name in names if name in changed_sources]
+    unused_count = len(names) - len(used_names)
+    if unused_count <= 1:
+        return f"data sources {', '.join(map(format_name, names))}"
+    if not used_names:
+        return f"{unused_count} data sources that are not in use yet"
+    return f"data sources {', '.join(map(format_name, used_names))} and {unused_count} more that are not in use yet"
+
+
 def collect_notes(plan: NodePlan) -> list[str]:
-    """Return a node's notes, including one about its undeclared files."""
+    """Return a node's notes, plus a note that lists any files that are not declared as data sources."""
     notes = list(plan.notes)
     if plan.undeclared_files:
         notes.append(f"not a data source, ignored: {', '.join(plan.undeclared_files)}")
@@ -44,7 +62,7 @@ def collect_notes(plan: NodePlan) -> list[str]:
 
 
 def find_shared_notes(plans: Iterable[NodePlan], min_nodes: int = 2) -> dict[str, list[str]]:
-    """Return the notes that at least ``min_nodes`` nodes have, with the IDs of those nodes."""
+    """Find the notes that occur on at least ``min_nodes`` nodes, and return the node IDs for each note."""
     node_ids_by_note: dict[str, list[str]] = defaultdict(list)
     for plan in plans:
         for note in dict.fromkeys(collect_notes(plan)):
@@ -53,6 +71,6 @@ def find_shared_notes(plans: Iterable[NodePlan], min_nodes: int = 2) -> dict[str
 
 
 def format_warnings(plans: Iterable[NodePlan], environment_warnings: Iterable[OverrideWarning] = ()) -> list[str]:
-    """Return a line for each of the nodes' override warnings, with the node IDs, and then the remaining warnings."""
+    """Return one line per override warning: node warnings with their node IDs first, then environment warnings."""
     node_warnings = group_by_line((plan.node, warning.message) for plan in plans for warning in plan.warnings)
     return [*node_warnings, *(warning.message for warning in environment_warnings)]

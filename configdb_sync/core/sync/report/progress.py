@@ -1,4 +1,4 @@
-"""Collect a run's report as its nodes finish, and tell a listener about each (U14)."""
+"""Collect the node reports during a sync, and define the interface for progress listeners (U14)."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from configdb_sync.errors import ConfigDBSyncError
 
 
 class RunProgress:
-    """Collects the reports of a run's nodes. Another thread may build a report from them at any time."""
+    """Collects the node reports during a sync. Another thread can safely call ``build_report`` at any time."""
 
     def __init__(self, run_id: str, environment: int, clock: Clock, stage: str | None = None) -> None:
         self._run_id = run_id
@@ -57,7 +57,7 @@ class RunProgress:
 
     @property
     def has_started(self) -> bool:
-        """Whether the run has got as far as its nodes."""
+        """Whether the sync has started to process nodes."""
         return bool(self._node_ids)
 
     @property
@@ -97,7 +97,7 @@ class ProgressListener(Protocol):
     """Receives the progress of a run."""
 
     def on_start(self, node_count: int) -> None:
-        """Handle the start of a run over this many nodes."""
+        """Handle the start of a sync that will process ``node_count`` nodes."""
 
     def on_node_done(self, node_id: str, problem_count: int, *, has_changes: bool) -> None:
         """Handle a finished node, given its ID, its number of problems, and whether it needed changes."""

@@ -34,7 +34,10 @@ class ChangeGroup:
 
     @property
     def ranked_changes(self) -> list[tuple[str, list[str]]]:
-        """Pairs of a change and its node IDs, most common first. The IDs are omitted if all nodes have the change."""
+        """The ``(change, node IDs)`` pairs, with the most common change first.
+
+        The ID list is empty if the change applies to every node in the group.
+        """
         changes = sorted(self.changes.items(), key=lambda change: -len(change[1]))
         return [(text, [] if len(node_ids) == len(self.nodes) else node_ids) for text, node_ids in changes]
 

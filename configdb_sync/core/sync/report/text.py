@@ -1,4 +1,4 @@
-"""Render plans and reports as plain text, without secrets (U14, U20)."""
+"""Render plans and reports as plain text, without secrets (U14, U20, U34)."""
 
 from __future__ import annotations
 
@@ -16,6 +16,7 @@ from configdb_sync.core.sync.report.plan_lines import (
     collect_notes,
     find_shared_notes,
     format_leaf_change,
+    format_new_data_sources,
     format_upload_size,
     format_warnings,
 )
@@ -35,7 +36,7 @@ def render_plan_text(plan: Plan, *, brief: bool = False) -> Iterator[str]:
         f" {format_count(plan.uploads, 'document')} to upload, {format_count(plan.writes, 'file')} to write"
         f"{_format_problem_count(plan.problems)}"
     )
-    yield from _render_environment_change(plan.environment_change, "will create", "will add")
+    yield from _render_environment_change(plan.environment_change, plan.nodes, "will create", "will add")
     yield from _render_nodes(plan.nodes, "upload", WRITE_ACTIONS, group=brief)
     yield from map(Note, _render_section("Warnings:", format_warnings(plan.nodes, plan.warnings)))
     yield from _render_problems(plan.problems)
@@ -58,9 +59,10 @@ def render_report_text(report: Report, *, brief: bool = False) -> Iterator[str]:
     yield from _render_undeployed_keys(report)
     if report.missing_ids and report.nodes and all(_is_first_sync(node.plan) for node in report.nodes):
         yield Note(
-            "Warning: none of the nodes that were synced before was found, and all of these are new. Two clouds with"
-            " the same environment ID share their overrides, so give each its own --state. To drop the earlier nodes"
-            f" instead, see `configdb-sync node forget --env {report.environment}`."
+            "Warning: all of these nodes are new, and none of the previously synced nodes was found. If this is a"
+            " different cloud, use a separate --state, because clouds with the same environment ID share their"
+            " overrides. To remove the old nodes instead,"
+            f" see `configdb-sync node forget --env {report.environment}`."
         )
     yield f"Run {report.run_id}: {summarize_outcome(report)}"
 
@@ -70,7 +72,7 @@ def _is_first_sync(plan: NodePlan) -> bool:
 
 
 def _render_undeployed_keys(report: Report) -> Iterator[str]:
-    """Yield a reminder if the run has changed keys that tasks may still have to read (U34)."""
+    """Yield a reminder to run ``deploy`` if the sync changed keys that may not be deployed yet."""
     if (summary := report.deployment) is None:
         return
     outstanding = {(node_id, entry.key) for node_id, entry in summary.iter_keys() if entry.state.is_outstanding}
@@ -79,7 +81,7 @@ def _render_undeployed_keys(report: Report) -> Iterator[str]:
     if keys:
         location = " on the master" if summary.unknown_reason else ""
         yield Note(
-            f"Services do not get the change of {sanitize_line(format_names(map(format_key, sorted(keys))))} until you"
+            f"The change to {sanitize_line(format_names(map(format_key, sorted(keys))))} takes effect when you"
             f" run `configdb-sync deploy --env {report.environment}`{location}."
         )
 
@@ -109,7 +111,7 @@ def _render_idle_summary(report: Report) -> Iterator[str]:
 def _render_nodes(
     plans: Sequence[NodePlan], upload_verb: str, write_verbs: Mapping[FileAction, str], *, group: bool
 ) -> Iterator[str]:
-    """Yield the changes by node or, with ``group``, each change once. Then yield the notes."""
+    """Yield the changes for each node, followed by the notes. With ``group``, identical changes are listed once."""
     shared_notes = find_shared_notes(plans, min_nodes=1 if group else 2)
     if group:
         yield from _render_change_groups(group_changes(plans, upload_verb, write_verbs))
@@ -127,7 +129,9 @@ def _render_nodes(
 
 
 def _render_report_details(report: Report, *, brief: bool) -> Iterator[str]:
-    yield from _render_environment_change(report.environment_change, "created", "added")
+    yield from _render_environment_change(
+        report.environment_change, [node.plan for node in report.nodes], "created", "added"
+    )
     plans = [replace(node.plan, changes=node.applied_changes, problems=node.problems) for node in report.nodes]
     group = brief and sum(bool(plan.changes) for plan in plans) > _MAX_UNGROUPED_NODES
     yield from _render_nodes(plans, "uploaded", _COMPLETED_WRITE_ACTIONS, group=group)
@@ -149,7 +153,7 @@ def summarize_outcome(report: Report) -> str:
     drifted_ids = [node.plan.node for node in report.nodes if node.has_kept_changes and not node.problems]
     synced_count = len(report.nodes) - len(failed_ids) - len(skipped_ids) - len(drifted_ids)
     omitted_ids = {
-        "synced, apart from changes made there": drifted_ids,
+        "synced except for local edits": drifted_ids,
         "not found": report.missing_ids,
         "skipped": [node_id for node_id in skipped_ids if node_id not in report.missing_ids],
     }
@@ -167,16 +171,18 @@ def _format_approval_hint(digest: str) -> str:
     return f"Withheld as unsafe. To allow exactly these changes, run `configdb-sync approve {digest}` and then sync."
 
 
-def _render_environment_change(change: EnvironmentChange, create_verb: str, add_verb: str) -> Iterator[str]:
-    names = ", ".join(change.data_sources)
+def _render_environment_change(
+    change: EnvironmentChange, plans: Sequence[NodePlan], create_verb: str, add_verb: str
+) -> Iterator[str]:
+    data_sources = format_new_data_sources(change.data_sources, plans)
     if change.creates_environment:
-        yield f"ConfigDB: {create_verb} environment, component {change.component}, data sources {names}"
+        yield f"ConfigDB: {create_verb} environment, component {change.component}, {data_sources}"
     elif change.data_sources:
-        yield f"ConfigDB: {add_verb} data sources {names} (component {change.component})"
+        yield f"ConfigDB: {add_verb} {data_sources} (component {change.component})"
 
 
 def _is_unchanged(plan: NodePlan, shared_notes: Collection[str]) -> bool:
-    if plan.changes or plan.problems or plan.is_skipped:  # Nobody knows what a skipped node needs.
+    if plan.changes or plan.problems or plan.is_skipped:  # A skipped node may still need changes.
         return False
     return all(note in shared_notes for note in collect_notes(plan))
 
@@ -244,14 +250,14 @@ def _render_section(title: str, lines: Sequence[str]) -> Iterator[str]:
 
 
 class PrintablePlan(Plan):
-    """A plan whose ``str`` is what ``configdb-sync plan`` prints."""
+    """A plan that ``str()`` formats like the output of ``configdb-sync plan``."""
 
     def __str__(self) -> str:
         return "\n".join(render_plan_text(self))
 
 
 class PrintableReport(Report):
-    """A report whose ``str`` is what ``configdb-sync sync`` prints."""
+    """A report that ``str()`` formats like the output of ``configdb-sync sync``."""
 
     def __str__(self) -> str:
         return "\n".join(render_report_text(self, brief=True))
