@@ -1,4 +1,4 @@
-"""``configdb-sync doctor`` (U3, U8)."""
+"""The ``doctor`` command, which shows the settings and tests the connections (U3, U8)."""
 
 from __future__ import annotations
 
@@ -31,17 +31,20 @@ class DoctorReport(msgspec.Struct):
 
 @command("doctor", example="configdb-sync doctor --env 1 --role compute")
 @with_session(*SETTING_OPTIONS, needs_state=False)
-@env_option("Also check this environment and its nodes.  [default: the setting env]", required=False)
+@env_option("Also check this environment and its nodes.  [default: the env setting]", required=False)
 @selection_options
 @output_option(DoctorReport)
 def doctor(session: Session, *, environment: int | None, output_format: str, **selection: Any) -> ExitCode:
     """Show all settings and test every connection.
 
-    Prints each setting with its origin, reads the databases in full to find damage, and checks Keystone, ConfigDB,
-    Nailgun, that the plugin is enabled, the manifests, the services, the broker and the nodes. Nodes have 5 seconds to
-    reply, unless --mco-timeout is given. With --node or --role, only those nodes are checked. Nothing is changed,
-    except that a missing state directory is created, the scan of the manifests is cached, and the databases of an
-    older version are upgraded.
+    Prints each setting and where it comes from, and reads the databases in full to detect corruption. Then checks
+    Keystone, ConfigDB, Nailgun, the manifests, the services, the broker and the nodes, and verifies that the plugin is
+    enabled.
+
+    Use --node or --role to check only some nodes. Nodes must reply within 5 seconds, unless you set --mco-timeout.
+
+    This command is read-only, with three exceptions: it creates a missing state directory, caches the manifest scan,
+    and upgrades databases from an older version.
     """
     environment_id = environment or session.settings.env
     if environment_id is not None:

@@ -153,7 +153,7 @@ def test_unused_keystone_is_skipped(cli: CommandLine, monkeypatch: pytest.Monkey
     monkeypatch.setenv("OS_AUTH_URL", "http://127.0.0.1:9/v3")
     assert run_doctor(cli)["Keystone"].result == "skipped"
     checks = run_doctor(cli, "--configdb", "catalog", code=ExitCode.USAGE)
-    assert checks["Keystone"] == Check("failed", "the Keystone login is missing username and password")
+    assert checks["Keystone"] == Check("failed", "the Keystone credentials are missing username and password")
 
 
 @pytest.mark.slow
@@ -162,7 +162,7 @@ def test_environment_is_looked_up_in_configdb_and_nailgun(cli: CommandLine, tmp_
     nailgun.get_node("2")["online"] = False
     with serve_with_login(nailgun) as url:
         checks = run_doctor(cli, "--env", 5, "--nailgun", url)
-        assert "no environment 5 yet" in checks["ConfigDB"].message
+        assert "environment 5 will be created" in checks["ConfigDB"].message
         assert "Fuel 9.0" in checks["Nailgun"].message
         assert "2 of 3 nodes" in checks["Nailgun"].message
         nodes_dir = create_node_trees(tmp_path / "trees", "1")

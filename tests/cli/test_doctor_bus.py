@@ -105,7 +105,7 @@ def test_working_broker_and_nodes_pass(doctor: Doctor) -> None:
     checks = doctor()
     port = doctor.laboratory.broker.stomp_port
     assert checks["broker"].startswith(f"ok: 127.0.0.1:{port} (without TLS)")
-    assert checks["nodes"] == "ok: 4 replied, the required agents work, 4 settings files"
+    assert checks["nodes"] == "ok: 4 replied, the required agents work, 4 settings files found"
     files_after = [sorted(path.name for path in node.hiera.iterdir()) for node in doctor.laboratory.nodes.values()]
     assert files_before == files_after
 
@@ -156,7 +156,7 @@ def test_failing_nodes_are_named(doctor: Doctor) -> None:
     with serve_with_login(nailgun) as url:
         with run_simulated_nodes(doctor.laboratory, "71", "72", "73"):
             checks = doctor("--env", 5, "--nailgun", url)
-            assert checks["nodes"] == "ok: 3 replied, the required agents work, 6 settings files"
+            assert checks["nodes"] == "ok: 3 replied, the required agents work, 6 settings files found"
         with run_simulated_nodes(doctor.laboratory, "71", "72", undeployed_id="72", faults="71=exit:42"):
             checks = doctor("--env", 5, "--nailgun", url, code=ExitCode.PARTIAL)
     assert checks["nodes"].startswith(

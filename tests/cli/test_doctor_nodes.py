@@ -11,8 +11,10 @@ from configdb_sync.api.admin import doctor
 from configdb_sync.api.wiring import sources
 from configdb_sync.basics.common.exit_codes import ExitCode
 from tests.cli.support import get_node_results
+from tests.fuel.nailgun.conftest import create_small_nailgun
 from tests.simulator.direct import SIGNER, DirectRpc
 from tests.support.command_line import CommandLine
+from tests.support.nailgun import serve_with_login
 from tests.support.simulator.faults import parse_faults
 from tests.support.simulator.nodes import SimulatedNodes
 from tests.support.simulator.tree import Tree, build_sample_tree
@@ -46,11 +48,31 @@ def test_selected_node_that_does_not_reply_fails_the_check(cli: CommandLine, mon
         "3": "no-reply",
         "4": "no-reply",
         "9": "ok",
-        "10": "not-checked",
-        "master": "not-checked",
     }
     (nodes_check,) = [check for check in result.json["checks"] if check["name"] == "nodes"]
     assert "60 s" in nodes_check["message"]
+    assert "psk" in nodes_check["hint"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("has_nailgun", [True, False])
+def test_nodes_of_other_environments_are_not_listed(
+    cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, has_nailgun: bool
+) -> None:
+    """U4: all environments share one bus, so node 77 replies although it is not in environment 5."""
+    assert cli("sync", "--env", 5, "--from", create_node_trees(tmp_path / "trees", "1", "2", "3")).code == ExitCode.OK
+    install_simulated_bus(monkeypatch, "1", "2", "3", "77", "master")
+    with serve_with_login(create_small_nailgun()) as url:
+        nailgun_options = ["--nailgun", url] if has_nailgun else []
+        result = cli("doctor", "--env", 5, *nailgun_options, "--format", "json")
+    assert get_node_results(result.json).keys() == {"1", "2", "3"}
+
+
+def test_reply_of_an_unselected_node_shows_that_the_bus_works(
+    cli: CommandLine, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    install_simulated_bus(monkeypatch, "9")
+    assert cli("doctor", "--node", "3").code == ExitCode.PARTIAL
 
 
 @pytest.mark.slow

@@ -155,7 +155,7 @@ def test_wrong_psk_times_out_and_is_logged_by_the_node(laboratory: Laboratory) -
     with BusRpc(wrong_settings) as rpc:
         (outcome,) = rpc.call(*SHELL_ACTION, {"cmd": "true"}, ["1"], timeout=1)
     assert isinstance(outcome, NoReply)
-    assert "psk" in outcome.reason
+    assert "no reply" in outcome.reason
     assert "CANARY" not in outcome.reason
     wait_until(lambda: "Received an invalid signature in message" in laboratory.nodes["1"].log)
 

@@ -1,11 +1,11 @@
-"""Connect to each system that the settings refer to, and give it to the checks in ``operations.doctor`` (U3, U8)."""
+"""Connect to each configured system and run the checks from ``operations.doctor`` on it (U3, U8, R8, U39, U42)."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from contextlib import closing, suppress
 
-from configdb_sync.api.admin.serve import read_public_login
+from configdb_sync.api.admin.serve import read_public_credentials
 from configdb_sync.api.admin.services import ServiceDefinition, check_services
 from configdb_sync.api.wiring import sources
 from configdb_sync.api.wiring.readers import load_reader_map
@@ -40,11 +40,18 @@ def run_checks(
     discovery_timeout: float = DISCOVERY_TIMEOUT_SECONDS,
     services: Mapping[str, ServiceDefinition],
 ) -> Iterator[HealthCheck]:
-    """Check each system in turn and yield the results. A failed check does not stop the others.
+    """Check each system in turn and yield the results. A failed check does not stop the remaining checks.
 
-    With ``environment_id``, the environment is also looked up in ConfigDB and Nailgun. ``node`` and ``role`` select the
-    nodes that must reply within ``discovery_timeout`` seconds. The default is the environment's nodes if they are
-    known, else all that reply. ``services`` are the systemd services that the settings may enable.
+    Without ``node`` and ``role``, all nodes of the environment are checked. If the environment's nodes are unknown,
+    every node that replies to a ping is checked.
+
+    Args:
+        session: Provides the settings and the connections.
+        environment_id: If given, this environment is also looked up in ConfigDB and Nailgun.
+        node: Check only these nodes.
+        role: Check only the nodes with these roles.
+        discovery_timeout: How long to wait for the nodes to reply, in seconds.
+        services: The systemd services that can be enabled in the settings, by name.
     """
     yield run_check("state directory", lambda: master.check_state_directory(session.state))
     database_check = run_check("database", lambda: _check_database(session))
@@ -69,7 +76,9 @@ def run_checks(
     broker_check = run_check("broker", lambda: _check_brokers(session) if uses_bus else None)
     yield broker_check
     if broker_check.result != "ok":
-        yield HealthCheck("nodes", "skipped", "not checked, because the broker failed" if uses_bus else "not used")
+        yield HealthCheck(
+            "nodes", "skipped", "not checked, because the broker check failed" if uses_bus else "not used"
+        )
         return
     try:
         yield _check_nodes(session, environment_id, node, role, discovery_timeout)
@@ -78,7 +87,7 @@ def run_checks(
 
 
 def _check_database(session: Session) -> str:
-    """Verify the state database, and return its redacted URL. Raises ``StateError`` (R8)."""
+    """Verify the state database and return its redacted URL. Raises ``StateError`` if verification fails."""
     verify_database(session.database_url, STATE_DATABASE)
     with closing(session.open_database()) as database:
         encryption_note = " (encrypted)" if database.cipher.enabled else ""
@@ -86,17 +95,17 @@ def _check_database(session: Session) -> str:
 
 
 def _check_rollouts(session: Session, environment_id: int | None) -> str:
-    """Raise for an open batch without a rollout, or a service that a deployment has left down (U39, U42)."""
+    """Raise an error if a rollout was interrupted, or if a deployment left a service stopped."""
     with closing(session.open_database()) as database:
         synced_ids = RunStore(database, session.clock).list_environments()
         deleted_ids = FindingStore(database, session.clock).list_deleted()
         for synced_id in synced_ids:
             if synced_id in deleted_ids or environment_id not in {None, synced_id}:
                 continue
-            if request := find_interrupted_batch(session, database, synced_id):
+            if interrupted_batch := find_interrupted_batch(session, database, synced_id):
                 raise RolloutInterruptedError(
                     f"a rollout of environment {synced_id} was interrupted on"
-                    f" {format_node_ids(request.batch.node_ids)}: {request.describe()}",
+                    f" {format_node_ids(interrupted_batch.batch.node_ids)}: {interrupted_batch.describe()}",
                     hint=add_environment("to finish it, run `configdb-sync deploy`", synced_id),
                 )
             if outages := RolloutJournal(database, synced_id).load().stopped_services:
@@ -105,11 +114,12 @@ def _check_rollouts(session: Session, environment_id: int | None) -> str:
                     f"in environment {synced_id}, {'; '.join(lines)}",
                     hint=add_environment("see `configdb-sync status`, then run `configdb-sync deploy`", synced_id),
                 )
-    return "none was interrupted"
+    return "no interrupted rollouts"
 
 
 def _check_configdb(session: Session, environment_id: int | None) -> str:
-    # A server on this machine may use the embedded ConfigDB's database, so verify it whatever the client connects to.
+    # Verify the embedded ConfigDB's database even if the client connects to a server, because a server on this machine
+    # may use the same database.
     verify_database(session.configdb_database_url, CONFIGDB_DATABASE)
     with session.open_client() as client:
         return master.check_configdb(client, environment_id, is_insecure=session.settings.configdb_insecure)
@@ -124,19 +134,23 @@ def _check_nailgun(session: Session, environment_id: int | None) -> str | None:
 
 
 def _check_plugin(session: Session, environment_id: int | None) -> str | None:
-    """Check that the plugin is enabled in an environment or, for None, in some and in all that have been synced."""
+    """Check that the plugin is enabled in an environment.
+
+    If ``environment_id`` is None, the plugin must be enabled in at least one environment, and in every environment that
+    has been synced.
+    """
     required_ids = [] if environment_id is None else [environment_id]
     if environment_id is None:
-        # The check of the database reports its errors.
+        # Errors are ignored here, because the database check has already reported them.
         with suppress(ConfigDBSyncError), closing(session.open_database()) as database:
             deleted_ids = FindingStore(database, session.clock).list_deleted()
             required_ids = sorted(set(RunStore(database, session.clock).list_environments()) - deleted_ids.keys())
     client = session.connect_nailgun()
     if client is None:
-        # The master's files show what the last deployment had.
-        on_file = [key for key in required_ids if session.master.find_environment_file(key)]
+        # Without Nailgun, use the files on the master, which contain the settings from the last deployment.
+        ids_with_file = [key for key in required_ids if session.master.find_environment_file(key)]
         return master.check_plugin(
-            {key: session.master.read_environment(key)[0] is not None for key in on_file}, on_file
+            {key: session.master.read_environment(key)[0] is not None for key in ids_with_file}, ids_with_file
         )
     with client:
         listed_ids = client.list_cluster_ids() if environment_id is None else required_ids
@@ -147,7 +161,7 @@ def _check_plugin(session: Session, environment_id: int | None) -> str | None:
 def _check_manifests(session: Session, environment_id: int | None) -> HealthCheck:
     releases = ", ".join(sorted(session.master.list_release_modules()))
     if releases and environment_id is None and session.settings.manifests is None:
-        return HealthCheck("manifests", "ok", f"found for {releases}", "give `env` to scan them")
+        return HealthCheck("manifests", "ok", f"found for {releases}", "specify `env` to scan them")
     try:
         return master.check_manifests(load_reader_map(session, environment_id))
     except ConfigDBSyncError as error:
@@ -157,12 +171,13 @@ def _check_manifests(session: Session, environment_id: int | None) -> HealthChec
 def _check_tenant_login(session: Session, definition: ServiceDefinition) -> HealthCheck:
     try:
         options = definition.parse_options(session.settings.services["tenants"])
-        # On a master, the service sees neither this shell's OS_* variables nor the login in an environment's form.
+        # Use the same credentials as the service. On a master, the service cannot see this shell's OS_* variables or
+        # the credentials that were entered in the Fuel UI.
         service_session = open_service_session() if session.master.read_admin_address() else session
-        login = read_public_login(service_session, options)
+        credentials = read_public_credentials(service_session, options)
     except ConfigDBSyncError as error:
         return build_failed_check("tenants", error)
-    return master.check_tenant_login(login, session.master.find_hosts(session.settings.nailgun))
+    return master.check_tenant_login(credentials, session.master.find_hosts(session.settings.nailgun))
 
 
 def _check_brokers(session: Session) -> str:
@@ -172,7 +187,10 @@ def _check_brokers(session: Session) -> str:
 def _check_nodes(
     session: Session, environment_id: int | None, node: Names | None, role: Names | None, discovery_timeout: float
 ) -> HealthCheck:
-    """Check the selected nodes, else those of the environment. Raises ``BusError`` and selection errors."""
+    """Check the selected nodes, or all nodes of the environment if there is no selection.
+
+    Raises ``BusError`` if the message bus fails. An invalid selection also raises an error.
+    """
     statuses_by_node_id = _fetch_node_statuses(session, environment_id)
     selected_ids = Workspace.from_session(session).select_bus_identities(environment_id, node=node, role=role)
     with sources.open_bus(session.settings) as client:
@@ -187,19 +205,22 @@ def _check_nodes(
 
 
 def _fetch_node_statuses(session: Session, environment_id: int | None) -> dict[str, str | None] | None:
-    """Return the Nailgun status of each node of an environment by ID, or None if its nodes are unknown.
+    """Return each node's Nailgun status by node ID, or None if the environment's nodes are unknown.
 
-    Without Nailgun, the IDs come from the master's files and every status is None.
+    If Nailgun is unavailable, every status is None. The node IDs are then read from the files on the master, with
+    ConfigDB as a fallback.
     """
     if environment_id is None:
         return None
-    try:
-        client = session.connect_nailgun()
-        if client is None:
-            member_ids = session.list_member_ids(environment_id)
-            return None if member_ids is None else dict.fromkeys(member_ids)
-        with client:
-            nodes = client.list_nodes(environment_id)
-    except ConfigDBSyncError:
-        return None  # The Nailgun check has reported the error.
-    return {node.uid: node.status for node in nodes if get_skip_reason(node) is None}
+    # Errors are ignored here, because the checks of Nailgun and ConfigDB have already reported them.
+    with suppress(ConfigDBSyncError):
+        if nailgun := session.connect_nailgun():
+            with nailgun:
+                nodes = nailgun.list_nodes(environment_id)
+            return {node.uid: node.status for node in nodes if get_skip_reason(node) is None}
+    with suppress(ConfigDBSyncError):
+        if (member_ids := session.list_member_ids(environment_id)) is not None:
+            return dict.fromkeys(member_ids)
+        with session.open_client() as client:
+            return dict.fromkeys(node.id for node in session.load_inventory(client, environment_id).nodes) or None
+    return None

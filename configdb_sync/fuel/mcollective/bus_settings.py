@@ -74,8 +74,11 @@ class RabbitMQConnector:
 class BrokerTLS:
     """The TLS settings for one broker.
 
-    ``ca`` lists the CA files to trust; if empty, the system's are used. ``cert`` and ``key`` are the client
-    certificate's files. If ``verify`` is false, any certificate is accepted and ``BusSettings.warnings`` has a warning.
+    Attributes:
+        ca: The CA files to trust. If empty, the system's CA store is used.
+        cert: The path of the client certificate.
+        key: The path of the client certificate's private key.
+        verify: If false, any broker certificate is accepted, and ``BusSettings.warnings`` contains a warning.
     """
 
     ca: tuple[str, ...] = ()
@@ -108,7 +111,7 @@ class BusLimits:
     attempts: int = 3
     """Connection attempts per host."""
     reconnects: int = 3
-    """How many times a call resumes after losing its connection without having made progress."""
+    """The maximum number of consecutive reconnects during which a call makes no progress."""
     send_timeout: float = 30.0
     """Seconds that sending a message may go without progress."""
     window: int = 200
@@ -194,8 +197,10 @@ class _ClientConfig:
 def read_config(file: Path, environ: Mapping[str, str], *, identity: str, uid: int, limits: BusLimits) -> BusSettings:
     """Read the bus settings from a ``client.cfg``.
 
-    ``identity`` is the fallback if the file sets none. ``uid`` identifies the caller to the nodes. Raises
-    ``SettingsError``, which names the file and option but never a secret.
+    ``identity`` is used if the file does not set an identity. ``uid`` identifies the caller to the nodes.
+
+    Raises:
+        SettingsError: The file is unreadable or invalid. The message never contains a secret.
     """
     options = _ClientConfig(file, _read_all_options(file), environ)
     for name, required_value in (("connector", "rabbitmq"), ("securityprovider", "psk")):

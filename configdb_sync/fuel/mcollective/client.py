@@ -109,7 +109,10 @@ class BusRpc(Rpc):
     def _collect_pongs(
         self, connection: BrokerConnection, reply_filter: _ReplyFilter, expected_ids: set[str], timeout: float
     ) -> None:
-        """Send a ping, and gather the responders in ``reply_filter`` until all expected ones reply or time is up."""
+        """Broadcast a ping, and record the nodes that reply in ``reply_filter``.
+
+        Stops when all expected nodes have replied, or after ``timeout`` seconds.
+        """
         reply_filter.request_id = generate_message_id()
         deadline = self._clock.monotonic() + timeout
         self._send_ping(connection, reply_filter.request_id)
@@ -166,8 +169,8 @@ class BusRpc(Rpc):
                         raise _build_aborted_call_error(error, nodes.pending, lost_connections) from error
                     continue
                 if outcomes:
-                    # Brokers also drop a client that has not read for 30 seconds. Count only losses without progress,
-                    # so that a slow caller can still finish.
+                    # The broker also disconnects a client that has not read for 30 seconds. Reset the count of lost
+                    # connections whenever the call makes progress, so that a slow caller can still finish.
                     lost_connections = 0
                 yield from outcomes
         except BaseException:
@@ -232,8 +235,11 @@ class BusRpc(Rpc):
             return NoReply(
                 identity, f"no valid reply within {call.timeout:g} s; discarded one reply: {rejection_reason}"
             )
-        causes = "the node or its mcollective daemon is down or slow, or uses a different pre-shared key (psk)"
-        # A node drops a request that seems too old. Fuel allows 49 days, which rules that out in practice.
+        # A wrong pre-shared key also causes a timeout, but far less often than a busy node does. ``doctor`` suggests
+        # that cause if the node does not reply to a ping either.
+        causes = "the node or its mcollective daemon is busy or down"
+        # A node discards a request whose timestamp is older than the TTL. With Fuel's TTL of 49 days, clock skew is not
+        # a realistic cause.
         if (ttl := self._settings.signer.ttl) < envelope.FUEL_TTL_SECONDS:
             causes += f", or its clock is more than {ttl} s ahead"
         return NoReply(identity, f"no reply within {call.timeout:g} s; {causes}")
@@ -292,10 +298,13 @@ class _Call:
 
 
 class NodeQueue:
-    """Tracks which nodes of a call are waiting for their request, owe a reply, or are absent after a reconnect.
+    """Tracks the progress of each node during an RPC call.
 
-    Times are monotonic seconds. At most ``window`` requests are in flight. A node frees its slot after a twentieth of
-    the timeout even without replying, so that unresponsive nodes do not hold up the others.
+    A pending node is in one of three states: its request is queued, its request is in flight, or the node is *absent*.
+    A node is absent if it has not replied to a ping since the broker connection was lost.
+
+    At most ``window`` requests are in flight. After a twentieth of the timeout, a request no longer counts toward this
+    limit, so that unresponsive nodes do not delay the other nodes. Times are monotonic seconds.
     """
 
     def __init__(self, identities: Iterable[str], window: int, timeout: float) -> None:
@@ -339,9 +348,10 @@ class NodeQueue:
         return self._sent_at.pop(identity, None) is not None
 
     def mark_all_absent(self, now: float) -> None:
-        """Mark all pending nodes as absent. Once present again, a node gets its request and a full timeout.
+        """Hold back the requests of all pending nodes after the broker connection was lost.
 
-        The broker silently drops messages to a node that has not reconnected yet.
+        The broker silently drops messages to a node that has not reconnected yet. Each request is therefore sent only
+        after the node replies to a ping, and its timeout then starts again.
         """
         self._absent_since = dict.fromkeys(self.pending, now)
         self._waiting.clear()
@@ -365,7 +375,7 @@ class NodeQueue:
         return expired_ids
 
     def get_wait_seconds(self, now: float) -> float:
-        """Return the seconds until the next node times out or frees its slot."""
+        """Return the number of seconds until a node times out or another request can be sent."""
         deadlines = [_get_oldest_time(times) + self._timeout for times in (self._sent_at, self._absent_since) if times]
         if self._waiting and self._slot_taken_at:
             deadlines.append(_get_oldest_time(self._slot_taken_at) + self._slot_seconds)
@@ -381,9 +391,10 @@ def _get_oldest_time(times: dict[str, float]) -> float:
 class _ReplyFilter:
     """Separates the valid replies to one call from all other messages.
 
-    ``increment_counter`` takes the name of a ``ReplyCounts`` field. ``ping_id`` is the request ID of the pings sent
-    after a reconnect; every reply to them is accepted. ``rejection_reasons`` maps an identity to the reason why a
-    message that claimed to come from it was discarded.
+    Attributes:
+        increment_counter: A callback that receives the name of the ``ReplyCounts`` field to increment.
+        ping_id: The request ID of the pings that are sent after a reconnect. All replies to these pings are accepted.
+        rejection_reasons: The reason why a message was discarded, keyed by the identity of its claimed sender.
     """
 
     settings: BusSettings

@@ -135,7 +135,7 @@ def parse_rpc_reply(body: bytes) -> RpcReply:
         fields = to_dict(loads(body))
         code = fields.get("statuscode")
         if isinstance(code, bool) or not isinstance(code, int):
-            raise MarshalError(f"the status code is {describe_type(code)}")
+            raise MarshalError(f"the status code is {describe_type(code)}, not an Integer")
         status_message = fields.get("statusmsg")
         text = sanitize_line(status_message.content) if isinstance(status_message, String) else ""
         data = {name: unwrap_strings(value) for name, value in to_dict(fields.get("data", {})).items()}

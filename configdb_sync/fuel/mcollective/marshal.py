@@ -302,8 +302,8 @@ class _MarshalReader:
     def _read_long(self) -> int:
         """Read a variable-length integer.
 
-        A first byte of -4 to 4 gives the sign and the number of bytes that follow. Any other is the value itself, moved
-        away from zero by 5.
+        If the first byte is between -4 and 4, it specifies the sign and the number of bytes that follow. Otherwise, it
+        encodes a small integer directly: a positive value plus 5, or a negative value minus 5.
         """
         first_byte = int.from_bytes(self._read_exactly(1), signed=True)
         if first_byte == 0:
@@ -431,7 +431,8 @@ def _prepend_length(content: bytes) -> bytes:
 def _encode_long(value: int) -> bytes:
     """Encode an integer of at most 31 bits in Marshal's variable-length format.
 
-    A value from -123 to 122 takes one byte, moved away from zero by 5. Others start with their signed byte count.
+    A value from -123 to 122 is stored in one byte, with 5 added if it is positive and subtracted if it is negative.
+    Any other value is prefixed with its signed byte count.
     """
     if value == 0:
         return b"\0"

@@ -1,1 +1,1 @@
-"""List the settings with their origins, and check each system that they refer to (U3, U8)."""
+"""The logic of the ``doctor`` command: list the settings and check each configured system (U3, U8)."""

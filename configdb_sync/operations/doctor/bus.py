@@ -1,4 +1,4 @@
-"""Check the brokers, and the nodes that they lead to."""
+"""Check the MCollective brokers, and check that the nodes can be reached through them."""
 
 from __future__ import annotations
 
@@ -57,9 +57,18 @@ def check_nodes(
     discovery_timeout: float,
     agent_timeout: float,
 ) -> HealthCheck:
-    """Ping the nodes, and test the agents of the expected ones that reply, or of all for None. Raises ``BusError``.
+    """Ping the nodes, and test the MCollective agents on the nodes that reply.
 
-    ``statuses_by_node_id`` are Nailgun's, and tell which nodes have not been deployed yet. Timeouts are in seconds.
+    Args:
+        bus: The MCollective client.
+        expected_ids: The nodes that must reply. If None, every node that replies is tested.
+        statuses_by_node_id: Each node's Nailgun status, used to recognize nodes that are not deployed yet.
+        clock: The reference for measuring each node's clock offset.
+        discovery_timeout: How long to wait for replies to the ping, in seconds.
+        agent_timeout: How long to wait for the agents, in seconds.
+
+    Raises:
+        BusError: The message bus failed.
     """
     replying_ids = bus.discover(timeout=discovery_timeout, expected=expected_ids or ())
     tested_ids = [
@@ -71,7 +80,9 @@ def check_nodes(
     ]
     timeout = min(agent_timeout, _MAX_AGENT_TIMEOUT_SECONDS)
     agent_checks = check_over_bus(bus, tested_ids, timeout=timeout, now=lambda: clock.now().timestamp())
-    health_by_id = {node_id: NodeHealth(escape_name(node_id), "not-checked") for node_id in replying_ids}
+    # All environments share the bus, so the nodes of other environments reply to the ping too.
+    listed_ids = [node_id for node_id in replying_ids if expected_ids is None or node_id in expected_ids]
+    health_by_id = {node_id: NodeHealth(escape_name(node_id), "not-checked") for node_id in listed_ids}
     health_by_id |= {check.node_id: _build_node_health(check, statuses_by_node_id) for check in agent_checks}
     for node_id in expected_ids or ():
         if node_id not in health_by_id:
@@ -80,7 +91,9 @@ def check_nodes(
         elif node_id == MASTER_IDENTITY:
             health_by_id[node_id] = NodeHealth(node_id, "ok")  # Nothing is synced to the master, so a reply is enough.
     nodes = tuple(health_by_id[node_id] for node_id in sorted(health_by_id, key=natural_sort_key))
-    return msgspec.structs.replace(run_check("nodes", lambda: _summarize_nodes(nodes)), nodes=nodes)
+    has_replies = any(node_id != MASTER_IDENTITY for node_id in replying_ids)
+    summary = run_check("nodes", lambda: _summarize_nodes(nodes, has_replies=has_replies))
+    return msgspec.structs.replace(summary, nodes=nodes)
 
 
 def _build_node_health(check: NodeCheck, statuses_by_node_id: Mapping[str, str | None]) -> NodeHealth:
@@ -91,11 +104,14 @@ def _build_node_health(check: NodeCheck, statuses_by_node_id: Mapping[str, str |
     return NodeHealth(check.node_id, "failed", message=check.error.message, hint=check.error.hint)
 
 
-def _summarize_nodes(all_nodes: Sequence[NodeHealth]) -> str:
-    """Describe the nodes. Raises ``BusError`` if none replied, and ``NodeError`` if some cannot be synced."""
+def _summarize_nodes(all_nodes: Sequence[NodeHealth], *, has_replies: bool) -> str:
+    """Return a one-line summary of the node checks.
+
+    ``has_replies`` is true if a node of any environment replied to the ping, which shows that the bus works. Raises
+    ``BusError`` if no node replied, and ``NodeError`` if some nodes cannot be synced.
+    """
     checked_nodes = [node for node in all_nodes if node.result != "not-checked"]
-    unchecked_ids = {node.node for node in all_nodes if node.result == "not-checked"} - {MASTER_IDENTITY}
-    if not unchecked_ids and all(node.result == "no-reply" for node in checked_nodes):
+    if not has_replies and all(node.result == "no-reply" for node in checked_nodes):
         raise BusError(
             "no node replied",
             hint="check that the nodes are powered on, and that mcollective runs on them with the master's psk",
@@ -109,7 +125,7 @@ def _summarize_nodes(all_nodes: Sequence[NodeHealth]) -> str:
             hint=failures[0].hint,
         )
     file_count = sum(node.file_count for node in checked_nodes)
-    summary_phrases = [f"{len(checked_nodes)} replied, the required agents work, {file_count} settings files"]
+    summary_phrases = [f"{len(checked_nodes)} replied, the required agents work, {file_count} settings files found"]
     if undeployed_count := sum(node.result == "not-deployed" for node in checked_nodes):
         summary_phrases.append(f"{undeployed_count} not deployed yet")
     if skewed_nodes := [node for node in checked_nodes if abs(node.clock_offset) > _MAX_CLOCK_SKEW_SECONDS]:

@@ -1,4 +1,4 @@
-"""Check the state directory, the manifests and the master's services. A check that fails raises the error."""
+"""Check the state directory, the manifests and the services on the master. A failed check raises an error."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from configdb_sync.fuel.nailgun.connect import get_keystone_trust, get_nailgun_t
 from configdb_sync.fuel.nailgun.node_list import get_skip_reason
 from configdb_sync.infrastructure.http.trust import Trust
 from configdb_sync.infrastructure.http.urls import get_host
-from configdb_sync.infrastructure.keystone.authentication import read_login
+from configdb_sync.infrastructure.keystone.authentication import create_keystone_session
 from configdb_sync.infrastructure.keystone.clouds import MASTER_DOMAIN, Cloud
 from configdb_sync.operations.backup.state_copy import verify_secrets
 from configdb_sync.operations.doctor.results import HealthCheck
@@ -27,7 +27,7 @@ _UNVERIFIED_NOTE = " (certificate not verified)"
 
 
 def check_state_directory(state: StateDirectory) -> str:
-    """Check the tokens and keys, and name the directories that encryption does not cover (U30)."""
+    """Verify the tokens and keys, and report leftover directories that may contain unencrypted passwords (U30)."""
     verify_secrets(state)
     if abandoned_paths := list_abandoned_directories(state.path):
         raise StateError(
@@ -37,7 +37,8 @@ def check_state_directory(state: StateDirectory) -> str:
         )
     if kept_names := [path.name for path in state.list_kept_directories()]:
         return (
-            f"{state.path}; a restore kept unusable databases in {', '.join(kept_names)}, which may contain passwords"
+            f"{state.path}; an earlier restore moved unusable databases to"
+            f" {', '.join(kept_names)}, which may contain passwords"
             " in clear text"
         )
     return str(state.path)
@@ -46,7 +47,7 @@ def check_state_directory(state: StateDirectory) -> str:
 def check_keystone(
     settings: Settings, environ: Mapping[str, str], get_default_trust: Callable[[str], Trust]
 ) -> str | None:
-    """Log in to Keystone and return a description of the login, or None if Keystone is not used."""
+    """Log in to Keystone and return a success message, or return None if Keystone is not used."""
     if not environ.get("OS_AUTH_URL") and not environ.get("OS_CLOUD"):
         return None
     if not settings.has_credentials and settings.configdb != CATALOG:
@@ -55,26 +56,28 @@ def check_keystone(
     trust = get_default_trust(environ.get("OS_AUTH_URL", ""))
     if settings.nailgun is not None:
         trust = get_keystone_trust(get_nailgun_trust(settings.nailgun_ca), environ, settings.nailgun)
-    login = read_login(environ, default_ca=trust.file, ignore_hostname=trust.ignore_hostname)
-    login.get_token()
-    return f"logged in at {login.display_url}{_UNVERIFIED_NOTE if login.cloud.insecure else ''}"
+    keystone_session = create_keystone_session(environ, default_ca=trust.file, ignore_hostname=trust.ignore_hostname)
+    keystone_session.get_token()
+    return f"logged in at {keystone_session.display_url}{_UNVERIFIED_NOTE if keystone_session.cloud.insecure else ''}"
 
 
-def check_tenant_login(login: Cloud | None, master_hosts: Collection[str]) -> HealthCheck:
+def check_tenant_login(credentials: Cloud | None, master_hosts: Collection[str]) -> HealthCheck:
     """Return a warning if tenants authenticate against Fuel's Keystone (T17).
 
-    ``login`` is the public endpoint's, or None if that takes tenant tokens.
+    ``credentials`` contains the Keystone settings of the public endpoint. It is None if the endpoint uses tenant tokens
+    instead.
     """
-    if login is None:
+    if credentials is None:
         return HealthCheck("tenants", "ok", "use their own tokens")
-    host = get_host(login.auth["auth_url"])
-    # A master may have addresses that its configuration does not list, so its domain identifies it as well.
-    if host not in master_hosts and login.user_domain.value != MASTER_DOMAIN:
+    host = get_host(credentials.auth["auth_url"])
+    # The master may have addresses that are not in its configuration, so also recognize it by its Keystone domain.
+    if host not in master_hosts and credentials.user_domain.value != MASTER_DOMAIN:
         return HealthCheck("tenants", "ok", f"log in to the Keystone at {host}")
     return HealthCheck(
         "tenants",
         "warning",
-        f"log in to Fuel's Keystone at {host}, and Nailgun treats every user there as an administrator",
+        f"tenants log in to Fuel's Keystone at {host}, which is unsafe because Nailgun treats every user"
+        " of that Keystone as an administrator",
         "set services.tenants.tenant_tokens to true, give each tenant its token, and delete their users in Keystone",
     )
 
@@ -88,12 +91,12 @@ def check_configdb(client: ConfigDBClient, environment_id: int | None, *, is_ins
         return description
     environment = client.get_environment(environment_id)
     if environment is None:
-        return f"{description}; no environment {environment_id} yet, the first sync creates it"
+        return f"{description}; environment {environment_id} will be created by the first sync"
     return f"{description}; environment {environment_id} has the levels {', '.join(environment.levels) or 'none'}"
 
 
 def check_nailgun(client: NailgunClient, environment_id: int | None) -> str:
-    """Return Nailgun's version, and the number of nodes of the environment if one is given, as text."""
+    """Return a message with the Fuel version and, if an environment is given, its node count."""
     version = client.get_version()
     auth_note = "" if version.auth_required else " (without authentication)"
     description = f"Fuel {version.release} at {client.url}{auth_note}"
@@ -105,9 +108,17 @@ def check_nailgun(client: NailgunClient, environment_id: int | None) -> str:
 
 
 def check_plugin(enabled_by_id: Mapping[int, bool], required_ids: Collection[int]) -> str | None:
-    """Say where the plugin is enabled, given that by environment ID. Return None if no environment has the plugin.
+    """Return a message that lists the environments in which the plugin is enabled.
 
-    Raises ``SettingsError`` if it is disabled everywhere, or in one of ``required_ids``.
+    Args:
+        enabled_by_id: Whether the plugin is enabled, by environment ID.
+        required_ids: The environments in which the plugin must be enabled.
+
+    Returns:
+        The message, or None if the plugin is not available in any environment.
+
+    Raises:
+        SettingsError: The plugin is disabled in all environments, or in a required environment.
     """
     enabled_ids = [str(key) for key, is_enabled in enabled_by_id.items() if is_enabled]
     failed_ids = [
@@ -128,9 +139,14 @@ def _format_environments(ids: Sequence[str]) -> str:
 
 
 def check_manifests(reader_map: ReaderMap | None) -> HealthCheck:
-    """Say how complete a scan of the manifests is (U33). It is no failure to have none."""
+    """Report how completely the Puppet manifests were scanned. If none were found, the check is skipped (U33)."""
     if reader_map is None:
-        return HealthCheck("manifests", "skipped", "not found, so readers are unknown", "set `manifests`")
+        return HealthCheck(
+            "manifests",
+            "skipped",
+            "not found, so configdb-sync cannot tell which Fuel tasks read each key",
+            "set `manifests`",
+        )
     phrases = [f"{len(reader_map.tasks)} tasks in {reader_map.directory}"]
     if reasons := list(dict.fromkeys(gap.reason for gap in reader_map.unscanned)):
         phrases.append(f"not scanned: {'; '.join(reasons[:_MAX_LISTED_REASONS])}")

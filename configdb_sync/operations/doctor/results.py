@@ -1,4 +1,4 @@
-"""The result of a check, which is a failure if the check raised an error."""
+"""The result types for ``doctor`` checks, and helpers that convert a raised error to a failed result."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ class NodeHealth(msgspec.Struct, frozen=True):
 
 
 class HealthCheck(msgspec.Struct, frozen=True):
-    """The result of checking one system. Only the check named ``nodes`` has ``nodes``."""
+    """The result of checking one system. The ``nodes`` field is empty except in the node check."""
 
     name: str
     result: Literal["ok", "warning", "failed", "skipped"]
@@ -38,7 +38,10 @@ class HealthCheck(msgspec.Struct, frozen=True):
 
 
 def run_check(name: str, check: Callable[[], str | None]) -> HealthCheck:
-    """Run a function that returns a description on success, or None if the system is not used."""
+    """Call ``check`` and convert its outcome to a ``HealthCheck``.
+
+    ``check`` must return a description on success, return None if the system is not used, or raise an error.
+    """
     try:
         description = check()
     except ConfigDBSyncError as error:

@@ -23,7 +23,7 @@ class SettingInfo(msgspec.Struct, frozen=True):
 
 
 def list_settings(settings: Settings) -> list[SettingInfo]:
-    """Return every setting, followed by the variables of the Keystone login."""
+    """Return every setting, followed by the Keystone credential variables. Secrets are hidden."""
     setting_infos = [
         SettingInfo(name, redact_setting(name, getattr(settings, name)), settings.origins[name]) for name in PARSERS
     ]

@@ -373,7 +373,7 @@ def test_b11_ttl_is_sent_and_mentioned_on_timeout() -> None:
     assert [request.ttl for request in requests] == [4294957, 60]
     assert abs(requests[0].sent_at - time.time()) < TIMEOUT_SECONDS
     assert isinstance(outcomes["1"], NoReply)
-    assert outcomes["1"].reason.endswith("(psk)")
+    assert outcomes["1"].reason.endswith("is busy or down")
     assert isinstance(strict_outcomes["1"], NoReply)
     assert strict_outcomes["1"].reason.endswith("its clock is more than 60 s ahead")
 

@@ -28,7 +28,7 @@ _UNSAFE_PATH_PATTERN = re.compile(r"[`$;|<>]|&&")
 MAX_UPLOAD_BYTES = 1_500_000
 """The maximum size of one upload, which keeps the whole message below 2 MB."""
 _COMPRESSION_LEVEL = 1
-"""The fastest level, because the master compresses the files of all nodes."""
+"""The gzip level for uploads. It is the fastest level, because the master compresses the files for all nodes."""
 
 
 @dataclass(frozen=True)
@@ -51,7 +51,7 @@ class Agents:
 
     def run(self, node_id: str, command: str) -> CommandOutput:
         """Run a command on one node. Raises ``NodeError`` if it returns no output, or ``BusError``."""
-        # A call that is not read to its end closes its connection, and the next call would have to log in again.
+        # Consume the whole iterator. Otherwise the connection is closed, and the next call has to log in again.
         for _, output in list(self.run_all(command, [node_id])):
             if isinstance(output, NodeError):
                 raise output
@@ -64,7 +64,7 @@ class Agents:
         yield from self.rpc.call(UPLOAD_AGENT, UPLOAD_ACTION, inputs, node_ids, timeout=self.timeout)
 
     def upload_each(self, files_by_node: Mapping[str, tuple[str, bytes]]) -> Iterator[Outcome]:
-        """Like ``upload``, with another path and content for each node."""
+        """Upload a different file to each node. ``files_by_node`` maps node IDs to (path, content) pairs."""
         requests = {node_id: _build_upload_inputs(*file, overwrite=True) for node_id, file in files_by_node.items()}
         yield from self.rpc.call_each(UPLOAD_AGENT, UPLOAD_ACTION, requests, timeout=self.timeout)
 
@@ -84,7 +84,11 @@ def _build_upload_inputs(path: str, content: bytes, *, overwrite: bool) -> dict[
 def get_agent_error(outcome: Outcome) -> NodeError | None:
     """Return the error for a failed agent call, or None if it succeeded."""
     if isinstance(outcome, NoReply):
-        return NodeError(f"the node did not respond: {outcome.reason}", node=outcome.identity)
+        return NodeError(
+            f"the node did not respond: {outcome.reason}",
+            hint="try again, or test the connection with `configdb-sync doctor`",
+            node=outcome.identity,
+        )
     if isinstance(outcome, ErrorReply):
         return NodeError(
             f"the agent failed: {escape_name(redact_ruby_strings(outcome.text)) or 'no message'} (code {outcome.code})",
@@ -132,15 +136,13 @@ def check_upload_path(path: str) -> None:
 
 
 def pack_upload(content: bytes, splitter: DocumentSplitter, max_part_bytes: int = MAX_UPLOAD_BYTES) -> dict[str, bytes]:
-    """Return ``content`` as base64-encoded gzip, split into consecutive parts and keyed by their file names.
+    """Return ``content`` as base64-encoded gzip, split into parts that are keyed by file name (U13, BUS-19).
 
-    Requirements: U13, BUS-19.
+    Base64 is used because the ``uploadfile`` agent is designed for text. The agent rejects content that does not match
+    ``^.+$``, and the MCollective daemon logs every binary byte as an escape sequence.
 
-    The ``uploadfile`` agent is made for text. It rejects content that does not match ``^.+$``, and the daemon logs the
-    content with an escape sequence for each binary byte. Every piece of base64 matches, and needs no escaping.
-
-    ``gzip -d`` joins consecutive members, so each large top-level key is a member that other nodes' files can reuse.
-    Pass the same ``splitter`` for all nodes.
+    Each large top-level YAML key is compressed separately, so that the result can be cached and reused for other nodes.
+    ``gzip -d`` concatenates the pieces again. Pass the same ``splitter`` for all nodes.
     """
     packed = base64.b64encode(b"".join(map(_compress_text, _split_off_large_keys(content, splitter))))
     offsets = range(0, len(packed), max_part_bytes)
@@ -148,7 +150,7 @@ def pack_upload(content: bytes, splitter: DocumentSplitter, max_part_bytes: int 
 
 
 def _split_off_large_keys(content: bytes, splitter: DocumentSplitter) -> Iterator[str]:
-    """Yield any content as consecutive texts. If it is YAML, each large top-level key is a text of its own."""
+    """Split ``content`` into consecutive strings, with a separate string for each large top-level YAML key."""
     text = content.decode("utf-8", "surrogateescape")
     chunks = splitter.split(text) or []
     small_texts = [text[: len(text) - sum(map(len, chunks))]]
