@@ -1,4 +1,4 @@
-"""Print overrides and the results of changing them (U25, U27)."""
+"""Print overrides and the results of changing them (U25, U27, U36, U42)."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from configdb_sync.core.overrides.tracking.states import NodeState, State
 from configdb_sync.core.overrides.warnings import WarningKind
 
 _MAX_VALUE_CHANGES = 20
-_WARNINGS_OF_SYNC = (
+_WARNINGS_REPORTED_BY_SYNC = (
     WarningKind.BLOCKED,
     WarningKind.FAILED,
     WarningKind.UNFINISHED,
@@ -39,46 +39,52 @@ _WARNINGS_OF_SYNC = (
 
 
 def show_rule_change(result: ChangeResult, *, dry_run: bool = False) -> ExitCode:
-    """Print a change of rules and what happens next. Return ``ExitCode.PARTIAL`` if it could not be rendered."""
+    """Print a rule change and the next step for the user.
+
+    Returns ``ExitCode.PARTIAL`` if the change could not be applied to every node's documents in ConfigDB.
+    """
     show_escaped_lines(format_rule_change(result))
     return show_errors_or_next_step(result, dry_run=dry_run)
 
 
 def show_change_and_sync(env: Environment, result: ChangeResult) -> ExitCode:
-    """Print a change, and then sync its nodes."""
+    """Print a change, and then sync the affected nodes."""
     show_changed_rules(result)
     return sync_changed_nodes(env, result)
 
 
 def show_changed_rules(result: ChangeResult) -> None:
-    """Print a change without the values and warnings that the sync after it reports."""
+    """Print a change before a sync. Values and warnings are omitted, because the sync report includes them."""
     if isinstance(result, RawResult):
         show_raw_documents(result, "changed", dry_run=False)
     show_escaped_lines([*_format_changed_rules(result, syncing=True), ""])
 
 
 def sync_changed_nodes(env: Environment, result: ChangeResult) -> ExitCode:
-    """Sync the nodes that a change concerns, and print the report."""
+    """Sync the nodes that a change affects, and print the report."""
     from configdb_sync.cli import execution  # Deferred: it is slow to import, and needed only for --sync.
 
     exit_code = show_errors_or_next_step(result) if result.errors else ExitCode.OK
     try:
-        # Whoever changes an override has not seen the edits on the nodes, and so cannot accept them (U36).
+        # Do not upload manual edits on the nodes. The user only asked to change an override, and has not reviewed them.
         writer = execution.ResultWriter(brief=True)
         return execution.sync(env, writer, node_changes="keep", within=result.concerned_ids) or exit_code
     finally:
-        show_escaped_lines(_format_warnings(result, _WARNINGS_OF_SYNC))
+        show_escaped_lines(_format_warnings(result, _WARNINGS_REPORTED_BY_SYNC))
         _warn_about_fuel(result)
 
 
 def _warn_about_fuel(result: ChangeResult) -> None:
-    """Say that a change does not wait for its rollout (U42). A blocked change has no ``value_changes``."""
+    """Warn that Fuel's next deployment will apply the change without the checks that ``deploy`` performs.
+
+    The warning is not printed for a blocked change, because its ``value_changes`` is empty.
+    """
     if result.can_deploy and result.value_changes:
         show_escaped_lines([Note("Fuel's next deployment will apply this change without checks.")])
 
 
 def show_raw_documents(result: RawResult, verb: str, *, dry_run: bool) -> None:
-    """Print the changed keys of each document with a ``verb`` such as "deleted"."""
+    """Print the changed keys in each document. ``verb`` describes the change, such as "deleted"."""
     if dry_run:
         verb = f"would be {verb}"
     for document in result.documents:
@@ -91,7 +97,7 @@ def show_raw_documents(result: RawResult, verb: str, *, dry_run: bool) -> None:
 
 
 def show_raw_change(result: RawResult, verb: str, *, dry_run: bool) -> ExitCode:
-    """Print the keys of each document with a ``verb`` such as "deleted", then the effect on the nodes."""
+    """Print the changed keys as ``show_raw_documents`` does, followed by the effect on the nodes."""
     show_raw_documents(result, verb, dry_run=dry_run)
     show_escaped_lines(format_rule_change(result))
     show_notes(result.notes)
@@ -103,7 +109,7 @@ def show_raw_change(result: RawResult, verb: str, *, dry_run: bool) -> ExitCode:
 
 
 def show_errors_or_next_step(result: ChangeResult, *, dry_run: bool = False) -> ExitCode:
-    """Print the errors or the next step after a change whose details have been shown. Return the exit code."""
+    """Finish the output for a change with its errors or the user's next step, and return the exit code."""
     if result.errors:
         for problem in format_problems(result.errors):
             show_error(sanitize_line(replace_parameter_names(problem)))
@@ -125,17 +131,19 @@ def show_errors_or_next_step(result: ChangeResult, *, dry_run: bool = False) -> 
 
 
 def format_rule_change(result: ChangeResult) -> Iterator[str]:
-    """Yield lines about the rules that change, the values that change with them, and the warnings."""
+    """Yield lines that describe the changed rules, the resulting value changes, and any warnings."""
     yield from _format_changed_rules(result)
     yield from _format_value_changes(result.value_changes)
     yield from _format_warnings(result)
 
 
 def _format_changed_rules(result: ChangeResult, *, syncing: bool = False) -> Iterator[str]:
-    """Yield the rules with their states and readers. ``syncing`` omits "pending", which is about to end.
+    """Format the rules in a change, with their states and the tasks that may read their keys.
 
-    New rules come first, then existing ones, raw overrides, and the rules that are unset. A removed rule appears once:
-    under the rule that replaces it, or else as unset. Rules that differ only in their node share a line::
+    If ``syncing`` is true, the "pending" state is omitted, because a sync follows immediately.
+
+    New rules are listed first, followed by existing rules, raw overrides and unset rules. A replaced rule is listed
+    below its replacement. Rules that differ only in their node share a line::
 
         Set workers_max = 8 for nodes 1, 2
           replaces workers_max = 4 for node 2
@@ -168,11 +176,11 @@ def _format_changed_rules(result: ChangeResult, *, syncing: bool = False) -> Ite
         yield from _format_readers(rules, result)
 
     if any(rule.expires_at and not statuses[rule].is_expired for rule in new_rules):
-        yield Note("After the expiry, services change back only at the next `configdb-sync deploy`.")
+        yield Note("After the rule expires, services keep its value until the next `configdb-sync deploy`.")
 
 
 def _find_successors(removed_rules: Iterable[Rule], new_rules: Iterable[Rule]) -> dict[Rule, Rule]:
-    """Return the new rule that replaces each removed one. A rule that is merely unset is left out."""
+    """Map each removed rule to the new rule that replaces it. Rules without a replacement are omitted."""
     new_rules_by_id = {rule.id: rule for rule in new_rules}
     successors = {}
     for rule in removed_rules:
@@ -184,12 +192,12 @@ def _find_successors(removed_rules: Iterable[Rule], new_rules: Iterable[Rule]) -
 
 
 def _format_predecessors(rules: Sequence[Rule], successors: Mapping[Rule, Rule], result: ChangeResult) -> Iterator[str]:
-    """Yield the rules that a group of rules replaces for good, and those that it covers until it expires."""
+    """Format the earlier rules that ``rules`` replace permanently or hide temporarily."""
     replaced_rules = [old for old, new in successors.items() if new in rules]
     for group in _group_rules(replaced_rules):
         yield f"  replaces {_format_rules(group, result.masker)}"
     if not rules[0].reason and not rules[0].manager and any(old.reason for old in replaced_rules):
-        yield "  drops the earlier reason; to keep one, repeat the command with --reason"
+        yield "  discards the previous reason; to record a reason, repeat the command with --reason"
     old_rules = [*replaced_rules, *(old for old, new in result.takeovers.items() if new in rules)]
     for origin in dict.fromkeys(describe_origin(old) for old in old_rules if old.manager != rules[0].manager):
         yield f"  taken over from {origin}"
@@ -237,10 +245,13 @@ def format_override_status(status: OverrideStatus) -> Iterator[str]:
         yield format_assignment(override, status.value)
         yield f"  {format_rule_author(override)}"
     elif isinstance(override, RemovedOverride):
-        yield f"{format_key(status.key)} is reverted to the node's own value"
+        yield f"{format_key(status.key)} is reverted to the value from Fuel"
     else:
         yield f"{format_key(status.key)} = {format_value(status.value)} {override.address.location} (raw)"
-        if version := status.last_write:
+        if change := status.last_change:
+            reason = f": {change.reason}" if change.reason else ""
+            yield f"  by {change.author}, {format_time(change.time)}{reason}"
+        elif version := status.last_write:
             comment = f": {version.comment}" if version.comment else ""
             yield f"  document last written by {version.author or 'someone'}, {version.time}{comment}"
     yield from (f"  {state}" for state in _format_states(status))
@@ -260,7 +271,7 @@ def _format_rules(rules: Sequence[Rule], masker: Masker) -> str:
 
 
 def format_assignment(rule: Rule, masked_value: JsonOrAbsent, scope: str | None = None) -> str:
-    """Return a rule's key, value and expiry, with its own scope or the given one."""
+    """Format a rule's key, value, scope and expiry time. If given, ``scope`` replaces the rule's scope text."""
     value = "(removed)" if rule.remove else format_value(masked_value)
     source = f" in {rule.data_source}" if rule.data_source else ""
     expiry = f" until {format_time(rule.expires_at)}" if rule.expires_at else ""
@@ -291,27 +302,31 @@ def _format_readers(rules: Iterable[Rule], result: ChangeResult) -> Iterator[Not
     """Yield one line for each group of nodes on which the same tasks may read the rules' key."""
     node_ids_by_tasks = defaultdict(list)
     for rule in rules:
-        # An option of a known file usually needs no task, and the tasks that read `configuration` say nothing about it.
+        # Skip service options. They are usually deployed without running a Fuel task, so the tasks that read the
+        # `configuration` key are not relevant.
         if format_option_key(rule.key):
             continue
         for node_id, tasks in result.readers.get(rule, {}).items():
             node_ids_by_tasks[tasks].append(node_id)
     if not any(node_ids_by_tasks):
-        return  # If no task reads the key, a warning says so.
+        return  # A separate warning reports that no task reads the key.
     for tasks, node_ids in node_ids_by_tasks.items():
         readers = f"may be read by {format_names(tasks)}" if tasks else "no reader found"
         yield Note(f"  {format_node_ids(node_ids)}: {readers}")
 
 
 def _format_value_changes(changes: Sequence[ValueChange]) -> Iterator[str]:
-    """Yield each change once, under its nodes. The user chose a key, and not the data sources that have it."""
+    """Format the value changes, grouped by the affected nodes.
+
+    An identical change in several data sources is shown only once, because the user specified a key, not a data source.
+    """
     replacements = [change for change in changes if change.before is not ABSENT and change.after is not ABSENT]
     replaced = {(change.key, node_id) for change in replacements for node_id in change.node_ids}
     node_ids_by_line: dict[str, set[str]] = defaultdict(set)
     for change in changes:
         node_ids = set(change.node_ids)
         if change.before is ABSENT or change.after is ABSENT:
-            # A key that only one of a node's files lacks is not absent from that node.
+            # Do not report a key as added or removed if its value just changes in another file on the same node.
             node_ids = {node_id for node_id in node_ids if (change.key, node_id) not in replaced}
         if node_ids:
             node_ids_by_line[_format_value_change(change)].update(node_ids)
@@ -327,7 +342,7 @@ def _format_value_changes(changes: Sequence[ValueChange]) -> Iterator[str]:
 
 def _format_value_change(change: ValueChange) -> str:
     if change.hidden_by:
-        return f"= {format_key(change.key)}: stays as it is in {change.hidden_by}, where Hiera finds it first"
+        return f"= {format_key(change.key)}: unchanged, because Hiera finds the key in {change.hidden_by} first"
     was_absent, is_absent = (value == "absent" for value in (change.before, change.after))
     if line := describe_ensure_change(change.key, was_absent=was_absent, is_absent=is_absent):
         return line
@@ -339,13 +354,14 @@ def _format_value_change(change: ValueChange) -> str:
         sign = "~"
     before, after = format_distinct_values([change.before, change.after])
     if before == after and change.before_origin not in {"default", "unknown"}:
-        return f"= {format_key(change.key)}: stays {after}"  # The service's file has this line already.
+        # The service's configuration file already contains this value.
+        return f"= {format_key(change.key)}: stays {after}"
     if change.before_origin == "default":
         before += " (default)"
     elif change.before_origin == "unknown":
         before = "(unknown)"
     elif change.before is ABSENT and change.before_origin is None and get_option_title(change.key):
-        before = "(not overridden)"  # This command has not asked for the service's file.
+        before = "(not overridden)"  # This command has not read the service's configuration file.
     if change.after is ABSENT and get_option_title(change.key):
-        after = "(not overridden)"  # Only `deploy` finds out which line comes back.
+        after = "(not overridden)"  # The value to restore is not known until `deploy` runs.
     return f"{sign} {format_key(change.key)}: {before} -> {after}"

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import secrets
-from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import datetime, timedelta
 from functools import partial
@@ -38,8 +37,7 @@ from configdb_sync.cli.output import (
 from configdb_sync.cli.serve_settings import with_service_options
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.core.overrides.expiry import format_time
-from configdb_sync.errors import identify_cause
-from configdb_sync.operations.findings.model import StoredFinding
+from configdb_sync.operations.findings.model import StoredFinding, group_findings
 from configdb_sync.operations.findings.store import SKIPPED
 from configdb_sync.operations.watch.report import EnvironmentCheck, WatchReport
 from configdb_sync.operations.watch.round import WatchLimits
@@ -55,7 +53,7 @@ class FindingRow(StoredFinding, frozen=True, kw_only=True):
 
 
 class AppliedSync(msgspec.Struct):
-    """The sync that --apply ran. ``default_source`` is the source that it read, or null if --from named one."""
+    """The sync that --apply ran. ``default_source`` is where it read the nodes, or null if --from was given."""
 
     run: str
     outcome: str
@@ -65,7 +63,7 @@ class AppliedSync(msgspec.Struct):
 
 
 class WatchedEnvironment(msgspec.Struct):
-    """The last round of an environment. The counts are from the last round that could compute a plan."""
+    """The latest check of an environment. The counts come from the latest check that could compute a plan."""
 
     environment: int
     started: datetime
@@ -99,7 +97,8 @@ _FINDINGS = Table(
 @with_session(*PLAN_SETTINGS, "wait", "time_limit", "keep_runs", "page_url", "manifests", needs_state=False)
 @with_service_options("watch", only_with="service", exclude="interval")
 @env_option(
-    "An environment to check; may be repeated.  [default: the setting env, else that of DIR, else all]",
+    "An environment to check; may be repeated.  [default: the env setting, the environment in DIR, or all"
+    " environments]",
     required=False,
     multiple=True,
 )
@@ -107,24 +106,28 @@ _FINDINGS = Table(
     "--from",
     "from",
     metavar="mcollective|DIR|nailgun",
-    help="Where to read the nodes, as for `plan`.  [default: the source of the last sync, else mcollective]",
+    help="Where to read the nodes' settings, as for `plan`.  [default: the source of the last sync, or mcollective]",
 )
-@click.option("--apply", is_flag=True, help="Sync the nodes that have pending files.")
-@click.option("--interval", metavar="DURATION", help="Check again after this time, such as 15m, until stopped.")
+@click.option("--apply", is_flag=True, help="Sync the nodes that have pending changes.")
+@click.option("--interval", metavar="DURATION", help="Repeat the check at this interval, such as 15m, until stopped.")
 @click.option("--jitter", metavar="DURATION", help="Wait a random time, up to this long, before each check.")
 @click.option(
     "--run-age",
     default="30d",
     show_default=True,
     metavar="DURATION",
-    help="Report environments and nodes not synced for this long.",
+    help="Report environments and nodes whose last sync is older than this.",
 )
 @click.option(
-    "--expiring", default="7d", show_default=True, metavar="DURATION", help="Count overrides that expire this soon."
+    "--expiring",
+    default="7d",
+    show_default=True,
+    metavar="DURATION",
+    help="Count an override as expiring if it expires within this time.",
 )
-@file_option("--text-file", text="Also write the metrics to FILE (mode 0644), for the node exporter.")
+@file_option("--text-file", text="Also write the metrics to FILE (mode 0644), for the Prometheus node exporter.")
 @click.option("--no-notify", is_flag=True, help="Do not post notifications to the Fuel UI.")
-@click.option("--service", is_flag=True, help="Use the options of `services.watch` in the settings file.")
+@click.option("--service", is_flag=True, help="Read options from `services.watch` in the settings file.")
 @click.option("--last", is_flag=True, help="Only show the findings of the last check.")
 @table_options(WatchOutput, _FINDINGS)
 def watch(
@@ -140,10 +143,12 @@ def watch(
 ) -> ExitCode:
     """Check for drift and other problems.
 
-    Plans each environment and stores the findings. Exits with 10 if there are findings, and with another code if an
-    environment could not be checked. Changes neither the nodes nor ConfigDB, unless --apply is given. Never deploys.
+    Computes a sync plan for each environment, and stores any problems as findings. The command does not change the
+    nodes or ConfigDB unless you add --apply, and it never deploys.
+
+    Exits with status 10 if there are findings, or with another nonzero status if an environment could not be checked.
     """
-    # The service watches all environments, whichever one the settings name as the default for commands.
+    # The systemd service checks all environments, even if the `env` setting selects a default environment.
     default_ids = [session.settings.env] if session.settings.env and not options["service"] else []
     watcher = Watcher(
         session=session,
@@ -171,7 +176,11 @@ def watch(
 
 
 def check_watch_options(_session: Session, options: Mapping[str, Any]) -> dict[str, Any]:
-    """Raise ``SettingsError`` for an invalid duration. This is the watch's ``StartupCheck``; it has no addresses."""
+    """Validate the watch service's options (see ``StartupCheck``).
+
+    Returns an empty mapping, because the service does not listen on any address. Raises ``SettingsError`` for an
+    invalid duration.
+    """
     for name in options.keys() & {"jitter", "run_age", "expiring"}:
         parse_duration(options[name], name)
     return {}
@@ -182,7 +191,7 @@ def _choose_random_delay_seconds(max_delay: timedelta) -> int:
 
 
 def _show_report(report: WatchReport, output: TableOutput) -> ExitCode:
-    """Print the errors and findings of one round, and return its exit code."""
+    """Print the errors and findings of one watch cycle, and return its exit code."""
     if report.error is not None:
         show_error(replace_parameter_names(str(report.error)))
         return report.exit_code
@@ -222,7 +231,7 @@ def _build_watched_environment(check: EnvironmentCheck) -> WatchedEnvironment:
 
 
 def _build_finding_row(finding: StoredFinding) -> FindingRow:
-    """Return a finding in the form that scripts written for 0.1.0 can still read."""
+    """Convert a finding to an output row that is compatible with scripts written for version 0.1.0."""
     return FindingRow(**msgspec.structs.asdict(finding) | finding.location, first_seen=finding.first_seen_at)
 
 
@@ -235,13 +244,11 @@ def _format_environment(environment: WatchedEnvironment) -> Iterator[str]:
         if not is_quiet():
             yield f"  Run `configdb-sync history show {sync.run[:SHORT_RUN_ID_LENGTH]}` for details."
     findings = format_count(len(environment.findings), "finding") if environment.findings else "no findings"
-    groups = defaultdict(list)
-    for finding in environment.findings:
-        groups[finding.kind, finding.level, finding.key, identify_cause(finding.text)].append(finding)
+    groups = group_findings(environment.findings)
     if len(groups) < len(environment.findings):
         findings += f" with {format_count(len(groups), 'cause')}"
     yield f"{prefix} {findings}" + (f" (skipped: {environment.text})" if environment.outcome == SKIPPED else "")
-    for group in groups.values():
+    for group in groups:
         text = replace_parameter_names(group[0].text)
         example_label = "for example, " if len({finding.text for finding in group}) > 1 else ""
         since = format_time(min(finding.first_seen_at for finding in group))

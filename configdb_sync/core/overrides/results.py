@@ -26,7 +26,7 @@ from configdb_sync.errors import ConfigDBSyncError
 
 
 class NodeStateOutput(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The nodes on which an override has the same state. For deployment, see NodeState."""
+    """A group of nodes on which an override has the same state. NodeState describes the deployment field."""
 
     state: State
     cause: str | None
@@ -41,7 +41,7 @@ class NodeStateOutput(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 class OverrideOutput(KeyedOutput, frozen=True, forbid_unknown_fields=True):
     """A rule or raw override with its masked value. Only a rule has a scope, and only a raw override has a level.
 
-    The kind "removed" is a key whose override is gone, but whose old value some nodes still use.
+    The kind "removed" means that the override no longer exists, but some nodes still use its value.
     """
 
     kind: Literal["rule", "raw", "removed"]
@@ -68,7 +68,7 @@ class OverrideOutput(KeyedOutput, frozen=True, forbid_unknown_fields=True):
 
 @dataclass(frozen=True)
 class RemovedOverride:
-    """A key whose override was removed or has expired. Its states tell the progress of the removal (U34)."""
+    """A key whose override was removed or has expired. Its node states show the progress of the removal (U34)."""
 
     key: KeyPath
 
@@ -80,9 +80,10 @@ class OverrideStatus:
     Attributes:
         value: The value with secrets masked, or ``ABSENT`` for a rule that removes its key.
         nodes: The state by node ID. Empty if the rule has expired, or if the override applies to no known node.
-        last_write: For a raw override in ``Overrides.list``, the newest version of its document, if one is recorded.
-        warnings: In ``Overrides.list``, why a service may ignore the option, as of the last check (U38), or why
-            the key of a raw override looks mistaken (F11).
+        last_write: The newest recorded version of a raw override's document, if any. Only ``Overrides.list`` sets this
+            field.
+        warnings: Warnings that a service may ignore the option according to the last check (U38), or that a raw
+            override's key looks malformed (F11). Only ``Overrides.list`` sets this field.
     """
 
     override: Rule | RawOverride | RemovedOverride
@@ -91,6 +92,7 @@ class OverrideStatus:
     is_expired: bool = False
     last_write: DocumentVersion | None = None
     warnings: tuple[str, ...] = ()
+    last_change: Change | None = field(default=None, repr=False)
 
     @property
     def key(self) -> KeyPath:
@@ -99,7 +101,7 @@ class OverrideStatus:
 
     @property
     def progress(self) -> str:
-        """Its progress, such as ``deployed on 12 of 14, pending on 2`` (U34)."""
+        """A summary of the override's progress, such as ``deployed on 12 of 14, pending on 2`` (U34)."""
         return "expired" if self.is_expired and not self.nodes else format_progress(self.nodes.values())
 
     @property
@@ -109,7 +111,7 @@ class OverrideStatus:
 
     @property
     def is_ineffective(self) -> bool:
-        """Whether the override is in force but reaches no node, or has a problem on some node (U25)."""
+        """Whether the override is active, but either affects no node or has a problem on some node (U25)."""
         return not self.is_expired and (not self.has_effect or any(state.is_problem for state in self.nodes.values()))
 
     def group_nodes(self) -> dict[NodeState, list[str]]:
@@ -153,19 +155,24 @@ class OverrideStatus:
         if isinstance(self.override, RawOverride):
             address = self.override.address
             level = format_level_path(address.levels)
+            if change := self.last_change:
+                build_output = partial(build_output, author=change.author, reason=change.reason, created_at=change.time)
             return build_output(kind="raw", applies_to=level, data_source=address.data_source, level=level)
         rule = self.override
-        # The rule's own value is not masked.
+        # Do not copy `rule.value`, because it is not masked.
         names = {member.name for member in fields(rule)}.intersection(OverrideOutput.__struct_fields__) - {"value"}
         return build_output(kind="rule", applies_to=str(rule.scope), **{name: getattr(rule, name) for name in names})
 
 
 @dataclass(frozen=True)
 class ValueChange:
-    """A change of effective data that is the same on several nodes. Values are masked, and ``ABSENT`` if missing.
+    """A change to the effective data that is identical on a group of nodes.
 
-    For a service option that was not overridden, ``before`` is what the nodes have, and ``before_origin`` is set (U38).
-    ``hidden_by`` is a data source of higher priority that has the key and keeps its value, so that a lookup does too.
+    Attributes:
+        before, after: The masked old and new values, or ``ABSENT`` if the key does not exist. For a service option that
+            was not overridden before, ``before`` is the current value on the nodes (U38).
+        before_origin: Where the current value of such a service option comes from.
+        hidden_by: A higher-priority data source whose unchanged value hides this change from lookups.
     """
 
     data_source: str
@@ -182,19 +189,20 @@ class ChangeResult(NoTruthValue):
     """The outcome of changing rules, or of a dry run.
 
     Attributes:
-        change: The history entry, or None if the rules already were as requested.
+        change: The history entry, or None if the rules already matched the request.
         statuses: The states of the requested and added rules.
-        value_changes: How the nodes' effective data changes.
-        warnings: The node IDs for each warning.
+        value_changes: The changes to the nodes' effective data.
+        warnings: The warnings, each mapped to the IDs of the affected nodes.
         masker: Masks the values of the rules in ``change``.
-        errors: Failures to render after the rules were stored. The next sync repairs them.
+        errors: Rendering errors that occurred after the rules were stored. The next sync renders the nodes again.
         replaced_damaged: Whether the change replaces a rules document that was unreadable or missing.
-        covered: The permanent rule that each temporary rule in ``statuses`` covers, if any.
-        readers: For each rule that is set or removed, the tasks that may read its key, by ID of the nodes that it
-            affects (U33). Empty without manifests.
-        can_deploy: Whether the change affects any node, and there is a Nailgun that can deploy it.
+        covered: Maps each temporary rule in ``statuses`` to the permanent rule that it hides, if any.
+        readers: The Fuel tasks that may read each added or removed rule's key, by rule and node ID (U33). Empty if the
+            Puppet manifests are not available.
+        can_deploy: Whether the change affects any node, and Nailgun is configured to deploy it.
         node_ids: The known nodes that the change applies to.
-        failures: If the change concerns a blocked key, the failed values that are blocked afterward (U39).
+        failures: The failed values that are still blocked after the change (U39). Only set if the change affects a
+            blocked key.
     """
 
     _truth_hint = "`change` or `errors`"
@@ -214,7 +222,10 @@ class ChangeResult(NoTruthValue):
 
     @property
     def concerned_ids(self) -> frozenset[str] | None:
-        """The IDs of the nodes to sync for this change, including new ones that it names. None means all nodes."""
+        """The IDs of the nodes to sync for this change, or None for all nodes.
+
+        The set includes nodes that a rule specifies but that have not been synced yet.
+        """
         rules = [status.override for status in self.statuses if isinstance(status.override, Rule)]
         rules += self.change.removed if self.change else ()
         if any(rule.scope.kind == "all" for rule in rules):
@@ -223,7 +234,7 @@ class ChangeResult(NoTruthValue):
 
     @property
     def added_rules(self) -> Sequence[Rule]:
-        """The rules that the change adds, including the new versions of changed rules. A takeover is no change."""
+        """The rules that the change adds, including the new versions of modified rules, but excluding ``takeovers``."""
         return self.change.without_takeovers().added if self.change else ()
 
     @property
@@ -233,7 +244,7 @@ class ChangeResult(NoTruthValue):
 
     @property
     def takeovers(self) -> Mapping[Rule, Rule]:
-        """The rules that only get another manager: the new version of each, by its old version."""
+        """The rules for which only the managing overrides file changes, as a mapping from old rule to new rule."""
         return self.change.takeovers if self.change else {}
 
 
@@ -242,13 +253,15 @@ class ApplyResult(ChangeResult):
     """The outcome of applying an overrides file.
 
     Attributes:
-        taken_over: The rules, as they were, that had been set by another file or on the command line.
+        taken_over: The previous versions of the rules that this file took over from another file or from the command
+            line.
         undeclared: The rules that the file manages but no longer declares, and that were not pruned.
         expired_keys: The keys of the entries that were skipped because they have expired.
-        unmanaged: The rules in force that the file neither manages nor declares. They are never removed.
-        raw: If the file is complete, the raw overrides, which it cannot express.
-        left_out: The entries of an openstack-config file that are no service options, and so got no rule.
-        has_differences: The rules differed from the entries or, if the file is complete, there are others in force.
+        unmanaged: The active rules that the file neither manages nor declares. They are never removed.
+        raw: The environment's raw overrides, which a file cannot express. Only set if the file has ``complete: true``.
+        left_out: The entries of an openstack-config file that were skipped because they are not service options.
+        has_differences: Whether the stored rules differed from the file. With ``complete: true``, any active rule that
+            is not in the file is also a difference.
     """
 
     taken_over: tuple[Rule, ...]
@@ -265,7 +278,8 @@ class ExportResult(NoTruthValue):
     """An exported overrides file.
 
     Attributes:
-        variables: The environment variables that applying the file needs, each with the rule whose value it must hold.
+        variables: The environment variables that must be set to apply the file. Each name maps to the rule whose value
+            the variable must contain.
         omitted: The raw overrides, which a file cannot express.
     """
 

@@ -1,4 +1,4 @@
-"""Read the overrides of an environment, and their state on each node (U29, U32). Nothing here writes."""
+"""Read-only access to an environment's overrides and their state on each node (U29, U32)."""
 
 from __future__ import annotations
 
@@ -13,33 +13,35 @@ from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import LevelPath
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.layers import LayerBuilder
+from configdb_sync.configdb.client.model import OVERRIDES
 from configdb_sync.core.inventory.keys import is_overlapping
 from configdb_sync.core.inventory.nodes import Inventory, Node
-from configdb_sync.core.overrides.blocking import is_left_out
+from configdb_sync.core.overrides.blocking import is_for_missing_service
 from configdb_sync.core.overrides.effects import compute_removal_states, compute_state
+from configdb_sync.core.overrides.ledger import compute_digest
 from configdb_sync.core.overrides.literal_keys import describe_literal_keys
 from configdb_sync.core.overrides.node_data import NodeData, RawAddress, RawOverride
 from configdb_sync.core.overrides.rendering import Rendering, render
 from configdb_sync.core.overrides.results import OverrideStatus, RemovedOverride
-from configdb_sync.core.overrides.rules import Rule, RuleSet, select_active_rules
+from configdb_sync.core.overrides.rules import Change, Rule, RuleSet, select_active_rules
 from configdb_sync.core.overrides.storage import OverrideStorage, check_rules_exist
-from configdb_sync.core.overrides.tracking.equivalent_nodes import is_described
+from configdb_sync.core.overrides.tracking.equivalent_nodes import has_input_digests
 from configdb_sync.core.overrides.tracking.pending import iter_key_states
 from configdb_sync.core.overrides.tracking.states import Deployments, KeyState, NodeState, State, TrackedNode
 
 
 @dataclass(frozen=True)
 class OverrideView:
-    """Reads the overrides of one environment, which needs no lock. ``OverrideEditor`` changes them.
+    """Reads the overrides of one environment without taking a lock. Use ``OverrideEditor`` to change them.
 
-    The loaders read the state database. They are functions because many commands never need their results.
+    Data from the state database is loaded lazily through callbacks, because many commands do not need it.
 
     Attributes:
         base_masker: The masker that ``load_masker`` extends.
-        now: The time that decides which rules have expired.
-        load_tracked: Returns what the tracker has, by node ID. It is called once.
-        load_edited_keys: Returns the keys of a node whose own values come from an edit.
-        is_tracker_current: Returns whether the tracker is up to date at the given time. See ``count_validity``.
+        now: The time that determines which rules have expired.
+        load_tracked: Returns the deployment tracking data by node ID. It is called at most once.
+        load_edited_keys: Returns the keys on a node whose base values come from a manual edit.
+        is_tracker_current: Returns whether the tracking data is up to date at the given time. See ``count_validity``.
     """
 
     storage: OverrideStorage
@@ -70,7 +72,7 @@ class OverrideView:
         return self._check_rules_not_lost(self.storage.read_rules())
 
     def load_masker(self, rule_set: RuleSet, levels: LevelPath = ()) -> Masker:
-        """Return the environment's masker. It knows the secrets at ``levels``, and those of one node.
+        """Return a masker for the environment, including the secrets that are stored at ``levels`` and on one node.
 
         Fuel gives all nodes the same passwords, so reading one node is enough.
         """
@@ -85,32 +87,34 @@ class OverrideView:
             if seen is None:
                 yield data
                 continue
-            # The watch knows the files better than the ledger. A key that was not read must be left out here too, or
-            # it would look like an override that has ended.
+            # The watcher's digests are more recent than the ledger's. Limit them to the keys that were read, because
+            # any other key would look like a removed override.
             synced = frozenset(entry for entry in seen if keys is None or entry.key[0] in keys)
             yield replace(data, ledger=replace(data.ledger, synced=synced), last_synced=data.ledger.synced)
 
-    def choose_stand_ins(
+    def choose_representatives(
         self, nodes: Sequence[Node], rule_set: RuleSet, describe: Callable[[Node], Hashable] = lambda _: None
     ) -> dict[str, Node]:
-        """Return, by ID of each node, the first one on which the overrides are known to do the same. It may be itself.
+        """Group equivalent nodes, and map each node ID to the first node in its group.
 
-        ``describe`` returns whatever else the caller's result depends on. See ``tracking.equivalent_nodes``.
+        Nodes are equivalent if the overrides are known to have the same effect on them. See
+        ``tracking.equivalent_nodes``. ``describe`` returns any additional node properties that must be equal within a
+        group.
         """
-        # The stable overrides of a blocked change differ from node to node.
+        # Do not group nodes while a change is blocked, because each node may be keeping different overrides.
         if len(nodes) < 2 or rule_set.attempts or not self.is_tracker_current(self.now):
             return {node.id: node for node in nodes}
         scopes = {rule.scope for rule in (*rule_set.rules, *rule_set.former_rules)}
 
         def find_group(node: Node) -> Hashable:
             tracked, rules = self._get_tracked(node), select_active_rules(rule_set.rules, node, self.now)
-            if node.id in self._missing_ids or not is_described(tracked, (rule.key for rule in rules)):
+            if node.id in self._missing_ids or not has_input_digests(tracked, (rule.key for rule in rules)):
                 return node.id
             needs_edits = any(entry.may_equal_fuel for entry in tracked.inputs)
             edited_keys = frozenset(self.load_edited_keys(node.id) if needs_edits else ())
-            own_scopes = frozenset(scope for scope in scopes if scope.matches(node))
+            matching_scopes = frozenset(scope for scope in scopes if scope.matches(node))
             stored = tracked.keys, tracked.check, tracked.inputs
-            return stored, own_scopes, edited_keys, node.roles, node.levels[:-1], describe(node)
+            return stored, matching_scopes, edited_keys, node.roles, node.levels[:-1], describe(node)
 
         first_nodes: dict[Hashable, Node] = {}
         return {node.id: first_nodes.setdefault(find_group(node), node) for node in nodes}
@@ -130,17 +134,17 @@ class OverrideView:
         node_states: dict[Rule | RawAddress, dict[str, NodeState]] = defaultdict(dict)
         raw_overrides: dict[RawAddress, RawOverride] = {}
         removed_states: dict[KeyPath, dict[str, NodeState]] = defaultdict(dict)
-        left_out_rules: set[Rule] = set()
+        inapplicable_rules: set[Rule] = set()
 
         # States are computed node by node, to save memory, but are listed override by override.
-        stand_ins = self.choose_stand_ins(self.inventory.nodes if nodes is None else nodes, rule_set)
-        for data in self.read_nodes(node for node_id, node in stand_ins.items() if node.id == node_id):
+        representatives = self.choose_representatives(self.inventory.nodes if nodes is None else nodes, rule_set)
+        for data in self.read_nodes(node for node_id, node in representatives.items() if node.id == node_id):
             check_rules_exist(rule_set, data.ledger)
             rendering = render(data, rule_set, self.now)
             if rule_set.rules or data.raw:
                 # An override with a harmless name may repeat one of the node's passwords.
                 masker = masker.with_secrets_in([*data.values.values(), *rendering.effective.values()])
-            left_out_rules.update(rule for rule in rule_set.rules if is_left_out(data, rule))
+            inapplicable_rules.update(rule for rule in rule_set.rules if is_for_missing_service(data, rule))
             for rule in rendering.rules:
                 node_states[rule] |= self._compute_node_state(rendering, rule)
             for override in data.raw:
@@ -156,16 +160,19 @@ class OverrideView:
                 raw_overrides |= {override.address: override for override in self.storage.read_raw_overrides(levels)}
             rules = list(rule_set.rules)
         else:
-            # An option of a service that only other nodes have would look like a rule that reaches no node at all.
-            unrelated = {rule for rule in left_out_rules if not node_states[rule] and rule.scope.kind != "node"}
+            # Omit options for services that are not on the selected nodes. They would look like ineffective rules.
+            unrelated = {rule for rule in inapplicable_rules if not node_states[rule] and rule.scope.kind != "node"}
             rules = [rule for rule in rule_set.rules if rule not in unrelated and any(map(rule.scope.matches, nodes))]
 
-        share = partial(_share_states, stand_ins)
+        share = partial(_share_states, representatives)
         statuses = [self._build_status(rule, share(node_states[rule]), masker) for rule in rules]
         for address, override in raw_overrides.items():
             value = masker.mask((address.key,), override.value)
             warnings = tuple(describe_literal_keys({address.key: override.value}))
-            statuses.append(OverrideStatus(override, value, share(node_states[address]), warnings=warnings))
+            change = _find_last_change(override, rule_set.history)
+            statuses.append(
+                OverrideStatus(override, value, share(node_states[address]), warnings=warnings, last_change=change)
+            )
         for key, states in sorted(removed_states.items()):
             statuses.append(OverrideStatus(RemovedOverride(key), ABSENT, share(states)))
         return statuses
@@ -182,7 +189,7 @@ class OverrideView:
             rendering = render(data, rule_set, self.now)
             on_rendering(rendering)
             states += iter_key_states(rendering, rule_set, self._deployments.get(data.node.id, ()))
-        # The stored data of a node that the last sync did not find says nothing about its files.
+        # If the last sync did not find a node, its stored data may not match its files.
         for node in nodes:
             if node.id in self._missing_ids:
                 rules = select_active_rules(rule_set.rules, node, self.now)
@@ -190,7 +197,7 @@ class OverrideView:
         return states
 
     def _select_overridden_nodes(self, nodes: list[Node], rule_set: RuleSet) -> list[Node]:
-        """Return the nodes that may have, or have had, an override. This avoids the slow read of the others' values."""
+        """Return the nodes that may have current or removed overrides, to avoid the slow read of all other nodes."""
         outer_levels = {node.levels[:depth] for node in nodes for depth in range(len(node.levels))}
         if any(map(self.storage.read_raw_overrides, outer_levels)):
             return nodes
@@ -215,15 +222,21 @@ class OverrideView:
         return rule_set
 
     def _compute_node_state(self, rendering: Rendering, override: Rule | RawOverride) -> dict[str, NodeState]:
-        """Return the override's state by the node's ID, or nothing if the node has left the override's scope."""
+        """Return ``{node ID: state}`` for an override, or an empty dict if it no longer applies to the node."""
         node = rendering.data.node
-        is_own = override.scope.kind == "node" if isinstance(override, Rule) else override.address.levels == node.levels
-        if node.id in self.inventory.removed_ids and not is_own:
+        is_node_specific = (
+            override.scope.kind == "node" if isinstance(override, Rule) else override.address.levels == node.levels
+        )
+        if node.id in self.inventory.removed_ids and not is_node_specific:
             return {}
-        if isinstance(override, RawOverride) and not is_own and is_left_out(rendering.data, override):
+        if (
+            isinstance(override, RawOverride)
+            and not is_node_specific
+            and is_for_missing_service(rendering.data, override)
+        ):
             return {}
         state = compute_state(rendering, override, self._missing_ids, self._deployments.get(node.id, ()))
-        # A rule that repeats an edit is still needed, because Fuel's next deployment undoes the edit.
+        # A rule with the same value as a manual edit is still needed, because Fuel's next deployment undoes the edit.
         if state.equals_fuel and any(is_overlapping(key, override.key) for key in self.load_edited_keys(node.id)):
             state = replace(state, equals_fuel=False)
         return {node.id: state}
@@ -232,6 +245,17 @@ class OverrideView:
         return OverrideStatus(rule, masker.mask(rule.key, rule.target), states_by_node_id, rule.is_expired(self.now))
 
 
-def _share_states(stand_ins: Mapping[str, Node], states: Mapping[str, NodeState]) -> dict[str, NodeState]:
-    """Return the states of all nodes by ID, given those of their stand-ins."""
-    return {node_id: states[node.id] for node_id, node in stand_ins.items() if node.id in states}
+def _find_last_change(override: RawOverride, history: Sequence[Change]) -> Change | None:
+    """Return the history entry that gave a raw override its current value, or None if there is no such entry."""
+    address = override.address
+    for change in reversed(history):
+        for block in change.blocks:
+            if block.id == (address.data_source, address.levels, OVERRIDES, address.key):
+                # Another tool can write to an external ConfigDB without adding a history entry.
+                return change if block.after == compute_digest(override.value) else None
+    return None
+
+
+def _share_states(representatives: Mapping[str, Node], states: Mapping[str, NodeState]) -> dict[str, NodeState]:
+    """Return the states of all nodes by ID, copying each state from the node that represents its group."""
+    return {node_id: states[node.id] for node_id, node in representatives.items() if node.id in states}

@@ -1,1 +1,4 @@
-"""Findings: what is wrong in an environment, and since when (U29). Only ``lifecycle`` opens and resolves them."""
+"""Detect, store and report findings, which are the known problems in an environment (U29).
+
+Only the ``lifecycle`` module opens and resolves findings.
+"""

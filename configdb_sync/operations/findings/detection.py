@@ -1,4 +1,7 @@
-"""Derive findings from an environment's plan, its past runs, and errors (U29). No I/O."""
+"""Derive findings from an environment's sync plan, run history and errors (U29).
+
+This module performs no I/O.
+"""
 
 from __future__ import annotations
 
@@ -40,7 +43,11 @@ KeysByFile: TypeAlias = Mapping[tuple[str, str], Sequence[KeyPath]]
 """Keys by node ID and data source."""
 
 FIXED_BY_SYNC_KINDS = frozenset({FindingKind.PENDING, FindingKind.OVERRIDE_EXPIRED})
-"""The findings that ``apply`` syncs for. An idle sync would only hide a failed run, and drift needs a decision."""
+"""The finding kinds that make the watcher start a sync when ``apply`` is enabled.
+
+Failed runs are excluded, because a sync with nothing to do would only hide the failure. Drift is excluded because it
+requires an operator's decision.
+"""
 _MAX_LISTED_NAMES = 5
 _MAX_NAME_LENGTH = 60
 _MAX_CHANGE_LINES = 20
@@ -48,7 +55,10 @@ _MAX_LINE_LENGTH = 200
 
 
 def collect_plan_findings(plan: Plan, key_states: Iterable[KeyState] = ()) -> list[Finding]:
-    """Return the pending and drifted files, and a plan's failures. ``overrides`` handles its warnings."""
+    """Return the findings for a plan's pending files, drifted files, required decisions and failures.
+
+    The plan's warnings are converted separately, in the ``overrides`` module.
+    """
     undecided = find_undecided(plan.environment, plan.nodes, plan.unsafe_digest)
     failed = find_failed(plan.environment, {node.node: node.problems for node in plan.nodes})
     key_states = list(key_states)
@@ -57,7 +67,10 @@ def collect_plan_findings(plan: Plan, key_states: Iterable[KeyState] = ()) -> li
 
 
 def find_edited_overrides(plan: Plan, key_states: Iterable[KeyState]) -> KeysByFile:
-    """Return the pending keys that were changed in their files. The finding about the edit covers them."""
+    """Return the overridden keys that are pending and were also edited on the node.
+
+    These keys are reported in the drift finding, so they do not need a separate ``pending`` finding.
+    """
     edits = {(node.node, change.data_source): change.node_changes for node, change in plan.iter_changes()}
     edited_keys = defaultdict(list)
     for file, key in _iter_pending_keys(key_states):
@@ -73,13 +86,14 @@ def _iter_pending_keys(key_states: Iterable[KeyState]) -> Iterator[tuple[tuple[s
 
 
 def find_undecided(environment_id: int, node_plans: Iterable[NodePlan], unsafe_digest: str | None) -> Iterator[Finding]:
-    """Yield a finding for each file that waits for an operator, with the command that settles it for all nodes (F8).
+    """Yield a finding for each file that requires an operator's decision (F8).
 
-    ``unsafe_digest`` approves the withheld changes of all nodes. It is None if only some nodes were examined.
+    Each finding suggests a command that resolves the problem on all nodes. ``unsafe_digest`` is the digest for
+    approving all withheld changes, or None if only some nodes were examined.
     """
     advice = f"run `configdb-sync approve {unsafe_digest}`, then `configdb-sync sync --env {environment_id}`"
     if unsafe_digest is None:
-        advice = f"`configdb-sync plan --env {environment_id}` prints the command for all nodes"
+        advice = f"`configdb-sync plan --env {environment_id}` prints the approval command for all nodes"
     for node_plan in node_plans:
         for change in node_plan.unsafe_changes:
             text = f"{change.reason}: waiting for approval; {advice}"
@@ -95,8 +109,12 @@ def find_undecided(environment_id: int, node_plans: Iterable[NodePlan], unsafe_d
 
 def collect_missing_node_findings(plan: Plan, *, can_forget: bool) -> list[Finding]:
     """Return a finding for each node that was synced before but was not found now."""
-    remedy = "run `configdb-sync node forget`" if can_forget else "configure Nailgun so that it can be forgotten"
-    text = f"was synced before but was not found; check that it is running, or if it was removed, {remedy}"
+    remedy = (
+        "run `configdb-sync node forget`"
+        if can_forget
+        else "configure access to Nailgun so that the node can be forgotten"
+    )
+    text = f"was synced before but was not found. Check that the node is running. If it was removed, {remedy}"
     return [Finding(plan.environment, FindingKind.NODE_FAILED, text, node_id) for node_id in plan.missing_ids]
 
 
@@ -109,7 +127,7 @@ def collect_run_findings(
 ) -> list[Finding]:
     """Return findings for a failed last run, and for an environment or node not synced within ``max_run_age``.
 
-    ``last_sync_times`` has an entry for every current node.
+    ``last_sync_times`` must contain an entry for every current node.
     """
     if last_run is None:
         return [Finding(environment_id, FindingKind.RUN_MISSING, "there has been no run yet")]
@@ -131,7 +149,7 @@ def collect_run_findings(
 def build_error_finding(environment_id: int, error: ConfigDBSyncError) -> Finding:
     """Return the finding for an error that prevented planning."""
     kind = FindingKind.NOT_WATCHED
-    # A refused login may be that to Nailgun, so it says nothing about ConfigDB.
+    # An authentication error may come from Nailgun, so it does not show that ConfigDB is unavailable.
     if isinstance(error, ConfigDBError) and not isinstance(error, (AccessError, DamagedRulesError)):
         kind = FindingKind.CONFIGDB_UNAVAILABLE
     elif isinstance(error, (BusError, NailgunError)):
@@ -142,9 +160,10 @@ def build_error_finding(environment_id: int, error: ConfigDBSyncError) -> Findin
 def collect_deployment_findings(
     environment_id: int, summary: DeploymentSummary, open_findings: Iterable[Finding] = ()
 ) -> list[Finding]:
-    """Return one finding for each key that is known to wait for a deployment, however many nodes have it.
+    """Return one finding for each key that is synced but not deployed, covering all affected nodes.
 
-    A node that has lost the override, for example to an edit, keeps the open finding that says so instead (U38).
+    A node may already have an open finding that explains how it lost the override, for example through a manual edit.
+    That more specific finding is kept, and the node is omitted from the general finding (U38).
     """
     edits = index_lost_keys(open_findings)
     findings = []
@@ -161,9 +180,10 @@ def collect_deployment_findings(
 
 
 def find_restored_overrides(environment_id: int, nodes: Iterable[NodeReport]) -> Iterator[Finding]:
-    """Yield a finding for each override that the stage ``post`` had to write again (U38).
+    """Yield a finding for each override that the ``post`` stage had to write again (U38).
 
-    A task has then written a Hiera file after the stage ``main``, so the later tasks may have read the task's value.
+    This happens when a Fuel task overwrites a Hiera file after the ``main`` stage. Later tasks may then have read the
+    file without the override.
     """
     for node in nodes:
         paths = {change.data_source: change.path for change in node.plan.changes}
@@ -171,14 +191,14 @@ def find_restored_overrides(environment_id: int, nodes: Iterable[NodeReport]) ->
             key = format_key(entry.key)
             files = sanitize_line(", ".join(sorted(paths[source] for source in entry.changed_sources)))
             text = (
-                f"a task wrote {files} without the override of {key}, so services may lack it;"
-                f" {LATE_TASK_ADVICE}, and run `configdb-sync deploy`"
+                f"a task wrote {files} without the override of {key}, so services may not be using the override."
+                f" To fix this, {LATE_TASK_ADVICE}, and run `configdb-sync deploy`"
             )
             yield Finding(environment_id, FindingKind.NOT_DEPLOYED, text, node.plan.node, key=key)
 
 
 def index_lost_keys(findings: Iterable[Finding]) -> dict[tuple[str, str], Finding]:
-    """Return the findings that say how a node has lost an override, by node ID and key."""
+    """Return the findings that report a lost override on a specific node, indexed by ``(node ID, key)``."""
     return {
         (finding.node, finding.key): finding
         for finding in findings
@@ -186,16 +206,19 @@ def index_lost_keys(findings: Iterable[Finding]) -> dict[tuple[str, str], Findin
     }
 
 
-def collect_outage_findings(environment_id: int, down: Mapping[str, frozenset[str]]) -> list[Finding]:
-    """Return a finding for each node on which a rollout has left these health items down (U37)."""
+def collect_outage_findings(environment_id: int, stopped_services: Mapping[str, frozenset[str]]) -> list[Finding]:
+    """Return a finding for each node on which a rollout left services stopped (U37).
+
+    ``stopped_services`` maps each node ID to the names of the health check items that are down.
+    """
     return [
         Finding(environment_id, FindingKind.SERVICE_DOWN, describe_outage(items), node=node_id, count=len(items))
-        for node_id, items in down.items()
+        for node_id, items in stopped_services.items()
     ]
 
 
 def get_findings_exit_code(findings: Iterable[Finding], failure: ConfigDBSyncError | None = None) -> ExitCode:
-    """Return the exit code of the planning ``failure`` if there is one, else that of the most serious finding."""
+    """Return the exit code for the most serious finding. If planning failed, ``failure`` determines the code."""
     kinds = {finding.kind for finding in findings}
     if failure is not None:
         return get_exit_code(failure)
@@ -219,7 +242,7 @@ def _find_pending(plan: Plan, key_states: Iterable[KeyState], edited_keys: KeysB
 
 def _find_missing_sources(plan: Plan) -> Iterator[Finding]:
     """Yield one finding if ConfigDB lacks the environment or some of its data sources."""
-    # The data source of a file that someone has added to a node waits for a decision, not for a sync.
+    # A file that was added manually on a node is reported as drift, so do not also report its data source as pending.
     drifted_sources = {change.data_source for _, change in plan.iter_changes() if change.node_changes}
     missing_sources = [name for name in plan.environment_change.data_sources if name not in drifted_sources]
     if missing_sources or plan.environment_change.creates_environment:
@@ -228,7 +251,7 @@ def _find_missing_sources(plan: Plan) -> Iterator[Finding]:
 
 
 def _find_unwritten_overrides(plan: Plan, keys_by_file: Mapping[tuple[str, str], list[str]]) -> Iterator[Finding]:
-    """Yield a finding for each file with pending keys. A file is given as its node's ID and its data source."""
+    """Yield a finding for each file with pending keys. Files are identified by ``(node ID, data source)``."""
     changes = {(node.node, change.data_source): change for node, change in plan.iter_changes()}
     undecided_files = {
         (error.node, error.data_source) for error in plan.problems if isinstance(error, UnknownOriginError)
@@ -243,7 +266,7 @@ def _find_unwritten_overrides(plan: Plan, keys_by_file: Mapping[tuple[str, str],
 
 def _find_other_differences(plan: Plan, reported_files: Collection[tuple[str, str]]) -> Iterator[Finding]:
     """Yield a finding for each file that a sync would upload or write, although none of its keys is pending."""
-    # On a node that has drifted, other differences may just follow from that, as in a copied block.
+    # Skip drifted nodes. Their other differences may be side effects of the drift, for example in a copied block.
     drifted_ids = {node.node for node, change in plan.iter_changes() if change.node_changes}
     for node, change in plan.iter_changes():
         file = (node.node, change.data_source)
@@ -263,12 +286,16 @@ def _find_drifted(plan: Plan, edited_keys: KeysByFile) -> Iterator[Finding]:
             file = (node.node, change.data_source)
             finding = _describe_edits(plan.environment, FindingKind.DRIFT, file, leaves)
             if names := abbreviate_names(map(format_key, edited_keys.get(file, ()))):
-                finding = replace(finding, text=f"{finding.text}; a sync discards the edit of the overridden {names}")
+                finding = replace(
+                    finding,
+                    text=f"{finding.text}; the next sync will discard the edit to {names},"
+                    " because overrides take precedence",
+                )
             yield finding
 
 
 def find_uploaded_edits(environment_id: int, nodes: Iterable[NodeReport]) -> Iterator[Finding]:
-    """Yield a finding for each file whose changes on the node a sync has uploaded (U36)."""
+    """Yield a finding for each file with manual edits that the sync uploaded to ConfigDB (U36)."""
     for node in nodes:
         for change in node.plan.changes:
             # An edit of an overridden key is discarded, and so is not among the uploaded values.
@@ -293,7 +320,7 @@ def _format_changes(leaves: Sequence[LeafChange]) -> tuple[str, ...]:
 
 
 def find_failed(environment_id: int, problems_by_node: Mapping[str, Sequence[ConfigDBSyncError]]) -> Iterator[Finding]:
-    """Yield a finding for each file, or whole node, that has errors other than those of ``find_undecided``."""
+    """Yield a finding for each file or node with errors. Errors that ``find_undecided`` reports are skipped."""
     for node_id, node_problems in problems_by_node.items():
         problems_by_source = defaultdict(list)
         for error in node_problems:
@@ -306,12 +333,12 @@ def find_failed(environment_id: int, problems_by_node: Mapping[str, Sequence[Con
 
 
 def is_unreadable(plan: NodePlan) -> bool:
-    """Return whether a node failed as a whole, rather than in single data sources."""
+    """Return whether an error affected the whole node rather than individual data sources."""
     return any(error.data_source is None for error in plan.problems)
 
 
 def abbreviate_names(names: Iterable[str]) -> str:
-    """Return the first few names, followed by the number of omitted ones."""
+    """Join the first few names with commas, and append "and N more" if any names are omitted."""
     short_names = [sanitize_line(name, _MAX_NAME_LENGTH) for name in names]
     suffix = f" and {len(short_names) - _MAX_LISTED_NAMES} more" if len(short_names) > _MAX_LISTED_NAMES else ""
     return f"{', '.join(short_names[:_MAX_LISTED_NAMES])}{suffix}"

@@ -1,7 +1,9 @@
-"""What each event does to an environment's findings: a sync, a check, a deployment and a deletion (U29).
+"""Update an environment's findings after a sync, a watch cycle, a deployment or a deletion (U29, F8).
 
-Nothing else opens or resolves a finding. An event resolves only what it has examined, so a sync of one node says
-nothing about the others. The functions that take a store or a run raise ``StateError``.
+This is the only module that opens and resolves findings. A finding is resolved only if its subject was examined again.
+For example, syncing one node does not resolve the findings of other nodes.
+
+Functions that take a store or a run raise ``StateError`` if the state database is unavailable.
 """
 
 from __future__ import annotations
@@ -56,13 +58,13 @@ _RUN_KINDS = frozenset({FindingKind.RUN_FAILED, FindingKind.RUN_MISSING})
 
 
 def record_sync(run: Run, report: Report) -> None:
-    """Open findings for what a finished sync has left undecided, and resolve those that it has fixed."""
+    """Update the findings after a sync: record the problems that remain, and resolve the problems that were fixed."""
     environment_id, options = report.environment, run.options
     nodes: dict[str, NodeReport] = {}
-    if can_judge_nodes(run):
+    if can_evaluate_nodes(run):
         nodes = {node.plan.node: node for node in report.nodes if not node.plan.is_skipped}
     synced_ids = {node_id for node_id, node in nodes.items() if not node.failures}
-    # The value of an expired rule stays in every file that this run left out.
+    # An expired rule's value remains in any file that was skipped, so only a complete sync resolves its finding.
     is_complete = options.stage is not Stage.PRE and synced_ids >= set(run.nodes.list_ids())
 
     def is_fixed(finding: Finding) -> bool:
@@ -84,7 +86,8 @@ def record_sync(run: Run, report: Report) -> None:
         *find_uploaded_edits(environment_id, nodes.values()),
     ]
     if options.stage is not None:
-        # Nobody reads the log of a deployment that has succeeded, so what a stage tolerates must show here (F8).
+        # A stage can succeed despite node errors, and operators rarely read the log of a successful deployment. Report
+        # these errors as findings so that they are noticed.
         findings += find_failed(environment_id, {node_id: node.problems for node_id, node in nodes.items()})
     if options.stage is Stage.POST:
         findings += find_restored_overrides(environment_id, nodes.values())
@@ -92,7 +95,7 @@ def record_sync(run: Run, report: Report) -> None:
 
 
 def _is_fixed_on_node(finding: Finding, node: NodeReport, options: RunOptions) -> bool:
-    """Return whether a sync of a node has fixed one of its findings."""
+    """Return whether syncing the node fixed the problem that ``finding`` reports."""
     failed_sources = {problem.data_source for problem in node.failures}
     has_failed = bool(failed_sources & {None, finding.data_source})
     is_file_synced = finding.data_source in node.plan.examined_sources and not has_failed
@@ -100,7 +103,7 @@ def _is_fixed_on_node(finding: Finding, node: NodeReport, options: RunOptions) -
         return is_file_synced or not node.failures
     if finding.kind is FindingKind.UNKNOWN_ORIGIN:
         return is_file_synced
-    if options.node_changes is ChangeHandling.KEEP:  # Such a run writes overrides, and decides nothing else.
+    if options.node_changes is ChangeHandling.KEEP:  # In this mode, a sync only writes overrides.
         return finding.kind is FindingKind.PENDING and is_file_synced and not node.pending_keys
     return finding.kind in FILE_KINDS and is_file_synced
 
@@ -111,22 +114,26 @@ def record_check(
     findings: Iterable[Finding],
     overrides: OverrideFindings | None,
     *,
-    has_judged_nodes: bool,
+    has_evaluated_nodes: bool,
 ) -> None:
-    """Open the findings of a watch round, and resolve those that it has looked for and no longer found.
+    """Store the findings from a watch cycle, and resolve the findings that were rechecked and no longer apply.
 
-    ``overrides`` has the round's plan, and is None if planning failed. For ``has_judged_nodes``, see
-    ``can_judge_nodes``.
+    Args:
+        store: The finding store.
+        environment_id: The environment that was checked.
+        findings: The problems that the watch cycle detected.
+        overrides: The override findings and the sync plan that they are based on, or None if planning failed.
+        has_evaluated_nodes: The result of ``can_evaluate_nodes`` for this cycle.
     """
     was_rechecked = build_recheck_filter(None if overrides is None else overrides.plan)
-    must_stay_open = overrides.must_stay_open if overrides is not None and has_judged_nodes else _needs_files
+    must_stay_open = overrides.must_stay_open if overrides is not None and has_evaluated_nodes else _needs_files
     store.save(environment_id, findings, lambda finding: was_rechecked(finding) and not must_stay_open(finding))
 
 
 def record_deployments(store: FindingStore, environment_id: int, summary: DeploymentSummary) -> None:
     """Resolve the findings for the keys that no longer wait for a deployment."""
     waiting = {(node_id, format_key(entry.key)) for node_id, entry in summary.iter_keys() if entry.state.is_outstanding}
-    # The finding for the whole environment is only about the nodes that have none of their own.
+    # The environment-wide finding for a key excludes nodes that have a separate finding for that key.
     unedited = waiting - index_lost_keys(store.list_open(environment_id)).keys()
     open_keys = {*waiting, *((None, key) for _, key in unedited)}
     store.resolve(
@@ -136,7 +143,11 @@ def record_deployments(store: FindingStore, environment_id: int, summary: Deploy
 
 
 def record_option_edits(store: FindingStore, environment_id: int, edits: Iterable[OptionEdit]) -> None:
-    """Open findings that say why keys are undeployed again. ``record_deployments`` resolves them (U38)."""
+    """Open a ``not-deployed`` finding for each deployed key that may no longer be in effect on a node (U38).
+
+    This happens if an option was changed in the service's configuration file, or if the service started before the file
+    was complete. ``record_deployments`` resolves these findings.
+    """
     edits_by_key = defaultdict(list)
     for edit in edits:
         edits_by_key[edit.node_id, format_key(edit.entry.key)].append(edit)
@@ -145,66 +156,75 @@ def record_option_edits(store: FindingStore, environment_id: int, edits: Iterabl
         options = abbreviate_names(str(edit.option) for edit in key_edits)
         if daemons := sorted({name for edit in key_edits for name in edit.daemons}):
             text = (
-                f"{abbreviate_names(daemons)} may lack {options}, because a deployment started the service before it"
-                " had finished writing the file"
+                f"{abbreviate_names(daemons)} may not have loaded {options}, because a deployment started the service"
+                " before its configuration file was complete"
             )
         else:
-            text = f"{options} {'were' if key_edits[1:] else 'was'} changed in the service's file"
+            text = f"{options} {'were' if key_edits[1:] else 'was'} changed in the service's configuration file"
         findings.append(Finding(environment_id, FindingKind.NOT_DEPLOYED, text, node_id, key=key, count=len(key_edits)))
     store.save(environment_id, findings, lambda _: False)
 
 
 def record_outages(store: FindingStore, journal: RolloutJournal) -> None:
-    """Open a finding for each node on which the journal has something down, and resolve the others (U37)."""
+    """Update the ``service-down`` findings to match the stopped services in the rollout journal (U37)."""
     findings = collect_outage_findings(journal.environment_id, journal.load().stopped_services)
     store.save(journal.environment_id, findings, lambda finding: finding.kind is FindingKind.SERVICE_DOWN)
 
 
-def record_interrupted_batch(store: FindingStore, environment_id: int, request: OpenBatch | None) -> None:
-    """Open a finding for each node of a batch that no rollout is working on, and resolve the others (U39)."""
+def record_interrupted_batch(store: FindingStore, environment_id: int, open_batch: OpenBatch | None) -> None:
+    """Open a ``rollout-interrupted`` finding for each node in an interrupted batch (U39).
+
+    All other findings of this kind are resolved. ``open_batch`` is None if no batch was interrupted.
+    """
     kind = FindingKind.ROLLOUT_INTERRUPTED
-    if request is None:
+    if open_batch is None:
         store.resolve(environment_id, lambda finding: finding.kind is kind)
         return
-    text = f"a rollout was interrupted: {request.describe()}"
-    findings = [Finding(environment_id, kind, text, node=node_id) for node_id in request.batch.node_ids]
+    text = f"a rollout was interrupted: {open_batch.describe()}"
+    findings = [Finding(environment_id, kind, text, node=node_id) for node_id in open_batch.batch.node_ids]
     store.save(environment_id, findings, lambda finding: finding.kind is kind)
 
 
 def record_blocked_changes(store: FindingStore, environment_id: int, blocked: BlockedChanges) -> None:
-    """Open findings for the changes that are blocked on some node, and resolve the others (U39)."""
+    """Open a finding for each blocked change, and resolve the findings for changes that were unblocked (U39)."""
     findings = collect_blocked_findings(environment_id, blocked)
     store.save(environment_id, findings, lambda finding: finding.kind in BLOCKED_KINDS)
 
 
 def record_missed_stages(store: FindingStore, environment_id: int, text: str | None) -> None:
-    """Open the finding that the last deployment lacked a stage, or resolve it if ``text`` is None (F10)."""
+    """Record that the last deployment skipped a plugin stage. If ``text`` is None, resolve the finding (F10)."""
     if text is None:
         store.resolve(environment_id, lambda finding: finding.kind is FindingKind.STAGE_MISSED)
         return
-    advice = "press Deploy Changes again, which ends this finding, and then run `configdb-sync deploy`"
+    advice = "press Deploy Changes again to resolve this finding, and then run `configdb-sync deploy`"
     store.save(
         environment_id, [Finding(environment_id, FindingKind.STAGE_MISSED, f"{text}; {advice}")], lambda _: False
     )
 
 
 def record_removed_nodes(store: FindingStore, environment_id: int, removed_ids: Collection[str]) -> None:
-    """Store that exactly these nodes no longer exist, and resolve their findings. See ``store.removed_nodes``."""
+    """Replace the stored list of removed nodes with ``removed_ids``, and resolve the findings for these nodes.
+
+    See ``store.removed_nodes``.
+    """
     nodes = RemovedNodeStore(store.database, environment_id)
     old_ids = nodes.load()
     returned_ids = old_ids.difference(removed_ids)
     if returned_ids:
-        # No change of the overrides has counted their keys meanwhile.
-        TrackedNodeStore(store.database, environment_id).save_count_stamp(None)
+        # Invalidate the cached key counts, which were not updated for these nodes while they were marked as removed.
+        TrackedNodeStore(store.database, environment_id).save_validity_marker(None)
     nodes.update(set(removed_ids) - old_ids, returned_ids)
     if removed_ids:
-        # An open batch must still be closed, even if its nodes are gone.
+        # An interrupted batch must still be finished, even if its nodes were removed.
         kept_kind = FindingKind.ROLLOUT_INTERRUPTED
         store.resolve(environment_id, lambda finding: finding.node in removed_ids and finding.kind is not kept_kind)
 
 
 def record_deletion(store: FindingStore, environment_id: int, *, forget: bool = False) -> None:
-    """Replace the findings of an environment that Fuel no longer has with one that says so, or with none."""
+    """Record that an environment was deleted in Fuel, and resolve all of its findings.
+
+    Unless ``forget`` is true, an ``environment-deleted`` finding is opened instead.
+    """
     now, command = store.clock.now(), f"configdb-sync node forget --env {environment_id} --delete"
     finding = Finding(environment_id, FindingKind.ENVIRONMENT_DELETED, f"it was deleted in Fuel; run `{command}`")
     store.save(environment_id, [] if forget else [finding], lambda _: True)
@@ -212,20 +232,27 @@ def record_deletion(store: FindingStore, environment_id: int, *, forget: bool = 
 
 
 def record_existence(store: FindingStore, environment_id: int) -> None:
-    """Undo ``record_deletion`` for an environment that exists after all."""
+    """Undo ``record_deletion`` if an existing environment is marked as deleted."""
     if environment_id in store.list_deleted():
         store.resolve(environment_id, lambda _: True)
         store.delete_round(environment_id)
 
 
-def can_judge_nodes(run: Run) -> bool:
-    """Return whether a run can settle findings about nodes. Nailgun's data says nothing about their files."""
+def can_evaluate_nodes(run: Run) -> bool:
+    """Return whether the results of a run can be used to resolve node findings.
+
+    A read-only source such as Nailgun does not show the contents of the nodes' files. Its results are used only if the
+    environment has not been synced from any other source.
+    """
     locations = RunStore(run.database, run.clock).list_sources(run.options.environment)
     return run.source.supports_writes or set(locations) <= {run.nodes.location}
 
 
 def build_recheck_filter(plan: Plan | None) -> Callable[[Finding], bool]:
-    """Return a predicate for the findings that a round has checked again. ``plan`` is None if planning failed."""
+    """Return a predicate that tests whether a watch cycle rechecked a finding.
+
+    ``plan`` is the cycle's sync plan, or None if planning failed.
+    """
     nodes = () if plan is None else plan.nodes
     unread_node_ids = {node.node for node in nodes if node.is_skipped or is_unreadable(node)}
     failed_documents = {
@@ -238,7 +265,8 @@ def build_recheck_filter(plan: Plan | None) -> Callable[[Finding], bool]:
     def was_rechecked(finding: Finding) -> bool:
         if finding.kind in _PLAN_FAILURE_KINDS or finding.kind in _RUN_KINDS:
             return True
-        # A plan says nothing about deployments. Their findings follow Nailgun's history and the rollouts' journal.
+        # A plan contains no deployment information. Deployment findings are updated from Nailgun's history and the
+        # rollout journal instead.
         if plan is None or finding.kind in {FindingKind.NOT_DEPLOYED, FindingKind.STAGE_MISSED, *JOURNAL_KINDS}:
             return False
         # ConfigDB shows which overridden keys are pending, even for a node that cannot be read.
@@ -250,5 +278,5 @@ def build_recheck_filter(plan: Plan | None) -> Callable[[Finding], bool]:
 
 
 def _needs_files(finding: Finding) -> bool:
-    """Return whether only the nodes' files can show that a finding is resolved."""
+    """Return whether the nodes' files must be read before this finding can be resolved."""
     return finding.kind is not FindingKind.PENDING and (bool(finding.node) or bool(finding.key))

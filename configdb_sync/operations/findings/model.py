@@ -1,4 +1,4 @@
-"""What a finding is. The store, the command line and the status API all use these types (U29)."""
+"""The data model for findings, shared by the store, the command line and the status API (U29)."""
 
 from __future__ import annotations
 
@@ -7,16 +7,18 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable
 from datetime import datetime
 from enum import StrEnum
+from typing import TypeVar
 
 import msgspec
 
 from configdb_sync.basics.common.hints import add_environment
 from configdb_sync.basics.common.jsonvalues import dumps_canonical
 from configdb_sync.basics.common.names import format_names
+from configdb_sync.errors import identify_cause
 
 
 class FindingKind(StrEnum):
-    """The kinds of problem that the watch or a sync reports."""
+    """The kinds of problem that a sync or the ``watch`` command can report."""
 
     # The store skips the rows whose kind is not listed here, so a released value must never be renamed.
     PENDING = "pending"
@@ -48,30 +50,34 @@ class FindingKind(StrEnum):
 FILE_KINDS = frozenset({FindingKind.PENDING, FindingKind.DRIFT, FindingKind.WITHHELD, FindingKind.UNKNOWN_ORIGIN})
 """The kinds that concern one file of a node. Such a finding stays open until that file has been examined again."""
 DIFFERING_FILE_KINDS = FILE_KINDS - {FindingKind.PENDING}
-"""The kinds that say that a file has values which ConfigDB does not know."""
+"""The finding kinds that indicate that a file contains values that are not in ConfigDB."""
 JOURNAL_KINDS = frozenset({FindingKind.SERVICE_DOWN, FindingKind.ROLLOUT_INTERRUPTED})
-"""The kinds that follow the journal of rollouts. They make an environment's status ``ERROR``."""
+"""The finding kinds that are derived from the rollout journal. They set the environment's status to ``ERROR``."""
 BLOCKED_KINDS = frozenset({FindingKind.VALUE_FAILED, FindingKind.ROLLOUT_UNFINISHED})
-"""The kinds that say why nodes do not get a change (U39)."""
+"""The finding kinds that explain why a change is blocked from reaching nodes (U39)."""
 ROLLOUT_KINDS = JOURNAL_KINDS | BLOCKED_KINDS | {FindingKind.STAGE_MISSED}
-"""The kinds that a deployment leaves behind. They are found and posted without the watch, and ``status`` shows them."""
+"""The finding kinds that result from a deployment.
+
+These findings are detected and posted to the Fuel UI even if the watcher is not running. The ``status`` command shows
+them.
+"""
 EVENT_KINDS = frozenset({FindingKind.EDIT_UPLOADED})
-"""The kinds that only record what has happened. They are stored as resolved, so they raise no alert."""
+"""The finding kinds that record a past event. They are stored as already resolved, so they do not trigger alerts."""
 HEADLINES = {
     FindingKind.PENDING: "changes are waiting for a sync",
     FindingKind.DRIFT: "files were changed on nodes",
     FindingKind.EDIT_UPLOADED: "edits from nodes were uploaded",
     FindingKind.WITHHELD: "changes are waiting for approval",
-    FindingKind.UNKNOWN_ORIGIN: "values of ended overrides are waiting for a decision",
+    FindingKind.UNKNOWN_ORIGIN: "values may be left over from removed overrides",
     FindingKind.NODE_FAILED: "nodes cannot be synced",
     FindingKind.NODE_WITHOUT_RUN: "nodes have not been synced recently",
     FindingKind.OVERRIDE_EXPIRED: "expired overrides are still on nodes",
     FindingKind.OVERRIDE_WITHOUT_EFFECT: "overrides have no effect",
-    FindingKind.VALUE_HELD_BACK: "overrides hold back values that Fuel has changed",
-    FindingKind.VALUE_FAILED: "a change has failed, and no further node gets it",
+    FindingKind.VALUE_HELD_BACK: "overrides hide values that Fuel has changed",
+    FindingKind.VALUE_FAILED: "a change failed and is blocked on the remaining nodes",
     FindingKind.ROLLOUT_UNFINISHED: "changes are blocked until a rollout succeeds",
     FindingKind.GLOBALS_STALE: "Fuel's globals task must run",
-    FindingKind.ROLE_MISMATCH: "nodes have other roles in their files than in Fuel",
+    FindingKind.ROLE_MISMATCH: "node roles differ between the Hiera files and Fuel",
     FindingKind.NOT_DEPLOYED: "changes are synced but not deployed",
     FindingKind.SERVICE_DOWN: "a deployment has left services down",
     FindingKind.ROLLOUT_INTERRUPTED: "a rollout was interrupted",
@@ -83,9 +89,9 @@ HEADLINES = {
     FindingKind.ENVIRONMENT_DELETED: "the environment was deleted",
     FindingKind.NOT_WATCHED: "the environment cannot be checked",
 }
-"""What each kind means, for a notification."""
+"""The notification headline for each finding kind."""
 DRIFT_CHOICES = {"sync": "accept the edits", "node restore": "undo the edits"}
-"""What each command does about drift. Only the operator knows which is right, so every advice names all of them."""
+"""The commands that resolve drift, and their effects. Hints always list both, because the operator must choose."""
 NEXT_COMMANDS = {
     FindingKind.PENDING: "sync",
     FindingKind.WITHHELD: "plan",
@@ -97,7 +103,7 @@ NEXT_COMMANDS = {
     FindingKind.ROLLOUT_UNFINISHED: "deploy",
     FindingKind.ROLLOUT_INTERRUPTED: "deploy",
 }
-"""The command to run next, for the kinds that have one."""
+"""The suggested next command for each finding kind. Kinds without a suggestion are omitted."""
 
 
 class Finding(msgspec.Struct, frozen=True):
@@ -119,45 +125,69 @@ class Finding(msgspec.Struct, frozen=True):
 
     @property
     def is_pending_without_keys(self) -> bool:
-        """Whether something other than an override waits for a sync, such as a first upload. Only a plan shows that."""
+        """Whether this finding reports a pending change that is not an override, such as a first upload.
+
+        Such changes can be detected only by computing a sync plan.
+        """
         return self.kind is FindingKind.PENDING and not self.count
 
     @property
     def location(self) -> dict[str, str]:
-        """The node, data source, level and key by field name, with an empty string for those that do not apply."""
+        """The node, data source, level and key as a dictionary. Fields that do not apply are empty strings."""
         return {name: getattr(self, name) or "" for name in ("node", "data_source", "level", "key")}
 
     @property
     def id(self) -> str:
         """A stable ID, computed from the kind and location of the finding.
 
-        A key can have several failed values, at once or in turn, and each needs its own notification (U39).
+        The ID of a ``value-failed`` finding also depends on its text. Several values can fail for the same key, and
+        each failure needs a separate notification (U39).
         """
         id_fields = [self.environment, self.kind.value, *self.location.values()]
         if self.kind is FindingKind.VALUE_FAILED:
-            id_fields.append(add_environment(self.text, self.environment))  # That is how the store returns it.
+            # The store adds --env to commands in the text. Do the same here, so that a stored finding keeps its ID.
+            id_fields.append(add_environment(self.text, self.environment))
         return hashlib.sha256(dumps_canonical(id_fields).encode("ascii")).hexdigest()[:32]
 
 
 class StoredFinding(Finding, frozen=True, kw_only=True):
-    """A problem that the watch or a sync found. The changes show how a file differs, with secrets masked."""
+    """A problem detected by a sync or the watcher. ``changes`` shows how a file differs, with secrets masked."""
 
     first_seen_at: datetime
     last_seen_at: datetime
     resolved_at: datetime | None
 
 
+FindingT = TypeVar("FindingT", bound=Finding)
+
+
+def group_findings(findings: Iterable[FindingT]) -> list[list[FindingT]]:
+    """Group the findings that report the same problem on different nodes or in different files.
+
+    For example, an unsynced rule causes a finding on each of its nodes, and these findings form one group. The groups
+    keep the order of ``findings``, except that pending changes come last, because they are part of normal operation.
+    """
+    groups = defaultdict(list)
+    for finding in findings:
+        groups[finding.kind, finding.level, finding.key, identify_cause(finding.text)].append(finding)
+    return sorted(groups.values(), key=lambda group: group[0].kind is FindingKind.PENDING)
+
+
 def describe_drift_choices(environment: object) -> str:
-    """Return the advice for drift as a sentence. ``environment`` is an ID, or the placeholder of an alert rule."""
+    """Return a sentence that explains how to resolve drift.
+
+    ``environment`` is an environment ID, or a template placeholder when the sentence is used in an alert rule.
+    """
     purposes = {f"configdb-sync {command} --env {environment}": purpose for command, purpose in DRIFT_CHOICES.items()}
     choices = (f"`{command}` to {purpose}" for command, purpose in purposes.items())
     return f"Run {', or '.join(choices)}."
 
 
 def describe_differing_files(findings: Iterable[Finding], node_ids: Collection[str]) -> str:
-    """Return the names of these nodes' files that differ from ConfigDB according to the open findings, if any.
+    """Describe the files on the given nodes that differ from ConfigDB, according to the open findings.
 
-    A finding does not list all keys that its file has gained or changed, so it casts doubt on every key.
+    The result lists files rather than keys. A finding does not record every added or changed key, so any key in such a
+    file may differ.
     """
     node_ids_by_file = defaultdict(list)
     for finding in findings:

@@ -1,4 +1,4 @@
-"""Post new findings to the Fuel UI, and mark the notifications as read once the findings are resolved (U29).
+"""Post new findings to the Fuel UI, and mark the notifications as read once the findings are resolved (U29, U39).
 
 One notification covers all new findings of one kind in an environment, however many nodes are affected.
 """
@@ -20,13 +20,16 @@ _MAX_TEXT_LENGTH = 160
 _MAX_FAILED_VALUES = 3
 _MAX_FAILURE_LENGTH = 350
 _DELAYS = dict.fromkeys((FindingKind.NOT_DEPLOYED, FindingKind.ROLLOUT_UNFINISHED), timedelta(hours=1))
-"""How long a finding must last before it is posted. It is normal for a rollout to take some time."""
+"""How long a finding must be open before it is posted. These findings are expected while a rollout is running."""
 
 
 def update_notifications(
     store: FindingStore, client: NailgunClient, environment_id: int, kinds: Collection[FindingKind] = tuple(FindingKind)
 ) -> None:
-    """Post new findings of ``kinds``, and mark resolved ones as read. Raises ``NailgunError`` and ``StateError``."""
+    """Post new findings of the given kinds to the Fuel UI, and mark notifications for resolved findings as read.
+
+    Raises ``NailgunError`` if a request fails, and ``StateError`` if the state database is unavailable.
+    """
     new_findings = sorted(
         (
             finding
@@ -46,13 +49,19 @@ def update_notifications(
 
 
 def format_heading(environment_id: int, environment_name: str | None) -> str:
-    """Return the start of a notification. Fuel lists those of all environments together, without naming them."""
+    """Return the notification prefix, which identifies the environment.
+
+    The Fuel UI shows all notifications in a single list and does not indicate their environments.
+    """
     name = f" ({abbreviate_names([environment_name])})" if environment_name else ""
     return f"ConfigDB, environment {environment_id}{name}"
 
 
 def format_notification(kind: FindingKind, findings: Sequence[Finding], environment_name: str | None = None) -> str:
-    """Return the text of a notification. It names the affected nodes or keys, and a value only if that has failed."""
+    """Return the notification text, which lists the affected nodes or keys.
+
+    Values are included only for ``value-failed`` findings.
+    """
     environment_id = findings[0].environment
     heading = format_heading(environment_id, environment_name)
     command = "`configdb-sync status`" if kind in ROLLOUT_KINDS else "`configdb-sync watch --last`"
@@ -61,9 +70,9 @@ def format_notification(kind: FindingKind, findings: Sequence[Finding], environm
 
 
 def _format_subjects(findings: Sequence[Finding]) -> str:
-    """Return the nodes or keys that the findings concern or, if they name neither, the first finding's text."""
+    """Format the affected nodes or keys. If there are none, return the text of the first finding."""
     if findings[0].kind is FindingKind.VALUE_FAILED:
-        # Whoever is about to press Deploy Changes sees this and nothing else (U39).
+        # Include the details, because this may be the only warning that a user sees before pressing Deploy Changes.
         return "; ".join(sanitize_line(entry.text, _MAX_FAILURE_LENGTH) for entry in findings[:_MAX_FAILED_VALUES])
     node_ids = list(dict.fromkeys(finding.node for finding in findings if finding.node))
     description = shorten_message(findings[0].text, _MAX_TEXT_LENGTH)

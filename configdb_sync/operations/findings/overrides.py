@@ -1,4 +1,7 @@
-"""Turn a plan's override warnings into findings, and decide when these may be closed (U29). No I/O."""
+"""Convert a plan's override warnings to findings, and decide when these findings can be resolved (U29, T12).
+
+This module performs no I/O.
+"""
 
 from __future__ import annotations
 
@@ -37,7 +40,7 @@ _PER_NODE_KINDS = {
 
 
 class _OverrideId(NamedTuple):
-    """The override that a finding is about: a rule has a scope, a raw override has levels."""
+    """Identifies the override in a finding. ``scope`` is a ``Scope`` for a rule, or a raw override's level path."""
 
     data_source: str | None
     scope: Scope | LevelPath
@@ -45,12 +48,12 @@ class _OverrideId(NamedTuple):
 
     @property
     def finding_fields(self) -> tuple[str | None, ...]:
-        """The finding's ``data_source``, ``level`` and ``key``. A document belongs to its innermost level."""
+        """The finding's ``data_source``, ``level`` and ``key``. Only the innermost level of a level path is used."""
         level = str(self.scope) if isinstance(self.scope, Scope) else format_level_path(self.scope[-1:])
         return self.data_source, level or None, format_key(self.key) or None
 
     def may_reach(self, node: Node | None) -> bool:
-        """Return whether the node is in the scope, or is unknown and might be."""
+        """Return whether the override may apply to the node. Always true for an unknown node (None)."""
         if node is None:
             return True
         return self.scope.matches(node) if isinstance(self.scope, Scope) else set(self.scope[-1:]) <= set(node.levels)
@@ -58,9 +61,13 @@ class _OverrideId(NamedTuple):
 
 @dataclass(frozen=True)
 class OverrideFindings:
-    """The findings about stored ``rules`` and ``raw`` overrides in a plan.
+    """Derives the findings about rules and raw overrides from a sync plan.
 
-    ``nodes`` are those of the inventory, and ``attempts`` those of the rules document.
+    Attributes:
+        rules: The stored rules.
+        raw: The addresses of the stored raw overrides.
+        nodes: The nodes in the environment's inventory.
+        attempts: The rollout attempts that are recorded in the rules document.
     """
 
     plan: Plan
@@ -90,7 +97,7 @@ class OverrideFindings:
 
     @cached_property
     def _unexamined_nodes(self) -> dict[str, Node | None]:
-        """The nodes that the plan skipped or failed on, by ID. None for a node that the inventory lacks."""
+        """The skipped and failed nodes in the plan, by ID. The value is None if the node is not in the inventory."""
         nodes_by_id = {node.id: node for node in self.nodes}
         return {
             node.node: nodes_by_id.get(node.node)
@@ -136,9 +143,10 @@ class OverrideFindings:
             if isinstance(warning.scope, Scope):
                 texts = {_OverrideId(warning.data_source, warning.scope, warning.key): warning.message}
             else:
-                # The warning names the keys of all data sources, which may belong to different tenants (T12).
+                # Do not reuse the warning text. It lists keys from all data sources, which may belong to different
+                # tenants.
                 texts = {
-                    _OverrideId(source, levels, (key,)): "the raw override belongs to a node that is gone"
+                    _OverrideId(source, levels, (key,)): "the raw override belongs to a removed node"
                     for source, levels, key in self.raw
                     if levels[-1:] == warning.scope[-1:]
                 }
@@ -150,7 +158,7 @@ class OverrideFindings:
         return Finding(self.plan.environment, kind, text, data_source=data_source, level=level, key=key, count=count)
 
     def _find_blocked_changes(self) -> list[Finding]:
-        """Return a finding for each change that the plan has found blocked on some node."""
+        """Return a finding for each change that the plan reports as blocked on at least one node."""
         messages = {warning.message for node in self.plan.nodes for warning in node.warnings}
         values = {}
         for attempt in self.attempts:
@@ -162,7 +170,7 @@ class OverrideFindings:
         return collect_blocked_findings(self.plan.environment, BlockedChanges(values=values))
 
     def _find_stale_values(self) -> Iterator[Finding]:
-        """Yield a finding for each value on a node that an override holds back or has made stale."""
+        """Yield a finding for each outdated value on a node, such as an old value that an override preserves."""
         for node in self.plan.nodes:
             for warning in node.warnings:
                 if kind := _PER_NODE_KINDS.get(warning.kind):
@@ -171,7 +179,10 @@ class OverrideFindings:
 
 
 def collect_blocked_findings(environment_id: int, blocked: BlockedChanges) -> list[Finding]:
-    """Return findings that say which values failed, where, when and why, and which wait for a rollout (U39)."""
+    """Return a finding for each failed value, and for each change that is blocked until a rollout succeeds (U39).
+
+    The finding for a failed value states where, when and why it failed.
+    """
     findings = []
     for failure in blocked.failures:
         text = f"{failure.label} failed {failure.circumstances}"

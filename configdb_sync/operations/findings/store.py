@@ -1,9 +1,10 @@
-"""Storage for findings, and for each environment's last watch round (U29).
+"""Storage for findings and for the result of each environment's last watch cycle (U29).
 
-The status page and the metrics read these. A finding keeps its ID, and so its history, when its text changes.
+The status page and the metrics read from this store. When the text of a finding changes, the finding keeps its ID and
+its history. The exception is ``value-failed``, where the text is part of the ID.
 
-A later release may have stored kinds that this one does not know. Their rows are neither read nor changed, so a new
-kind needs no migration, and they are as that release left them when it returns.
+After a downgrade, the database may contain finding kinds from a newer release. The store never reads or changes these
+rows, so they are intact after the next upgrade, and adding a kind does not require a migration.
 """
 
 from __future__ import annotations
@@ -26,9 +27,9 @@ from configdb_sync.infrastructure.store.schema import FINDING_CHANGES, FINDINGS,
 from configdb_sync.operations.findings.model import EVENT_KINDS, Finding, FindingKind, StoredFinding
 
 SKIPPED = "SKIPPED"
-"""The outcome of a round that was skipped because a run was active."""
+"""The outcome of a watch cycle that was skipped because a sync was running."""
 DELETED = "DELETED"
-"""The outcome for an environment that was deleted in Fuel, until it is ``FORGOTTEN``."""
+"""The outcome for an environment that was deleted in Fuel. ``node forget`` changes it to ``FORGOTTEN``."""
 FORGOTTEN = "FORGOTTEN"
 _RETENTION = timedelta(days=30)
 _BATCH_SIZE = 500
@@ -50,10 +51,15 @@ class FindingCounts(NamedTuple):
 
 @dataclass(frozen=True)
 class WatchRound:
-    """An environment's last watch round. ``outcome`` is an exit code's name or a constant above; ``text`` explains it.
+    """The result of an environment's last watch cycle.
 
-    ``last_completed`` is the end of the last round that produced a plan, and the counts come from that round. They are
-    None until there has been one. ``expiring`` counts the overrides that expire soon.
+    Attributes:
+        outcome: The name of an exit code, or ``SKIPPED``, ``DELETED`` or ``FORGOTTEN``.
+        text: An explanation of the outcome.
+        last_completed: The end time of the last cycle that produced a plan, or None if there was no such cycle.
+        nodes: The number of nodes at ``last_completed``, or None.
+        overrides: The number of overrides at ``last_completed``, or None.
+        expiring: The number of overrides that were about to expire at ``last_completed``, or None.
     """
 
     environment: int
@@ -75,7 +81,7 @@ class FindingStore:
     clock: Clock
 
     def save(self, environment_id: int, findings: Iterable[Finding], should_resolve: Callable[[Finding], bool]) -> None:
-        """Open or update findings, and resolve each missing finding for which ``should_resolve`` returns true."""
+        """Open or update the given findings. Resolve any other open finding for which ``should_resolve`` is true."""
         now = self.clock.now().timestamp()
         findings_by_id = {finding.id: finding for finding in findings}
 
@@ -101,7 +107,7 @@ class FindingStore:
             connection.execute(sa.delete(FINDINGS).where(in_environment, is_expired, FINDINGS.c.notification.is_(None)))
             _save_changes(connection, findings_by_id)
 
-        # A sync and the watch may open the same finding at once.
+        # A sync and the watcher may insert the same finding concurrently.
         self.database.write(save_and_resolve, retry_on_conflict=True)
 
     def resolve(self, environment_id: int, should_resolve: Callable[[Finding], bool]) -> None:
@@ -158,14 +164,14 @@ class FindingStore:
         return sorted(self.database.read(lambda connection: connection.execute(query).scalars().all()))
 
     def clear_notification(self, notification_id: int) -> None:
-        """Forget a notification after it was marked as read."""
+        """Remove the link between a notification and its findings, after the notification was marked as read."""
         condition = FINDINGS.c.notification == notification_id
         self.database.write(
             lambda connection: connection.execute(sa.update(FINDINGS).where(condition).values(notification=None))
         )
 
     def save_round(self, watch_round: WatchRound) -> None:
-        """Store an environment's last round. If it has no plan, the counts of the last complete round are kept."""
+        """Store the result of a watch cycle. If the cycle did not produce a plan, keep the previous counts."""
         row = {
             name: value.timestamp() if isinstance(value, datetime) else value
             for name, value in vars(watch_round).items()
@@ -180,7 +186,7 @@ class FindingStore:
         self.database.write(update_or_insert, retry_on_conflict=True)
 
     def read_rounds(self) -> dict[int, WatchRound]:
-        """Return each environment's last round."""
+        """Return the result of the last watch cycle, by environment ID."""
         rows = self.database.read(lambda connection: connection.execute(sa.select(WATCH_ROUNDS)).mappings().all())
         rounds = [
             WatchRound(**{name: _decode_round_column(name, value) for name, value in row.items()}) for row in rows
@@ -191,12 +197,12 @@ class FindingStore:
         }
 
     def list_deleted(self) -> dict[int, str]:
-        """Return ``DELETED`` or ``FORGOTTEN`` for each environment that Fuel no longer has."""
+        """Return ``DELETED`` or ``FORGOTTEN`` for each environment that was deleted in Fuel."""
         rounds = self.read_rounds().values()
         return {entry.environment: entry.outcome for entry in rounds if entry.outcome in {DELETED, FORGOTTEN}}
 
     def delete_round(self, environment_id: int) -> None:
-        """Delete an environment's last round."""
+        """Delete the result of an environment's last watch cycle."""
         in_environment = WATCH_ROUNDS.c.environment == environment_id
         self.database.write(lambda connection: connection.execute(sa.delete(WATCH_ROUNDS).where(in_environment)))
 
@@ -247,7 +253,7 @@ def _row_to_finding(row: Any) -> StoredFinding:
 
 
 def _save_changes(connection: Connection, findings_by_id: Mapping[str, Finding]) -> None:
-    """Replace the stored file differences of these findings, and delete those of findings that no longer exist."""
+    """Store the file differences for the given findings, and delete the rows left over from deleted findings."""
     finding_ids = list(findings_by_id)
     for start in range(0, len(finding_ids), _BATCH_SIZE):
         in_batch = FINDING_CHANGES.c.finding.in_(finding_ids[start : start + _BATCH_SIZE])

@@ -1,4 +1,4 @@
-"""What the status needs from ConfigDB."""
+"""The interface through which the status queries read from ConfigDB."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ class DocumentReader(Protocol):
         """Resolve the node name in an address."""
 
     def load_masker(self, environment_id: int, levels: LevelPath) -> Masker:
-        """Return the masker for the documents at a level, which knows the secrets that are stored there."""
+        """Return a masker that hides the secrets stored in the documents at the given level."""
 
     def list_overrides(
         self,
@@ -38,7 +38,7 @@ class DocumentReader(Protocol):
         expiring: str | None,
         node: str | None = None,
     ) -> Sequence[OverrideStatus]:
-        """Return the rules and raw overrides with their states, or those that apply to the node with this ID."""
+        """Return the rules and raw overrides with their states. Pass a node ID as ``node`` to filter by node."""
 
     def list_key_states(self, environment_id: int) -> Sequence[KeyState]:
         """Return the state of each key that is or was overridden, on each node."""
@@ -47,7 +47,7 @@ class DocumentReader(Protocol):
         """Return an environment's nodes."""
 
     def find(self, environment_id: int, pattern: Pattern) -> SearchResult[KeyMatch]:
-        """Return the matching keys of all nodes. Whether a key matches never depends on a secret."""
+        """Search all nodes for matching keys. Secret values are never searched, so a match cannot reveal them."""
 
     def explain(self, environment_id: int, query: LookupQuery) -> Explanation:
         """Look up a key on a node, and return where its value comes from."""

@@ -1,6 +1,7 @@
 """Compare a data source's values, overrides and effective data leaf by leaf (U10, U16).
 
-This only compares documents. Whether an override has an effect is decided in ``core.overrides.effects``.
+A leaf is a key without nested keys, such as ``rabbit.user``. This module only compares documents.
+``core.overrides.effects`` determines whether an override has an effect.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from configdb_sync.core.inventory.keys import is_overlapping
 
 @dataclass(frozen=True)
 class StoredLevel:
-    """The two documents at one level. ``path`` is the level's path, such as ``/`` or ``/nodes/46/``."""
+    """The values and overrides at one level. ``path`` is the level's path, such as ``/`` or ``/nodes/46/``."""
 
     path: str
     values: Document = field(repr=False)
@@ -27,10 +28,13 @@ class StoredLevel:
 
 @dataclass(frozen=True)
 class Leaf:
-    """One leaf in the values, the overrides and the effective data, each ``ABSENT`` if the leaf is missing there.
+    """A key without nested keys, together with its base value, override and effective value.
 
-    Lists and empty mappings are leaves. ``level`` is the level that provides the effective value, and
-    ``override_level`` that of the override, if any.
+    Lists and empty mappings also count as leaves. A missing value is represented by ``ABSENT``.
+
+    Attributes:
+        level: The level that provides the effective value.
+        override_level: The level that provides the override, or None if there is no override.
     """
 
     path: Path
@@ -42,16 +46,16 @@ class Leaf:
 
     @property
     def is_overridden(self) -> bool:
-        """Whether an override makes the effective value differ from the node's own."""
+        """Whether an override makes the effective value differ from the base value."""
         return self.override_level is not None and not is_json_equal(self.values, self.effective)
 
 
 def read_levels(
     client: ConfigDBClient, environment_id: int, levels: LevelPath, definition_id: int
 ) -> tuple[list[StoredLevel], dict[str, Json]]:
-    """Return the documents from the root down to ``levels``, and the server's effective data there.
+    """Return the documents at each level from the root to ``levels``, and the effective data at ``levels``.
 
-    Raises ``ConfigDBError``.
+    Raises ``ConfigDBError`` if a request fails.
     """
     stored_levels = []
     for depth in range(len(levels) + 1):
@@ -66,7 +70,7 @@ def read_levels(
 
 
 def list_leaves(levels: Sequence[StoredLevel], effective: Document) -> list[Leaf]:
-    """Return all leaves in document order, the overridden ones first."""
+    """Return all leaf keys with their values. Overridden keys come first, and document order is otherwise kept."""
     values = level_merge.merge_levels((level.values, {}) for level in levels)
     origins = level_merge.merge_with_origins((level.path, level.values, level.overrides) for level in levels)
     overrides = level_merge.merge_with_origins((level.path, {}, level.overrides) for level in levels)
@@ -80,7 +84,11 @@ def list_leaves(levels: Sequence[StoredLevel], effective: Document) -> list[Leaf
 
 
 def restrict_overrides(leaves: Sequence[Leaf], keys: Collection[Path]) -> list[Leaf]:
-    """Return the leaves with an override only for these keys. A rendered block also has copies of their siblings."""
+    """Return the leaves with the override cleared from every leaf that does not overlap one of ``keys``.
+
+    A block that is rendered from a rule also contains copies of the sibling keys. For example, a rule for
+    ``rabbit.user`` copies ``rabbit.password``, which should not be displayed as an override.
+    """
     return _sort_leaves(
         [
             leaf
@@ -98,7 +106,10 @@ def _sort_leaves(leaves: Sequence[Leaf]) -> list[Leaf]:
 def _zip_leaves(
     path: Path, value: JsonOrAbsent, override: JsonOrAbsent, effective: JsonOrAbsent
 ) -> Iterator[tuple[Path, JsonOrAbsent, JsonOrAbsent, JsonOrAbsent]]:
-    """Descend into three values together while all that exist are mappings. Yield each leaf's path and three values."""
+    """Walk three nested values in parallel, and yield ``(path, value, override, effective)`` for each leaf.
+
+    The recursion stops as soon as one of the values is a scalar, a list or an empty mapping.
+    """
     existing_values = [item for item in (value, override, effective) if item is not ABSENT]
     if existing_values and all(isinstance(item, dict) and item for item in existing_values):
         values, overrides, effective_data = (

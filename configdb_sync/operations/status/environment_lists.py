@@ -33,7 +33,11 @@ def build_override_item(status: OverrideStatus, owners: Mapping[str, SourceOwner
     """Return the representation of a rule or raw override."""
     output = status.to_output()
     owner = owners.get(output.data_source or "")
-    return OverrideItem(**msgspec.structs.asdict(output), tenant=owner.tenant if owner else None)
+    return OverrideItem(
+        **msgspec.structs.asdict(output),
+        tenant=owner.tenant if owner else None,
+        document_author=status.last_write.author if status.last_write else None,
+    )
 
 
 def format_override_marker(override: OverrideItem) -> str:
@@ -76,14 +80,14 @@ def build_removed_items(removed_keys: Iterable[KeyState]) -> list[RemovedOverrid
 
 
 def matches_removed_override(item: RemovedOverrideItem, query: OverridesQuery) -> bool:
-    """Return whether a removed override belongs on the page that ``query`` asks for."""
+    """Return whether a removed override should be listed on the requested page."""
     return not (query.only or query.expiring or query.marker) and _any_field_contains(
         [format_key(item.key)], query.text
     )
 
 
 def build_change_items(history: Sequence[Change], masker: Masker) -> list[OverrideChangeItem]:
-    """Return who changed which rules and raw overrides, newest first. No value is included (U17)."""
+    """Return the change history of the rules and raw overrides, newest first. Values are omitted (U17)."""
     items = []
     for entry in reversed(history):
         change = entry.without_takeovers()
@@ -139,7 +143,7 @@ def filter_findings(findings: Iterable[StoredFinding], text: str | None) -> list
 
 
 def build_node_item(row: NodeRow, node: Node | None) -> NodeItem:
-    """Return the representation of a node. ``node`` has its name and roles, if ConfigDB knows them."""
+    """Return the representation of a node. ``node`` provides the name and roles, and is None if not in ConfigDB."""
     if node is None:
         return NodeItem(node=row.node, fqdn=row.fqdn, name=None, roles=())
     return NodeItem(node=row.node, fqdn=row.fqdn, name=node.name, roles=node.roles)
@@ -158,7 +162,7 @@ def format_marker(fields: Sequence[object]) -> str:
 def find_overridden_ids(
     rows: Iterable[NodeRow], overrides: Iterable[OverrideSummary], addresses: Addresses
 ) -> set[str]:
-    """Return the IDs of the nodes whose own level has overrides."""
+    """Return the IDs of the nodes that have overrides at the node level."""
     overridden_levels = {parse_level_path(override.level_path)[-1:] for override in overrides}
     levels_by_node = {row.node: addresses.resolve_node(row.node, row.fqdn) for row in rows if overridden_levels}
     return {node_id for node_id, levels in levels_by_node.items() if levels and levels[-1:] in overridden_levels}

@@ -20,7 +20,7 @@ from configdb_sync.tenants.parameters import NumberedPageQuery, PageLimits
 from configdb_sync.tenants.registry import Registry
 
 _NO_LIMIT = 1_000_000
-"""The page size for all lists, because a file cannot have a second page."""
+"""A page size that effectively disables pagination, because an exported file must contain complete lists."""
 
 
 @dataclass(frozen=True)
@@ -30,17 +30,17 @@ class StatusExport:
     environments: list[EnvironmentStatus]
     html: str | None = field(repr=False)
     unlisted_ids: tuple[int, ...] = ()
-    """The environments in ConfigDB, if none has a status."""
+    """The IDs of the environments in ConfigDB. Set only if no environment has a status."""
     deployments: Mapping[int, DeploymentSummary] = field(default_factory=dict, repr=False)
-    """The tracked keys by environment ID (U34)."""
+    """The deployment state of the overridden keys, by environment ID (U34)."""
     progress: Mapping[int, KeyProgress] = field(default_factory=dict)
-    """The numbers of pending, synced and deployed keys, for the environments that have any."""
+    """The pending, synced and deployed key counts by environment ID. Environments without such keys are omitted."""
     findings: Sequence[Finding] = ()
     """The open findings of the environments."""
 
     @property
     def summaries(self) -> list[EnvironmentSummary]:
-        """The status of each environment, with the progress of its keys."""
+        """The status of each environment, with its pending, synced and deployed key counts."""
         return [
             EnvironmentSummary(**asdict(status), overridden_keys=self.progress.get(status.environment))
             for status in self.environments
@@ -48,7 +48,7 @@ class StatusExport:
 
     @property
     def exit_code(self) -> ExitCode:
-        """``PARTIAL`` if an environment has failed, else ``DRIFT`` if there are findings or pending keys."""
+        """``PARTIAL`` if an environment failed, ``DRIFT`` if there are findings or pending keys, otherwise ``OK``."""
         if any(map(_has_failed, self.environments)):
             return ExitCode.PARTIAL
         has_findings = any(environment.finding_count for environment in self.environments)

@@ -1,4 +1,4 @@
-"""The state of each file of each node: its last sync, the watch's findings, and the progress of its overrides (U34)."""
+"""Compute the state of each file from its last sync, the open findings and the states of its overridden keys (U34)."""
 
 from __future__ import annotations
 
@@ -24,11 +24,11 @@ from configdb_sync.operations.status.representations import FileStates
 
 _LOG = logging.getLogger(__name__)
 MAX_AWAITED_NODES = 50
-"""In a larger environment, a request does not wait for the documents of all nodes."""
+"""Above this number of nodes, a status request does not wait until the documents of all nodes have been read."""
 _BACKGROUND_WAIT_SECONDS = 0.5
 _SUMMARY_CACHE_SECONDS = 10
 _UNLISTED_CACHE_SECONDS = 300
-"""How long a raw override may go unnoticed on a server that cannot list its overrides."""
+"""How long key states are cached if the server cannot list overrides. A new raw override may take this long to show."""
 _STATES_BY_STATUS: dict[SyncState | None, State] = {SyncState.ERROR: State.FAILED, SyncState.BUILD: State.SYNCING}
 FILE_STATES = (State.FAILED, State.SYNCING, State.PENDING, State.DRIFTED, State.SYNCED, State.UNKNOWN, State.CURRENT)
 """The states that a file can be in, the most urgent first."""
@@ -36,21 +36,25 @@ FILE_STATES = (State.FAILED, State.SYNCING, State.PENDING, State.DRIFTED, State.
 
 @dataclass(frozen=True)
 class OverrideProgress:
-    """The non-empty override documents of an environment, and the states of its keys, which are None if unknown.
+    """An environment's overrides and the states of the overridden keys.
 
-    ``stamp`` changes whenever either may have changed.
+    Attributes:
+        summaries: The non-empty override documents.
+        key_states: The state of each overridden key on each node, or None if the states are unknown.
+        cache_version: A value that changes whenever the other attributes may have changed.
     """
 
     summaries: Sequence[OverrideSummary] = ()
     key_states: Sequence[KeyState] | None = None
-    stamp: object = None
+    cache_version: object = None
 
 
 @dataclass(frozen=True)
 class ProgressReader:
-    """Finds the states of an environment's keys. That reads many documents, so it is repeated only after a change.
+    """Reads the states of an environment's overridden keys.
 
-    With ``always_wait``, the result is awaited even for a large environment.
+    This requires reading many documents, so the result is cached until the environment changes. For a large
+    environment, the states are reported as unknown while they load in the background, unless ``always_wait`` is true.
     """
 
     history: StatusHistory
@@ -58,8 +62,8 @@ class ProgressReader:
     clock: Clock
     always_wait: bool
 
-    def read(self, matrix: SyncMatrix, matrix_stamp: object) -> OverrideProgress:
-        """Return the progress of the overrides. It is unknown during a run, and while ConfigDB is unavailable."""
+    def read(self, matrix: SyncMatrix, matrix_version: object) -> OverrideProgress:
+        """Return the overrides and key states. The states are unknown during a sync or if ConfigDB is unavailable."""
         environment_id, cache = matrix.environment, self.history.progress_cache
         is_large = len(matrix.rows) > MAX_AWAITED_NODES
         try:
@@ -67,8 +71,8 @@ class ProgressReader:
             if matrix.latest_run is not None and matrix.latest_run.outcome == RUNNING:
                 return OverrideProgress(summaries or (), None, summaries)
             rule_set = OverrideStorage.open(self.documents.get_client(), environment_id).read_rules()
-            stamp = (
-                matrix_stamp,
+            cache_version = (
+                matrix_version,
                 self.clock.monotonic() // _UNLISTED_CACHE_SECONDS if summaries is None else summaries,
                 rule_set.revision,
                 rule_set.attempts,
@@ -76,7 +80,7 @@ class ProgressReader:
                 [rule.is_expired(self.history.clock.now()) for rule in rule_set.rules],
             )
             key = ("key_states", environment_id)
-            future = cache.get_or_compute(key, stamp, lambda: self._start_reading(environment_id))
+            future = cache.get_or_compute(key, cache_version, lambda: self._start_reading(environment_id))
             try:
                 key_states = future.result(_BACKGROUND_WAIT_SECONDS if is_large and not self.always_wait else None)
             except TimeoutError:
@@ -84,9 +88,9 @@ class ProgressReader:
             except Exception:
                 cache.discard(key)
                 raise
-            return OverrideProgress(summaries or (), key_states, (stamp, key_states is None))
+            return OverrideProgress(summaries or (), key_states, (cache_version, key_states is None))
         except NotFoundError:
-            return OverrideProgress(key_states=(), stamp=())  # ConfigDB does not have the environment.
+            return OverrideProgress(key_states=(), cache_version=())  # ConfigDB does not have the environment.
         except ConfigDBSyncError as error:
             _LOG.debug("environment %d: cannot read the overrides: %s", environment_id, error)
             return OverrideProgress()
@@ -114,7 +118,7 @@ class ProgressReader:
             except Exception as error:
                 future.set_exception(error)
 
-        # Unlike an executor's thread, a daemon does not delay the end of the process.
+        # Use a daemon thread, because an executor's thread would delay process exit.
         threading.Thread(target=read, name="key states", daemon=True).start()
         return future
 
@@ -150,12 +154,12 @@ def compute_file_states(
 
 
 def list_deployments(key_states: Iterable[KeyState] | None, node_id: str | None = None) -> tuple[DeploymentState, ...]:
-    """Return the states of deployment that the synced keys have, on all nodes or on one."""
+    """Return the distinct deployment states of the synced keys. ``node_id`` limits the result to one node."""
     found = {key.deployment for key in key_states or () if key.state is State.SYNCED and node_id in {None, key.node}}
     return tuple(deployment for deployment in DeploymentState if deployment in found)
 
 
 def count_states(items: Iterable[Iterable[State]]) -> dict[str, int]:
-    """Return the number of files or nodes in each state, the most urgent first. Each counts for all of its states."""
+    """Count the files or nodes in each state, most urgent state first. An item can count toward several states."""
     counts = Counter(state for states in items for state in states)
     return {state.value: counts[state] for state in FILE_STATES}

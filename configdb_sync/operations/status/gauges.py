@@ -1,7 +1,8 @@
-"""Prometheus gauges for each environment, computed from the state database (U29).
+"""Prometheus gauges for each environment, computed from the state database (U29, U34).
 
-Both services and the watch's text file export the same gauges. The label ``tenant`` is the environment's home tenant,
-or empty if it has none. The gauge ``findings`` also has the label ``kind``.
+The ConfigDB server, the tenant service and the watcher's metrics file all export the same gauges. The ``tenant`` label
+is the environment's home tenant (the default owner of its data sources), or empty if there is no home tenant. The
+``findings`` gauge also has a ``kind`` label.
 """
 
 from __future__ import annotations
@@ -26,24 +27,24 @@ GAUGES = {
     "last_run_timestamp_seconds": "Start time of the last finished run",
     "last_run_success": "Whether the last finished run succeeded",
     "last_run_nodes_failed": "Nodes that failed in the last finished run",
-    "watch_timestamp_seconds": "End time of the last watch round",
-    "watch_complete_timestamp_seconds": "End time of the last watch round that produced a plan",
-    "watch_success": "Whether the last watch round checked the environment, or skipped it for an active run",
+    "watch_timestamp_seconds": "End time of the last watch cycle",
+    "watch_complete_timestamp_seconds": "End time of the last watch cycle that produced a plan",
+    "watch_success": "1 if the last watch cycle checked the environment or was skipped during a sync, otherwise 0",
     "findings": "Open findings",
-    "failed_value_info": "Always 1, for each failed value that keeps an override from some node",
-    "nodes": "Nodes of the environment",
-    "nodes_failed": "Nodes on which their last sync or check failed",
+    "failed_value_info": "One series (always 1) for each override value that failed and is blocked on a node",
+    "nodes": "Nodes in the environment",
+    "nodes_failed": "Nodes whose last sync or check failed",
     "keys_drifted": "Keys that were changed on a node since its last sync",
     "overrides": "Active rules and raw overrides",
-    "overrides_without_effect": "Rules that fail to reach a node in their scope, and raw overrides that reach none",
+    "overrides_without_effect": "Rules that have no effect on some of their nodes, and raw overrides with no effect",
     "overrides_expired": "Expired rules whose value is still on a node",
     "overrides_expiring": "Rules that expire soon",
-    "keys_pending": "Overridden keys that were waiting for a sync at the last sync or watch round, once per node",
-    "keys_synced": "Overridden keys that are in the files and not known to be deployed, once per node",
-    "deployment_known": "Whether it is known which keys are deployed",
-    "keys_deployed": "Overridden keys that were deployed after their sync, once per node",
-    "keys_undeployed": "Synced keys that wait for a deployment, once per node",
-    "removals_undeployed": "Undeployed keys whose override was removed or has expired, once per node",
+    "keys_pending": "Overridden keys that were not yet synced as of the last sync or watch cycle, counted per node",
+    "keys_synced": "Overridden keys that are synced but may not be deployed yet, counted per node",
+    "deployment_known": "Whether the deployment state of the overridden keys is known",
+    "keys_deployed": "Overridden keys that were deployed after their sync, counted per node",
+    "keys_undeployed": "Synced keys that are waiting for a deployment, counted per node",
+    "removals_undeployed": "Undeployed keys whose override was removed or has expired, counted per node",
 }
 """The help text of each gauge, by name without the prefix ``configdb_sync_``."""
 _EXTRA_LABELS = {"findings": ("kind",), "failed_value_info": ("key", "details")}
@@ -82,7 +83,8 @@ def _iter_samples(database: Database, clock: Clock) -> Iterator[tuple[str, list[
             if deleted_environments[environment_id] == DELETED:
                 yield "findings", [*labels, FindingKind.ENVIRONMENT_DELETED.value], 1
             continue
-        recent_runs = run_store.list_recent(environment_id, limit=2)  # only the newest one can still be running
+        # Two runs are enough to find a finished run, because only the newest run can still be in progress.
+        recent_runs = run_store.list_recent(environment_id, limit=2)
         last_run = next((run for run in recent_runs if run.outcome != RUNNING), None)
         if last_run is not None:
             yield "last_run_timestamp_seconds", labels, last_run.started.timestamp()
@@ -110,7 +112,7 @@ def _iter_samples(database: Database, clock: Clock) -> Iterator[tuple[str, list[
 
 
 def _iter_key_samples(counts: DeploymentCounts) -> Iterator[tuple[str, int]]:
-    """Yield the progress of the tracked keys, if there are any. What is unknown is left out, not given as 0 (U34)."""
+    """Yield the deployment gauges for the overridden keys. Unknown counts are omitted rather than reported as 0."""
     if not any(counts):
         return
     yield "keys_synced", counts.synced

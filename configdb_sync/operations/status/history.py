@@ -1,4 +1,4 @@
-"""Access to the recorded runs, with a cache that all readers of the status can share."""
+"""Access to the run history, with a cache that is shared by all status queries."""
 
 from __future__ import annotations
 
@@ -24,23 +24,23 @@ T = TypeVar("T")
 
 @dataclass(frozen=True)
 class _CacheEntry:
-    stamp: object
+    version: object
     value: Any
 
 
-class StampedCache:
-    """A thread-safe LRU cache. An entry is recomputed when its stamp, such as a version number, changes."""
+class VersionedCache:
+    """A thread-safe LRU cache that recomputes an entry when the caller passes a different version."""
 
     def __init__(self, max_entries: int = 64) -> None:
         self._entries: LRUCache[Hashable, _CacheEntry] = LRUCache(max_entries)
         self._lock = threading.Lock()
 
-    def get_or_compute(self, key: Hashable, stamp: object, compute: Callable[[], T]) -> T:
-        """Return the cached value for ``key``, or compute and store it if it is missing or its stamp differs."""
+    def get_or_compute(self, key: Hashable, version: object, compute: Callable[[], T]) -> T:
+        """Return the cached value for ``key``. If it is missing or has another version, compute and store it first."""
         with self._lock:
             entry = self._entries.get(key)
-        if entry is None or entry.stamp != stamp:
-            entry = _CacheEntry(stamp, compute())
+        if entry is None or entry.version != version:
+            entry = _CacheEntry(version, compute())
             with self._lock:
                 self._entries[key] = entry
         value: T = entry.value
@@ -59,9 +59,9 @@ class StatusHistory:
     database: Database
     clock: Clock
     default_levels: tuple[tuple[str, str], ...]
-    cache: StampedCache = field(default_factory=StampedCache, repr=False, compare=False)
-    progress_cache: StampedCache = field(default_factory=StampedCache, repr=False, compare=False)
-    """Separate, so that no number of different queries can evict these costly entries."""
+    cache: VersionedCache = field(default_factory=VersionedCache, repr=False, compare=False)
+    progress_cache: VersionedCache = field(default_factory=VersionedCache, repr=False, compare=False)
+    """A separate cache for key states, so that other queries cannot evict these expensive entries."""
 
     @cached_property
     def runs(self) -> RunStore:
@@ -69,18 +69,19 @@ class StatusHistory:
         return RunStore(self.database, self.clock)
 
     def get_addresses(
-        self, environment_id: int, get_client: Callable[[], ConfigDBClient] | None, cache_stamp: object
+        self, environment_id: int, get_client: Callable[[], ConfigDBClient] | None, cache_version: object
     ) -> Addresses:
-        """Return the mapping from nodes to ConfigDB levels that the environment's runs recorded.
+        """Return the mapping from nodes to ConfigDB levels, as recorded by earlier syncs.
 
-        Uses ``default_levels`` if none is recorded or ConfigDB is unavailable. ``cache_stamp`` must change after a run.
+        Falls back to ``default_levels`` if no mapping is recorded or ConfigDB is unavailable. The result is cached, so
+        the caller must pass a different ``cache_version`` after each sync.
         """
         levels = self.default_levels
         if get_client is not None:
             with contextlib.suppress(ConfigDBSyncError):
                 return self.cache.get_or_compute(
                     ("levels", environment_id),
-                    cache_stamp,
+                    cache_version,
                     lambda: load_addresses(get_client(), environment_id, levels),
                 )
         return Addresses(environment_id, levels)

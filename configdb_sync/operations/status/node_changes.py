@@ -1,4 +1,4 @@
-"""The recent changes that concern one node: of the rules in whose scope it is, and of its documents (U17)."""
+"""List the recent changes to a node's documents and to the rules that apply to the node (U17)."""
 
 from __future__ import annotations
 
@@ -27,9 +27,9 @@ _MAX_VALUE_LENGTH = 100
 
 
 def iter_rule_changes(rule_set: RuleSet, node: Node, masker: Masker) -> Iterator[NodeChangeItem]:
-    """Yield the changes of the rules in whose scope a node is, newest first.
+    """Yield the changes to the rules that apply to a node, newest first.
 
-    Another reason or manager changes nothing for the node, and is left out.
+    Changes that only update a rule's reason or manager are omitted, because they do not affect the node.
     """
 
     def describe(rule: Rule | None, other: Rule | None) -> str | None:
@@ -93,7 +93,7 @@ def iter_document_changes(
                 versions += [
                     (version, address, kind)
                     for version in list_versions(client, address, kind)
-                    if version.comment != RENDER_COMMENT  # These repeat the changes of the rules.
+                    if version.comment != RENDER_COMMENT  # Rule changes are listed separately.
                 ]
     versions.sort(key=lambda entry: (datetime.fromisoformat(entry[0].time), entry[0].number), reverse=True)
     for version, address, kind in versions[:MAX_CHANGES]:

@@ -1,7 +1,7 @@
-"""Sum up the nodes of an environment, for ``status``, the status page and the metrics (U14, U29).
+"""Summarize an environment's nodes for the ``status`` command, the status page and the metrics (U14, U29).
 
-A run may cover a single node, so the overview takes nothing from it. Each node counts with the last thing that a sync
-or the watch found there.
+The summary uses each node's most recent result from a sync or the watcher. It is not based on the environment's last
+run, because that run may have covered only one node.
 """
 
 from __future__ import annotations
@@ -23,20 +23,20 @@ RECENT_PERIOD = timedelta(days=7)
 
 
 def list_uploaded_edits(store: FindingStore, environment_id: int) -> list[StoredFinding]:
-    """Return the files whose edits a sync has uploaded recently (U36). Raises ``StateError``."""
+    """Return the findings for manual edits that were recently uploaded by a sync (U36). Raises ``StateError``."""
     return store.list_resolved_since(store.clock.now() - RECENT_PERIOD, environment_id, FindingKind.EDIT_UPLOADED)
 
 
 def compute_node_states(row: NodeRow, files: FileStates) -> set[State]:
-    """Return a node's states: those of its files, except that it is current only if all of them are."""
+    """Return the combined states of a node's files. The node is ``current`` only if all of its files are current."""
     states = set().union(*files) - {State.CURRENT}
-    if row.problems:  # A node that could never be read has no files.
+    if row.problems:  # A node that was never read successfully has no file states to show the failure.
         states.add(State.FAILED)
     return states or {State.CURRENT if any(files) else State.UNKNOWN}
 
 
 def summarize_nodes(matrix: SyncMatrix, findings: Sequence[Finding], edits: Iterable[Finding] = ()) -> NodeSummary:
-    """Return the nodes that need attention, given the open findings and uploaded edits. This needs no ConfigDB."""
+    """Return the node count and the IDs of the failed, drifted and edited nodes, without querying ConfigDB."""
     files_by_node = compute_file_states(matrix, None, findings)
     states_by_node = {row.node: compute_node_states(row, files_by_node[row.node]) for row in matrix.rows}
     edited_ids = {edit.node for edit in edits}
@@ -49,7 +49,10 @@ def summarize_nodes(matrix: SyncMatrix, findings: Sequence[Finding], edits: Iter
 
 
 def describe_failures(matrix: SyncMatrix, findings: Iterable[Finding]) -> str | None:
-    """Return one line about the first failed node, or None. What a rollout has left precedes a failed sync (U37)."""
+    """Return a one-line description of the first failed node, or None if no node failed.
+
+    Stopped services and interrupted rollouts take precedence over sync failures (U37).
+    """
     messages = {finding.node: finding.text for finding in findings if finding.kind in JOURNAL_KINDS}
     for row in matrix.rows:
         if row.problems:

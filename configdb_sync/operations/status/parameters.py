@@ -12,7 +12,7 @@ from configdb_sync.tenants.parameters import Level, Limit, PageQuery, Query, Req
 
 
 class MatrixQuery(PageQuery, frozen=True, kw_only=True):
-    """A page of nodes, filtered by part of their name, and by the status or state of one of their files."""
+    """Query parameters for the node matrix. Nodes can be filtered by partial name, file status or file state."""
 
     node: Text | None = None
     status: Literal["ACTIVE", "BUILD", "ERROR", "null"] | None = None
@@ -20,39 +20,52 @@ class MatrixQuery(PageQuery, frozen=True, kw_only=True):
 
 
 class SearchQuery(PageQuery, frozen=True, kw_only=True):
-    """A page of the items that contain a text."""
+    """Query parameters for a paginated list that can be filtered by a search string."""
 
     text: Text | None = None
 
 
 class FindQuery(SearchQuery, frozen=True, kw_only=True):
-    """A search. ``text`` is part of a node's name or role, or a glob for keys. ``value`` is a glob for their values."""
+    """Query parameters for searching nodes and keys.
+
+    ``text`` is part of a node name or role, or a glob pattern for keys. ``value`` is a glob pattern for values.
+    """
 
     value: Text | None = None
 
 
 class OverridesQuery(SearchQuery, frozen=True, kw_only=True):
-    """A page of overrides. ``expiring`` is a duration, such as ``7d``."""
+    """Query parameters for the override list. ``expiring`` is a duration, such as ``7d``."""
 
     only: Literal["ineffective", "temporary"] | None = None
     expiring: Text | None = None
 
 
 class DocumentQuery(Query, frozen=True, kw_only=True):
-    """A page of a data source's keys at a level, or of the versions of its overrides or values there."""
+    """Query parameters for a data source at one level. ``show`` selects either the keys or the version history."""
 
     limit: Limit | None = None
     level: Level = ""
     show: Literal["layers", "history"] = "layers"
     kind: Literal["overrides", "values"] = "overrides"
     key: Text | None = None
-    marker: Annotated[Text, Meta(description="A key with show=layers, a version number with show=history.")] | None = (
-        None
-    )
+    marker: (
+        Annotated[
+            Text,
+            Meta(
+                description="The last item on the previous page: a key if show=layers,"
+                " or a version number if show=history."
+            ),
+        ]
+        | None
+    ) = None
 
 
 class LookupQuery(Query, frozen=True, kw_only=True):
-    """A Hiera lookup on a node. By default, it merges as the tasks that may read the key do."""
+    """Query parameters for a Hiera lookup on a node.
+
+    ``merge`` defaults to the merge strategy of the Fuel tasks that may read the key.
+    """
 
     node: RequiredText
     key: RequiredText

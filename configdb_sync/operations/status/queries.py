@@ -31,12 +31,12 @@ from configdb_sync.tenants.status import StatusCounts
 
 TENANTS, HOLDINGS, RESOURCES = tenant_schema.TENANTS, tenant_schema.HOLDINGS, tenant_schema.RESOURCES
 MAX_LISTED_CHANGES = 200
-"""How many changes of a version are listed. The rest are only counted."""
+"""The maximum number of changes to list for a document version. Additional changes are only counted."""
 
 
 @dataclass(frozen=True)
 class EnvironmentHoldings:
-    """Each tenant's share of an environment, by tenant ID."""
+    """The parts of an environment that each tenant owns, by tenant ID."""
 
     environment_id: int
     holdings: dict[str, EnvironmentHolding]
@@ -114,19 +114,21 @@ def read_owners(connection: Connection, environment_id: int) -> dict[str, Source
 def read_node_matrix(
     history: StatusHistory, data_sources: Collection[str], environment_id: int, findings: Sequence[Finding]
 ) -> tuple[SyncMatrix, object]:
-    """Return the state of each node and data source, and a stamp that changes whenever the matrix may have changed.
+    """Return the matrix of sync states for each node and data source, together with its cache version.
 
-    The columns are ``data_sources`` and all others that a run has recorded. ``findings`` are the open ones.
+    The cache version changes whenever the matrix may have changed. The matrix has a column for each name in
+    ``data_sources``, and for any other data source that a sync has recorded. ``findings`` must be the environment's
+    open findings.
     """
     watch_problems = collect_watch_problems(findings)
-    cache_stamp = (read_matrix_version(history.database, history.runs, environment_id), watch_problems)
+    cache_version = (read_matrix_version(history.database, history.runs, environment_id), watch_problems)
     source_names = tuple(sorted(data_sources))
     matrix = history.cache.get_or_compute(
         ("matrix", environment_id, source_names),
-        cache_stamp,
+        cache_version,
         lambda: read_matrix(history.database, history.runs, environment_id, source_names, watch_problems),
     )
-    return matrix, cache_stamp
+    return matrix, cache_version
 
 
 def collect_watch_problems(findings: Iterable[Finding]) -> dict[str, list[Problem]]:
@@ -166,7 +168,7 @@ def list_version_changes(
     if versions:
         masker = masker.with_keys_of_copies(read_version(client, address, kind, versions[0].number))
     versions = [version for version in versions if before_version is None or version.number < before_version]
-    # One more version than the page holds is needed to compute the changes of the last one.
+    # Read one extra version, because the last version on the page is compared with its predecessor.
     contents = [read_version(client, address, kind, version.number) for version in versions[: limit + 1]]
     page = build_page(versions, limit, lambda version: str(version.number))
     versions_with_changes = []

@@ -1,7 +1,9 @@
-"""The status queries. The JSON routes return their results; the pages and the ``status`` command render them.
+"""The queries behind the status API, the status page and the ``status`` command.
 
-The methods take validated queries and let domain errors propagate. The results cover all tenants, so only operators
-may see them (T12).
+The methods take validated query parameters and let domain errors propagate. The results cover all tenants, so only
+operators may see them (T12).
+
+Several queries use the node matrix, a table of sync states with a row for each node and a column for each data source.
 """
 
 from __future__ import annotations
@@ -31,7 +33,7 @@ from configdb_sync.errors import ConfigDBSyncError, NotFoundError, SettingsError
 from configdb_sync.infrastructure.store.records import load_fqdns
 from configdb_sync.infrastructure.store.runs import StoredRun
 from configdb_sync.infrastructure.store.sync_states import NodeRow, SyncMatrix
-from configdb_sync.operations.findings.model import Finding
+from configdb_sync.operations.findings.model import Finding, group_findings
 from configdb_sync.operations.findings.store import FORGOTTEN, FindingStore
 from configdb_sync.operations.status import environment_lists, overview, queries, representations
 from configdb_sync.operations.status.documents import DocumentReader
@@ -101,17 +103,17 @@ class MatrixResult:
     Attributes:
         view: The response body.
         is_fresh: Whether all status drivers responded.
-        stamp: Changes whenever the rows may have changed.
+        cache_version: Changes whenever the rows may have changed.
     """
 
     view: MatrixView
     is_fresh: bool
-    stamp: tuple[object, ...]
+    cache_version: tuple[object, ...]
 
 
 @dataclass(frozen=True)
 class NodeStates:
-    """The number of an environment's nodes in each state, and ``MatrixView.deployments``."""
+    """The number of nodes in each state, and the distinct deployment states of the environment's synced keys."""
 
     counts: dict[str, int]
     deployments: tuple[DeploymentState, ...]
@@ -119,7 +121,7 @@ class NodeStates:
 
 @dataclass(frozen=True)
 class _EnvironmentFiles:
-    """The files of an environment's nodes. ``stamp`` changes whenever the other fields may have changed."""
+    """Cached file states for an environment. ``cache_version`` changes whenever another field may have changed."""
 
     owners: dict[str, SourceOwner]
     matrix: SyncMatrix
@@ -133,15 +135,18 @@ class _EnvironmentFiles:
     node_state_counts: dict[str, int]
     deployments: tuple[DeploymentState, ...]
     key_states: Sequence[KeyState] | None
-    stamp: object
+    cache_version: object
 
 
 @dataclass(frozen=True)
 class StatusReader:
     """Reads environments, nodes, runs, overrides, findings and documents.
 
-    Without ``documents``, only the state database is read. Without ``drivers``, the stored status is not refreshed.
-    Without ``always_wait``, the files of a large environment are "unknown" while its overrides are being read.
+    Attributes:
+        documents: Provides access to ConfigDB. If None, only the state database is read.
+        drivers: The drivers that refresh the stored status. If None, the status is returned as stored.
+        always_wait: Whether to wait until the overrides of a large environment have been read. If false, the file
+            states are reported as "unknown" in the meantime.
     """
 
     registry: Registry
@@ -157,7 +162,7 @@ class StatusReader:
         return FindingStore(self.history.database, self.clock)
 
     def list_environments(self, query: NumberedPageQuery) -> EnvironmentPage:
-        """Return a page of environments with their last runs. Forgotten ones are omitted."""
+        """Return a page of environments with their last runs. Environments removed by ``node forget`` are omitted."""
         limit = self.limits.select_page_size(query.limit)
         page = self.registry.read(lambda connection: queries.list_environments(connection, query.marker, limit))
         last_runs = self._read_last_runs([environment.environment_id for environment in page.items])
@@ -181,10 +186,10 @@ class StatusReader:
         environment_id = environment.environment_id
         findings = self._findings.list_open(environment_id)
         edits = overview.list_uploaded_edits(self._findings, environment_id)
-        _, matrix, stamp = self._read_matrix(environment_id, findings)
+        _, matrix, cache_version = self._read_matrix(environment_id, findings)
         nodes = self.history.cache.get_or_compute(
             ("summary", environment_id),
-            (stamp, findings, edits),
+            (cache_version, findings, edits),
             lambda: overview.summarize_nodes(matrix, findings, edits),
         )
         return representations.build_environment_status(
@@ -217,7 +222,7 @@ class StatusReader:
             return items, page.marker
 
         nodes, next_marker = self.history.cache.get_or_compute(
-            ("nodes", environment_id, limit, query), files.stamp, build_page_rows
+            ("nodes", environment_id, limit, query), files.cache_version, build_page_rows
         )
         edited_ids = {edit.node for edit in overview.list_uploaded_edits(self._findings, environment_id)}
         view = MatrixView(
@@ -235,10 +240,10 @@ class StatusReader:
             nodes=nodes,
             nodes_next=_build_next_url(f"{build_environment_url(environment_id)}/matrix", query, next_marker),
         )
-        return MatrixResult(view, is_fresh, (files.stamp, limit, query))
+        return MatrixResult(view, is_fresh, (files.cache_version, limit, query))
 
     def count_node_states(self, environment_id: int) -> NodeStates:
-        """Return the number of an environment's nodes in each state, as the matrix has them."""
+        """Return the number of nodes in each state. The counts are the same as in the node matrix."""
         files = self._read_files(environment_id)
         return NodeStates(files.node_state_counts, files.deployments)
 
@@ -282,7 +287,7 @@ class StatusReader:
         )
 
     def search(self, environment_id: int, query: FindQuery) -> SearchView:
-        """Return the nodes whose names or roles contain a text, and the keys that match it, on all nodes (U26)."""
+        """Search an environment for nodes by name or role, and for keys by name or value (U26)."""
         _, matrix, _ = self._read_matrix(environment_id)
         nodes: list[NodeItem] = []
         if query.text and not query.value:
@@ -293,7 +298,7 @@ class StatusReader:
             )
         result: SearchResult[KeyMatch] = SearchResult(())
         notes: Sequence[str] = ()
-        # Finding keys reads every node's documents, which a host name does not need.
+        # Skip the key search if the query is a host name, because the search reads every node's documents.
         is_host_name = any(query.text in {node.fqdn, (node.fqdn or "").partition(".")[0]} for node in nodes)
         if (query.text or query.value) and not is_host_name and self.documents is not None:
             try:
@@ -381,22 +386,27 @@ class StatusReader:
             overrides_next=_build_next_url(f"{build_environment_url(environment_id)}/overrides", query, page.marker),
         )
 
-    def list_findings(self, environment_id: int, query: SearchQuery) -> FindingPage:
-        """Return a page of open findings, and those resolved in the last seven days (U29)."""
+    def list_findings(self, environment_id: int, query: SearchQuery, *, by_cause: bool = False) -> FindingPage:
+        """Return a page of open findings, together with the findings that were resolved in the last seven days (U29).
+
+        With ``by_cause``, findings that have the same cause count as one item and are never split across pages. A
+        problem that affects a thousand nodes then does not push the other findings off the first page.
+        """
         owners = self.read_owners(environment_id)
         last_round = self._findings.read_rounds().get(environment_id)
         if not owners and last_round is None:
             self._check_environment_exists(environment_id)
         findings = environment_lists.filter_findings(self._findings.list_open(environment_id), query.text)
         limit = self.limits.select_page_size(query.limit)
-        page = _paginate(findings, query.marker, limit, environment_lists.format_finding_marker)
+        groups = group_findings(findings) if by_cause else [[finding] for finding in findings]
+        page = _paginate(groups, query.marker, limit, lambda group: environment_lists.format_finding_marker(group[0]))
         since = self.clock.now() - overview.RECENT_PERIOD
         resolved_findings = self._findings.list_resolved_since(since, environment_id)
         return FindingPage(
             environment=environment_id,
             count=len(findings),
             last_round=None if last_round is None else representations.build_round_item(last_round),
-            findings=list(page.items),
+            findings=[finding for group in page.items for finding in group],
             findings_next=_build_next_url(f"{build_environment_url(environment_id)}/findings", query, page.marker),
             resolved=resolved_findings,
         )
@@ -415,7 +425,8 @@ class StatusReader:
             statuses = self.require_document_reader().list_overrides(environment_id, expiring=None, node=node.id)
             all_leaves = restrict_overrides(all_leaves, [status.key for status in statuses])
         masker = self.require_document_reader().load_masker(address.env, address.levels)
-        # Paths are masked first, because they also appear in the marker and could be searched letter by letter.
+        # Key paths can contain secrets, so mask them first. Otherwise a secret could appear in the pagination marker,
+        # or be guessed letter by letter with the filter.
         leaves = [(masker.mask_path(leaf.path), leaf) for leaf in all_leaves]
         if query.key:
             leaves = [(key, leaf) for key, leaf in leaves if query.key.casefold() in format_key(key).casefold()]
@@ -440,7 +451,7 @@ class StatusReader:
             )
         client = self.require_document_reader().get_client()
         if not client.keeps_versions:
-            raise StatusNotFoundError(f"{client.get_capabilities().server_name} keeps no versions of documents")
+            raise StatusNotFoundError(f"{client.get_capabilities().server_name} does not store document versions")
         page = queries.list_version_changes(
             client,
             address,
@@ -477,12 +488,12 @@ class StatusReader:
         return owner, self.require_document_reader().resolve(address)
 
     def _find_node(self, address: DocumentAddress) -> Node | None:
-        """Return the node that a document belongs to, or None for an outer level."""
+        """Return the node that a document belongs to, or None if the document is above the node level."""
         nodes = self._load_nodes(address.env).values() if address.levels else ()
         return next((node for node in nodes if node.levels[-1:] == address.levels[-1:]), None)
 
     def _build_document_view(self, owner: SourceOwner, address: DocumentAddress) -> DataSourceView:
-        """Return a data source with its status on the address's node, or on all nodes for an outer level."""
+        """Return a data source with its status. If ``address`` refers to a node, only that node's errors count."""
         view = build_data_source_view(owner.tenant, owner.resource)
         if view.status != "ERROR" or (node := self._find_node(address)) is None:
             return view
@@ -494,32 +505,36 @@ class StatusReader:
     def _read_matrix(
         self, environment_id: int, findings: Sequence[Finding] | None = None
     ) -> tuple[dict[str, SourceOwner], SyncMatrix, object]:
-        """Return the owners by data source, the matrix, and its stamp. ``findings`` are the open ones, if known."""
+        """Return the owners by data source, the node matrix, and the matrix's cache version.
+
+        If the open findings are already loaded, pass them as ``findings`` to avoid another query.
+        """
         if findings is None:
             findings = self._findings.list_open(environment_id)
         owners = self.read_owners(environment_id)
-        matrix, stamp = queries.read_node_matrix(self.history, owners, environment_id, findings)
+        matrix, cache_version = queries.read_node_matrix(self.history, owners, environment_id, findings)
         if not matrix.data_sources and matrix.latest_run is None:
             self._check_environment_exists(environment_id)
-        return owners, matrix, stamp
+        return owners, matrix, cache_version
 
     def _read_files(self, environment_id: int, *, wait: bool = False) -> _EnvironmentFiles:
         findings = self._findings.list_open(environment_id)
-        owners, matrix, matrix_stamp = self._read_matrix(environment_id, findings)
+        owners, matrix, matrix_version = self._read_matrix(environment_id, findings)
         get_client, progress = None, OverrideProgress()
         if self.documents is not None:
             get_client = self.documents.get_client
             progress = ProgressReader(self.history, self.documents, self.clock, wait or self.always_wait).read(
-                matrix, matrix_stamp
+                matrix, matrix_version
             )
-        addresses = self.history.get_addresses(environment_id, get_client, matrix_stamp)
-        stamp = (matrix_stamp, owners, addresses.levels, progress.stamp, findings)
+        addresses = self.history.get_addresses(environment_id, get_client, matrix_version)
+        cache_version = (matrix_version, owners, addresses.levels, progress.cache_version, findings)
 
         def build() -> _EnvironmentFiles:
             states_by_node = compute_file_states(matrix, progress.key_states, findings)
             node_states = {row.node: overview.compute_node_states(row, states_by_node[row.node]) for row in matrix.rows}
             nodes: dict[str, Node] = {}
-            if progress.stamp is not None:  # Otherwise ConfigDB is unavailable, and the matrix must do without it.
+            # The version is None if ConfigDB is unavailable. In that case, the matrix is built without node roles.
+            if progress.cache_version is not None:
                 with contextlib.suppress(ConfigDBSyncError):
                     nodes = self._load_nodes(environment_id)
             return _EnvironmentFiles(
@@ -535,21 +550,21 @@ class StatusReader:
                 count_states(node_states.values()),
                 list_deployments(progress.key_states),
                 progress.key_states,
-                stamp,
+                cache_version,
             )
 
-        return self.history.cache.get_or_compute(("files", environment_id), stamp, build)
+        return self.history.cache.get_or_compute(("files", environment_id), cache_version, build)
 
     def _list_removed_overrides(
         self, files: _EnvironmentFiles, node_id: str | None = None
     ) -> list[RemovedOverrideItem]:
-        """Return the removed overrides that still need a sync or a deployment, on all nodes or on one."""
+        """Return the removed overrides that still need a sync or a deployment, optionally for a single node."""
         return environment_lists.build_removed_items(
             key for key in files.key_states or () if key.is_removed and node_id in {None, key.node}
         )
 
     def _load_nodes(self, environment_id: int) -> dict[str, Node]:
-        """Return the nodes that ConfigDB has, by ID."""
+        """Return the nodes that are stored in ConfigDB, by ID."""
         if self.documents is not None:
             with contextlib.suppress(NotFoundError):
                 return {node.id: node for node in self.documents.load_inventory(environment_id).nodes}
@@ -576,7 +591,7 @@ class StatusReader:
         return sorted(changes, key=lambda change: change.time, reverse=True)[:MAX_CHANGES]
 
     def _poll_status_drivers(self, environment_id: int) -> bool:
-        """Ask the status drivers about the environment, and return whether all of them responded."""
+        """Refresh the environment's status from the status drivers, and return whether all drivers responded."""
         if self.drivers is None:
             return True
         owner_ids = self._list_owner_ids(environment_id)
@@ -585,7 +600,7 @@ class StatusReader:
         return all(refresh_results)
 
     def _list_owner_ids(self, environment_id: int) -> list[str]:
-        """Return the IDs of the tenants that own a share of an environment."""
+        """Return the IDs of the tenants that own part of an environment."""
         page = self.registry.read(
             lambda connection: queries.list_environments(
                 connection, marker=None, limit=1, only_environment_id=environment_id
@@ -598,7 +613,7 @@ class StatusReader:
             raise StatusNotFoundError(f"environment {environment_id} not found")
 
     def _find_run(self, environment_id: int, run_id: str) -> StoredRun | None:
-        # The store also accepts ID prefixes and "last", but a URL must name the run exactly.
+        # The store also accepts ID prefixes and "last", but a URL must contain the full run ID.
         if not run_id.startswith("req-") or len(run_id) != _RUN_ID_LENGTH:
             return None
         try:
@@ -618,7 +633,7 @@ class StatusReader:
 
 
 def _rank_node_by_urgency(row: NodeRow, files: _EnvironmentFiles) -> tuple[bool, ...]:
-    """Return a sort key that puts failed nodes first, then those with something outstanding, then overridden ones."""
+    """Return a sort key that lists failed nodes first, then pending, drifted, synced and overridden nodes."""
     states = files.node_states[row.node]
     return (
         *(state not in states for state in (State.FAILED, State.PENDING, State.DRIFTED, State.SYNCED)),
@@ -627,7 +642,7 @@ def _rank_node_by_urgency(row: NodeRow, files: _EnvironmentFiles) -> tuple[bool,
 
 
 def _paginate(items: Sequence[T], marker: str | None, limit: int, get_marker: Callable[[T], str]) -> Page[T]:
-    """Return the page after the item that ``marker`` names, or the first page if there is no such item."""
+    """Return the page that follows the item identified by ``marker``, or the first page if there is no such item."""
     markers = [] if marker is None else [get_marker(item) for item in items]
     start = markers.index(marker) + 1 if marker in markers else 0
     return build_page(items[start:], limit, get_marker)

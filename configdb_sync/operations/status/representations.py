@@ -1,4 +1,4 @@
-"""The response bodies of the status API, which the HTML pages render too."""
+"""The response bodies of the status API (S8). The HTML pages are rendered from the same objects."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ from configdb_sync.tenants.status import StatusName, format_status
 from configdb_sync.tenants.urls import build_url, quote_path
 
 FileStates = tuple[tuple[State, ...], ...]
-"""The states of each of a node's files, in the order of the matrix's data sources. Empty where it has no file."""
+"""The states of a node's files, with one tuple per matrix column. A tuple is empty if the node has no such file."""
 
 
 class RunItem(Body, kw_only=True):
@@ -96,7 +96,7 @@ class RunView(RunItem, kw_only=True):
 
 
 class TenantShare(Body, kw_only=True):
-    """A tenant's share of an environment. If home is true, new data sources of the environment go to this tenant."""
+    """The part of an environment that a tenant owns. If ``home`` is true, this tenant also owns new data sources."""
 
     tenant: str
     home: bool
@@ -115,9 +115,9 @@ class EnvironmentLinks(Body, kw_only=True):
 
 
 class NodeSummary(Body, kw_only=True):
-    """The number of an environment's nodes, and the IDs of those that need attention.
+    """The number of nodes in an environment, and the IDs of the nodes that need attention.
 
-    The edited nodes are those from which a sync has uploaded an edit in the last seven days.
+    ``edited`` lists the nodes with manual edits that a sync uploaded in the last seven days.
     """
 
     count: Count
@@ -142,12 +142,15 @@ class EnvironmentStatus(Body, kw_only=True):
 
     @property
     def has_failed_run(self) -> bool:
-        """Whether the last run has failed or died."""
+        """Whether the last run failed or was terminated before it finished."""
         return self.last_run is not None and self.last_run.outcome not in {ExitCode.OK.name, RUNNING}
 
 
 class EnvironmentSummary(EnvironmentStatus, kw_only=True):
-    """The status of an environment, with the progress of its overridden keys. That is null if it has none."""
+    """The status of an environment, with the progress of its overridden keys.
+
+    ``overridden_keys`` is null if the environment has no overridden keys.
+    """
 
     overridden_keys: KeyProgress | None
 
@@ -160,7 +163,7 @@ class EnvironmentPage(Body, kw_only=True):
 
 
 class MatrixColumn(Body, kw_only=True):
-    """A data source in the matrix. One that no tenant owns has no status and no links."""
+    """A data source in the node matrix. ``status`` and ``links`` are null if no tenant owns the data source."""
 
     name: str
     tenant: str | None = None
@@ -170,16 +173,16 @@ class MatrixColumn(Body, kw_only=True):
 
 
 class NodeProblemItem(Body, kw_only=True):
-    """A problem from a node's last run. The data source is null if it affects the whole node."""
+    """A problem from a node's last sync. ``data_source`` is null if the problem affects the whole node."""
 
     data_source: str | None
     message: str
 
 
 class MatrixRow(Body, kw_only=True):
-    """A node in the matrix. Its statuses and states are in the order of the matrix's data sources.
+    """A node in the matrix. ``statuses`` and ``states`` contain one entry per data source, in column order.
 
-    A file can be in several states at once. If overridden is true, the node's own level has overrides.
+    A file can be in several states at the same time. ``overridden`` is true if there are overrides at the node level.
     """
 
     node: str
@@ -196,9 +199,10 @@ class MatrixRow(Body, kw_only=True):
 
 
 class MatrixView(Body, kw_only=True):
-    """A page of the status of each node and data source. The counts cover the nodes of all pages.
+    """A page of the node matrix, which shows the status of each data source on each node.
 
-    So do the deployments, which say what is known about the keys of the synced files.
+    ``deployments`` lists the distinct deployment states of the synced keys. This list and the counts cover all nodes,
+    including nodes on other pages.
     """
 
     environment: Count
@@ -215,15 +219,19 @@ class MatrixView(Body, kw_only=True):
 
 
 class OverrideItem(OverrideOutput, frozen=True):
-    """A rule or raw override with its masked value, and the tenant that owns its data source."""
+    """A rule or raw override with its masked value, and the tenant that owns its data source.
+
+    For a raw override, ``document_author`` is the user who last wrote any key of the override's document.
+    """
 
     tenant: str | None = None
+    document_author: str | None = None
 
 
 class RemovedOverrideItem(Body, kw_only=True):
-    """A key whose override was removed or has expired, and the nodes on which that awaits a sync or a deployment.
+    """A removed or expired override, with the nodes that still need a sync or a deployment to complete the removal.
 
-    On the unknown nodes, the removal is synced, but Nailgun has not told whether it is deployed.
+    On ``unknown_nodes``, the removal is synced, but its deployment state could not be determined from Nailgun.
     """
 
     key: list[str]
@@ -233,7 +241,7 @@ class RemovedOverrideItem(Body, kw_only=True):
 
 
 class OverrideChangeItem(Body, kw_only=True):
-    """A change in the history, with what it did to each override. Its number works with the history command."""
+    """A history entry that describes each changed override. ``number`` can be passed to the ``history`` command."""
 
     number: Count
     time: datetime
@@ -263,7 +271,7 @@ class WatchRoundItem(Body, kw_only=True):
 
 
 class FindingPage(Body, kw_only=True):
-    """A page of open findings, and those resolved recently."""
+    """A page of open findings, together with the recently resolved findings."""
 
     environment: Count
     count: Count
@@ -280,7 +288,7 @@ class LookupView(Explanation, frozen=True, kw_only=True):
 
 
 class LeafItem(Body, kw_only=True):
-    """One key of a document, with its uploaded value, override and effective value. Missing ones are omitted."""
+    """One key of a document, with its uploaded value, override and effective value. Missing values are omitted."""
 
     key: list[str]
     values: Json = UNSET
@@ -292,7 +300,7 @@ class LeafItem(Body, kw_only=True):
 
 
 class LayersView(DataSourceView, kw_only=True):
-    """A page of a data source's keys at a level, overridden ones first. The counts cover all keys."""
+    """A page of a data source's keys at one level, with overridden keys first. The counts cover all pages."""
 
     level: dict[str, str]
     key_count: Count
@@ -302,7 +310,7 @@ class LayersView(DataSourceView, kw_only=True):
 
 
 class KeyChangeItem(Body, kw_only=True):
-    """A changed key. The values are masked and shortened texts, or null if the key is absent."""
+    """A changed key. ``before`` and ``after`` are masked, truncated strings, or null if the key is absent."""
 
     key: list[str]
     before: str | None
@@ -322,7 +330,7 @@ class VersionItem(Body, kw_only=True):
 
 
 class HistoryView(DataSourceView, kw_only=True):
-    """A page of the versions of a data source's values or overrides at a level, newest first."""
+    """A page of the version history for a data source's values or overrides at one level, newest first."""
 
     level: dict[str, str]
     kind: str
@@ -331,7 +339,7 @@ class HistoryView(DataSourceView, kw_only=True):
 
 
 class NodeItem(Body, kw_only=True):
-    """A node, with its name in the Fuel UI and its roles if ConfigDB has them."""
+    """A node. Its name in the Fuel UI and its roles are included if they are stored in ConfigDB."""
 
     node: str
     fqdn: str | None
@@ -340,7 +348,7 @@ class NodeItem(Body, kw_only=True):
 
 
 class NodeFileItem(Body, kw_only=True):
-    """A file of a node. The tenant is null if none owns its data source."""
+    """A file on a node. ``tenant`` is null if the file's data source has no owner."""
 
     data_source: str
     tenant: str | None
@@ -348,7 +356,7 @@ class NodeFileItem(Body, kw_only=True):
 
 
 class NodeChangeItem(Body, kw_only=True):
-    """A change of the rules for a node, or a version of one of its documents, which also has a data source."""
+    """A change to a node's rules or to one of its documents. ``data_source`` is null for a rule change."""
 
     time: datetime
     kind: Literal["rules", "values", "overrides"]
@@ -360,7 +368,7 @@ class NodeChangeItem(Body, kw_only=True):
 
 
 class NodeView(NodeItem, kw_only=True):
-    """A node with its files, the overrides in force on it, its open findings, and its changes, newest first."""
+    """A node with its files, active overrides, open findings and recent changes (newest first)."""
 
     environment: Count
     level: dict[str, str] | None
@@ -377,7 +385,7 @@ class NodeView(NodeItem, kw_only=True):
 
 
 class KeyMatchItem(Body, kw_only=True):
-    """A key with one of its effective values, which is masked, and the nodes that have it."""
+    """A search match: a key, its effective value with secrets masked, and the nodes that have this value."""
 
     data_source: str
     key: list[str]
@@ -422,9 +430,10 @@ def build_environment_status(
     url = build_environment_url(environment_id)
     status, details = format_status(counts.status), counts.details or "no node files synced"
     if status == "BUILD" and last_run is not None and last_run.outcome == DIED:
-        # Only the tenant service corrects the registry after a killed run, and it may not be running (S8).
+        # A killed sync leaves the status BUILD in the tenant registry. The tenant service corrects the status, but that
+        # service may not be running.
         status, details = "ERROR", f"run {last_run.id} died"
-    if failure_details and status != "BUILD":  # The registry knows only what syncs have found.
+    if failure_details and status != "BUILD":  # The tenant registry records only the failures found by syncs.
         status, details = "ERROR", failure_details
     return EnvironmentStatus(
         environment=environment_id,
@@ -483,7 +492,7 @@ def build_run_view(
     report: ReportOutput | None,
     fqdns_by_node: Mapping[str, Sequence[str]],
 ) -> RunView:
-    """Return a run with its result on each node. ``fqdns_by_node`` has the known names of each node."""
+    """Return a run with its result on each node. ``fqdns_by_node`` maps node IDs to their known host names."""
     node_items = [
         RunNodeItem(
             node=node.node,
@@ -543,7 +552,7 @@ def build_matrix_rows(
 ) -> list[MatrixRow]:
     """Return nodes as rows of the matrix."""
 
-    @cache  # most rows have the same states
+    @cache  # Most rows have the same states.
     def format_states(states: tuple[SyncState | None, ...]) -> tuple[str | None, ...]:
         return tuple(None if state is None else state.value for state in states)
 

@@ -1,1 +1,4 @@
-"""Serves the status as JSON and as pages, with sign-in. The ``status`` package reads and renders it."""
+"""HTTP handlers and sign-in for the status page and its JSON API.
+
+The ``status`` package reads the data and renders the HTML.
+"""

@@ -49,8 +49,9 @@ _HOST = re.compile(r"(?P<name>\[[0-9A-Fa-f:.]+\]|[^:\[\]]+)(?::[0-9]+)?")
 class StatusPage:
     """The status page's settings in one process.
 
-    ``sessions`` creates the sign-in method, or None if the pages need none. ``secure`` means that browsers connect
-    over TLS.
+    Attributes:
+        sessions: A factory for the session backend. It returns None if signing in is not required.
+        secure: Whether browsers connect over TLS.
     """
 
     history: StatusHistory
@@ -66,12 +67,12 @@ class StatusPage:
 
 
 def is_page_target(target: RequestTarget) -> bool:
-    """Return whether a URL belongs to the pages, even if no route matches it."""
+    """Return whether a URL is under the status page's root URL, even if no route matches it."""
     return f"/{target.segments[0]}" == ROOT_URL
 
 
 def redirect_from_root(environ: Environ, target: RequestTarget) -> None:
-    """Raise ``HTTPError`` 303 to the first page if a browser asks for ``/``."""
+    """Redirect a browser from ``/`` to the status page, by raising ``HTTPError`` 303."""
     is_browser = "text/html" in environ.get("HTTP_ACCEPT", "")
     if is_browser and list(target.segments) == [""] and environ["REQUEST_METHOD"] in {"GET", "HEAD"}:
         raise http_error(303, f"the status page is at {ROOT_URL}", ("Location", ROOT_URL))
@@ -86,7 +87,10 @@ def parse_form_query(query: str | None, allowed_names: frozenset[str]) -> dict[s
 def authenticate(
     context: ServiceContext, access: Access, environ: Environ, match: Match, target: RequestTarget
 ) -> Caller:
-    """Identify a page's visitor by token or session cookie. Raises ``HTTPError``, with 303 to the sign-in form."""
+    """Identify a status page visitor by token or session cookie.
+
+    Raises ``HTTPError`` on failure. A visitor who is not signed in is redirected to the sign-in form with status 303.
+    """
     if context.sign_in is None:
         _check_loopback_host(environ)
         return access.authenticate(environ)
@@ -106,11 +110,14 @@ def _check_loopback_host(environ: Environ) -> None:
     match = _HOST.fullmatch(str(environ.get("HTTP_HOST", "")))
     host = "" if match is None else match["name"].strip("[]").lower()
     if not (is_loopback_host(host) or host.endswith(".localhost")):
-        raise http_error(403, "without sign-in, the pages are only served at localhost or a loopback address")
+        raise http_error(403, "sign-in is disabled, so the pages are only served at localhost or a loopback address")
 
 
 def enable_navigation(context: ServiceContext, environ: WSGIEnvironment, match: Match) -> None:
-    """Give the page of an authorized request its menus, which it keeps even if it turns into an error page."""
+    """Store the navigation menus in the WSGI environment of an authorized request.
+
+    If the request fails later, the error page shows the same menus.
+    """
     name = None
     if context.history is not None and match.environment is not None:
         name = context.history.runs.get_environment_name(match.environment)
@@ -164,7 +171,7 @@ def list_environments(request: Request[NumberedPageQuery]) -> ApiResponse:
 
 
 def list_tenants(request: Request[TenantListQuery]) -> ApiResponse:
-    """Render the tenants, or those that can be recovered."""
+    """Render the list of active tenants, or the list of deleted tenants that can be recovered."""
     page = read_tenant_page(request)
     more_url = _build_next_page_url(request, page.tenants_next)
     return _render_page(
@@ -185,7 +192,7 @@ def show_matrix(request: Request[MatrixQuery]) -> ApiResponse:
     matrix = reader.get_matrix(request.environment, query)
     table = reader.history.cache.get_or_compute(
         ("table", request.environment, query),
-        (matrix.stamp, matrix.view.data_sources),
+        (matrix.cache_version, matrix.view.data_sources),
         lambda: html.render_matrix(matrix.view, Links()),
     )
     more_url = _build_next_page_url(request, matrix.view.nodes_next)
@@ -228,7 +235,7 @@ def list_overrides(request: Request[OverridesQuery]) -> ApiResponse:
 
 def list_findings(request: Request[SearchQuery]) -> ApiResponse:
     """Render the problems that the ``watch`` command found."""
-    view = open_status_reader(request).list_findings(request.environment, request.query)
+    view = open_status_reader(request).list_findings(request.environment, request.query, by_cause=True)
     more_url = _build_next_page_url(request, view.findings_next)
     return _render_page(request, "findings.html", view, more_url=more_url)
 
@@ -284,7 +291,10 @@ def _require_sign_in_flow(request: Request[Any]) -> SignInFlow:
 
 
 def normalize_page_url(router: Router, url: str) -> str | None:
-    """Return a safe redirect target for an untrusted URL, or None unless it is a page that needs a session."""
+    """Convert an untrusted URL to a safe redirect target.
+
+    Only status pages that require signing in are valid targets. Returns None for any other URL.
+    """
     if not url.startswith(ROOT_URL):
         return None
     try:

@@ -1,8 +1,11 @@
 """Cookie sessions for browsers, which cannot send ``X-Auth-Token`` (T12).
 
-A session cookie is accepted only for viewing pages. With ``--auth token``, the cookie is signed with the token but does
-not contain it, so a stolen cookie gives read access for a few hours at most. With Keystone, it is one of the user's
-tokens, encrypted, because browsers send a cookie to every port of the host. Signing out revokes either kind.
+A session cookie is accepted only for viewing pages, and signing out revokes it. There are two kinds of cookie:
+
+- With ``--auth token``, the cookie is signed with the token but does not contain it. A stolen cookie therefore gives
+  read access for a few hours at most.
+- With Keystone, the cookie contains the user's Keystone token. The token is encrypted, because browsers send a cookie
+  to every port of the host.
 """
 
 from __future__ import annotations
@@ -62,7 +65,7 @@ class Sessions(Protocol):
         """Return the caller that a cookie identifies. Raises ``HTTPError`` 401 if it is invalid or expired, or 503."""
 
     def end_session(self, cookie: str, now: float, client_address: str) -> float:
-        """Revoke a cookie with any external issuer, and return the time when it would have expired.
+        """Revoke the session's external token, if there is one, and return the cookie's expiry time.
 
         Raises ``HTTPError`` 401 if the cookie is invalid, or 503 if it cannot be checked.
         """
@@ -103,7 +106,7 @@ class TokenSessions(Sessions):
         return self._create_signer().sign(base64_encode(msgspec.json.encode(payload))).decode("ascii")
 
     def authenticate(self, cookie: str, now: float, client_address: str) -> Caller:
-        """Return the operator."""
+        """Verify the cookie, and return a caller with the permissions of the operator token."""
         self._verify_cookie(cookie, now)
         return self.access.authenticate({"HTTP_X_AUTH_TOKEN": self.access.token, "REMOTE_ADDR": client_address})
 
@@ -113,10 +116,10 @@ class TokenSessions(Sessions):
         return self._verify_cookie(cookie, now).expires_at
 
     def get_session_id(self, cookie: str) -> str:
-        """Return the signed payload.
+        """Return the cookie's payload, without the signature.
 
-        The signature is left out because several Base64 spellings of it are accepted, and using another one must not
-        undo a sign-out.
+        The same signature has several valid Base64 encodings. If it were part of the session ID, a client could reuse a
+        revoked cookie by encoding the signature differently.
         """
         return cookie.rpartition(".")[0]
 
@@ -160,7 +163,7 @@ class KeystoneSessions(Sessions):
         return (
             FormField("username", "User"),
             FormField("password", "Password", is_secret=True),
-            # The Fuel UI asks for no project, so its users may not know theirs.
+            # Prefill the project. The Fuel UI does not ask for a project, so Fuel users may not know its name.
             FormField("project", "Project", value="admin" if domain.value == MASTER_DOMAIN else ""),
             FormField("domain", "Domain", is_required=False, value=domain.value if domain.attribute == "name" else ""),
         )
@@ -201,11 +204,11 @@ class KeystoneSessions(Sessions):
         try:
             self.revoke(self._decrypt(cookie))
         except ConfigDBSyncError as error:
-            log.warning("cannot revoke a signed-out token in Keystone, so other services still accept it: %s", error)
+            log.warning("cannot revoke a Keystone token at sign-out, so other services still accept it: %s", error)
         return now + _MAX_KEYSTONE_TOKEN_SECONDS
 
     def get_session_id(self, cookie: str) -> str:
-        """Return the token, which is the same for every Base64 spelling of the cookie."""
+        """Return the decrypted Keystone token, which does not depend on how the cookie is Base64-encoded."""
         return self._decrypt(cookie)
 
     def _decrypt(self, cookie: str) -> str:
@@ -215,15 +218,16 @@ class KeystoneSessions(Sessions):
             raise build_unauthorized_error() from None
 
     def _create_cipher(self) -> Fernet:
-        # Masked values are HMACs under the same secret, so the label goes into the other argument.
+        # The digests of masked values use this secret as the HMAC key. Pass the secret as the HMAC message here, so
+        # that no such digest can equal the encryption key.
         return Fernet(base64.urlsafe_b64encode(hmac.digest(b"status page", self.secret_key, "sha256")))
 
 
 def _create_login(environ: Mapping[str, str], limits: TransferLimits) -> Any:
     # Imported here because keystoneauth is slow to load and only needed with Keystone.
-    from configdb_sync.infrastructure.keystone.authentication import read_login
+    from configdb_sync.infrastructure.keystone.authentication import create_keystone_session
 
-    return read_login(environ, limits=limits)
+    return create_keystone_session(environ, limits=limits)
 
 
 def log_in(environ: Mapping[str, str]) -> str:

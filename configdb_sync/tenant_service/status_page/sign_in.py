@@ -59,10 +59,10 @@ def html_response(body: str, status: int = 200, headers: HeaderLines = ()) -> Ap
 
 
 class SignIn:
-    """Handles signing in to the pages. Thread-safe.
+    """Handles signing in to the status page. Thread-safe.
 
-    ``secure`` means that browsers use TLS, either directly or through a proxy. The allowed failures are divided among
-    the ``workers`` processes.
+    ``secure`` means that browsers use TLS, either directly or through a proxy. ``workers`` is the number of worker
+    processes. Each process counts failed attempts separately, so the limit is divided by this number.
     """
 
     def __init__(self, sessions: Sessions, registry: Registry, clock: Clock, *, secure: bool, workers: int) -> None:
@@ -76,7 +76,8 @@ class SignIn:
     def authenticate(self, environ: Environ) -> Caller:
         """Return the caller that the session cookie identifies. Raises ``HTTPError`` 400, 401, 429 or 503.
 
-        A browser sends the name several times if it has cookies for several paths or domains. Invalid ones are skipped.
+        A browser can send several cookies with the same name, for different paths or domains. Invalid cookies are
+        skipped.
         """
         callers, errors = [], []
         for cookie in _read_cookies(environ, self._cookie_name):
@@ -85,7 +86,7 @@ class SignIn:
             except HTTPError as error:
                 errors.append(error.detach())
         if not callers:
-            # A cookie that could not be checked may be valid, so its error goes first.
+            # Prefer any other error to 401, because a cookie that could not be checked may still be valid.
             raise min(errors, key=lambda error: error.status == 401, default=build_unauthorized_error())
         if any(caller != callers[0] for caller in callers):
             raise http_error(400, "the browser is signed in as two different users; delete this site's cookies")

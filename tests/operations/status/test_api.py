@@ -296,5 +296,5 @@ def test_tenant_token_cannot_read_the_status(site: StatusSite, target: str) -> N
 def test_lookup_page_leaves_the_merge_to_the_readers(site: StatusSite) -> None:
     page = site.admin.get(f"/status{LOOKUP}?node=2&key=debug&merge=")
     assert page.status == 200
-    assert all(text in page.body for text in (b"Unknown without", b"globals task"))
+    assert all(text in page.body for text in (b"manifests are needed", b"globals task"))
     assert b"calling_class" not in page.body

@@ -17,7 +17,7 @@ from jinja2 import UndefinedError
 
 from configdb_sync.core.overrides.tracking.states import DeploymentState, State
 from configdb_sync.core.sync.report.outputs import ProblemOutput
-from configdb_sync.operations.status.history import StampedCache
+from configdb_sync.operations.status.history import VersionedCache
 from configdb_sync.operations.status.render import html
 from configdb_sync.operations.status.render.links import Links
 from configdb_sync.operations.status.render.single_file import FileLinks
@@ -178,13 +178,13 @@ def test_cached_matrix_cells_link_to_the_level_of_their_row() -> None:
 
 
 def test_cache_entry_is_reused_until_its_stamp_changes_or_it_is_evicted() -> None:
-    cache = StampedCache(max_entries=2)
-    assert cache.get_or_compute("a", stamp=1, compute=lambda: "first") == "first"
-    assert cache.get_or_compute("a", stamp=1, compute=lambda: "unused") == "first"
-    assert cache.get_or_compute("a", stamp=2, compute=lambda: "second") == "second"
+    cache = VersionedCache(max_entries=2)
+    assert cache.get_or_compute("a", version=1, compute=lambda: "first") == "first"
+    assert cache.get_or_compute("a", version=1, compute=lambda: "unused") == "first"
+    assert cache.get_or_compute("a", version=2, compute=lambda: "second") == "second"
     for key in ("b", "c"):
-        cache.get_or_compute(key, stamp=1, compute=lambda: "other")
-    assert cache.get_or_compute("a", stamp=2, compute=lambda: "third") == "third"
+        cache.get_or_compute(key, version=1, compute=lambda: "other")
+    assert cache.get_or_compute("a", version=2, compute=lambda: "third") == "third"
 
 
 @pytest.mark.parametrize(

@@ -96,13 +96,13 @@ def test_matrix_is_cached_until_the_data_changes(
     second_result = reader.get_matrix(ENV, MatrixQuery())
     assert spy.call_count == 1
     assert second_result.view.nodes is first_result.view.nodes
-    assert second_result.stamp == first_result.stamp
+    assert second_result.cache_version == first_result.cache_version
 
     def delete_problems(connection: sa.Connection) -> None:
         connection.execute(sa.delete(OPEN_PROBLEMS).where(OPEN_PROBLEMS.c.environment == ENV))
 
     database.write(delete_problems)
-    assert reader.get_matrix(ENV, MatrixQuery()).stamp != first_result.stamp
+    assert reader.get_matrix(ENV, MatrixQuery()).cache_version != first_result.cache_version
     assert spy.call_count == 2
     assert reader.get_matrix(ENV, MatrixQuery(status="ERROR")).view.nodes == []
 
@@ -119,7 +119,9 @@ def test_matrix_is_cached_until_the_data_changes(
 )
 def test_node_levels_fall_back_to_the_settings(levels: tuple[tuple[str, str], ...], expected: object) -> None:
     status_history = create_history(None, levels)  # type: ignore[arg-type]
-    assert status_history.get_addresses(5, get_client=None, cache_stamp=None).resolve_node("7", "node-7.x") == expected
+    assert (
+        status_history.get_addresses(5, get_client=None, cache_version=None).resolve_node("7", "node-7.x") == expected
+    )
 
 
 def test_findings_are_counted_and_listed_after_they_are_resolved(reader: StatusReader, database: Database) -> None:

@@ -1,1 +1,1 @@
-"""Render the status as HTML or Markdown text. Serving it is up to ``tenant_service``."""
+"""Render the status as HTML. The ``tenant_service`` package serves the rendered pages."""

@@ -30,31 +30,39 @@ from configdb_sync.basics.hiera.keys import format_printable_key
 from configdb_sync.core.overrides.tracking.states import DeploymentState, State
 from configdb_sync.core.sync.report.outputs import ProblemOutput
 from configdb_sync.errors import identify_cause
-from configdb_sync.operations.findings.model import DRIFT_CHOICES, NEXT_COMMANDS
+from configdb_sync.operations.findings.model import DRIFT_CHOICES, NEXT_COMMANDS, FindingKind, group_findings
 from configdb_sync.operations.status.render.links import Links, Navigation, format_environment_title, quote_level
 from configdb_sync.operations.status.representations import FileStates, MatrixColumn, MatrixView
 
 TEMPLATE_DIRECTORY = Path(__file__).parent / "templates"
 MAX_VALUE_LENGTH = 400
-"""Longer values are truncated and followed by their length."""
+"""The maximum number of characters to display for a value. A longer value is truncated, and its length is shown."""
 FILE_STATE_DESCRIPTIONS = {
-    State.FAILED: "A sync or the watch could not process a file.",
+    State.FAILED: "A sync or the watcher could not process a file.",
     State.SYNCING: "A sync is in progress.",
     State.PENDING: "A file is waiting for a sync.",
-    State.DRIFTED: "The watch found that a file was changed on the node.",
-    State.SYNCED: "An override is synced, but no deployment is known to have followed.",
+    State.DRIFTED: "The watcher found that a file was changed on the node.",
+    State.SYNCED: "An override is synced, but may not be deployed yet.",
     State.UNKNOWN: "The node or its overrides could not be checked yet.",
-    State.CURRENT: "Nothing is known to need a sync or a deployment.",
+    State.CURRENT: "No known changes are waiting for a sync or a deployment.",
 }
 _COMMANDS = {
     State.SYNCED.value: {"deploy": ""},
     State.DRIFTED.value: DRIFT_CHOICES,
     **{kind.value: {command: ""} for kind, command in NEXT_COMMANDS.items()},
 }
-"""The next steps, with the purpose of each if there is a choice, by state or kind of finding.
+"""The suggested commands for each file state or finding kind.
 
-The findings ``pending`` and ``drifted`` are named after their states.
+Each command maps to a description of its purpose, which is empty if there is only one command. ``pending`` and
+``drifted`` are both file states and finding kinds, so one entry serves both uses.
 """
+_STATES_BY_FINDING_KIND = {
+    FindingKind.PENDING: State.PENDING,
+    FindingKind.OVERRIDE_EXPIRED: State.PENDING,
+    FindingKind.DRIFT: State.DRIFTED,
+    FindingKind.NOT_DEPLOYED: State.SYNCED,
+}
+"""A finding that reports a file state is shown in the color of that state. All other findings are shown as errors."""
 _DEPLOYMENT_LABELS = {
     DeploymentState.WAITING: "not deployed yet",
     DeploymentState.RUNNING: DeploymentState.RUNNING.value,
@@ -62,7 +70,7 @@ _DEPLOYMENT_LABELS = {
 }
 _MAX_NODES_IN_COMMAND = 10
 _AT_PUNCTUATION = re.compile(r"(?<=[/.,;=>@])|(?=\\)")
-_LONG_RUN = re.compile(r"(\S{25,})")
+_LONG_WORD = re.compile(r"(\S{25,})")
 _AFTER_SEPARATOR = re.compile(r"(?<=[/.])|(?<=::)")
 
 
@@ -140,12 +148,12 @@ def allow_breaks_between_words(name: str) -> Markup:
     return Markup("<wbr>").join(escape_invisible(part) for part in _AFTER_SEPARATOR.split(name))
 
 
-def allow_breaks_in_long_runs(text: str) -> Markup:
-    """Allow a line break at punctuation where a phone would otherwise have to break a word, as in a URL."""
-    # The pattern's group puts the long runs at the odd indexes.
+def allow_breaks_in_long_words(text: str) -> Markup:
+    """Allow line breaks at punctuation in long unbroken strings, such as URLs, so that they fit narrow screens."""
+    # Because the pattern has a capturing group, split() returns the long strings at the odd indexes.
     return Markup("").join(
         Markup("<wbr>").join(map(escape_invisible, _AT_PUNCTUATION.split(part) if index % 2 else [part]))
-        for index, part in enumerate(_LONG_RUN.split(text))
+        for index, part in enumerate(_LONG_WORD.split(text))
     )
 
 
@@ -168,8 +176,13 @@ def format_age(time: datetime, now: datetime | None) -> str:
 
 
 def suggest_commands(state: str, environment_id: int, node_ids: Sequence[str] = ()) -> dict[str, str]:
-    """Return the commands that end a state or a finding, each with its purpose or "". Many nodes count as all."""
-    selection = f" --node {shlex.quote(','.join(node_ids))}" if 0 < len(node_ids) <= _MAX_NODES_IN_COMMAND else ""
+    """Return the commands that resolve a state or a finding, each mapped to its purpose or to an empty string.
+
+    A long list of ``node_ids`` is omitted, so that the command applies to all nodes. The commands for drift always list
+    their nodes, because they would otherwise accept or undo unrelated edits on other nodes.
+    """
+    lists_nodes = len(node_ids) <= _MAX_NODES_IN_COMMAND or state == State.DRIFTED
+    selection = f" --node {shlex.quote(','.join(node_ids))}" if node_ids and lists_nodes else ""
     return {
         f"configdb-sync {command} --env {environment_id}{selection}": purpose
         for command, purpose in _COMMANDS.get(state, {}).items()
@@ -177,15 +190,16 @@ def suggest_commands(state: str, environment_id: int, node_ids: Sequence[str] = 
 
 
 def format_state(state: str, deployments: Iterable[DeploymentState | None] = ()) -> str:
-    """Return the label of a state. The word "synced" alone would look finished.
+    """Return the display label for a state.
 
-    It is replaced by the ``deployments`` of the keys that it stands for, so a file or a node has their label.
+    Users could mistake "synced" for "finished", so this state is displayed with a label such as "not deployed yet". The
+    label is chosen from ``deployments``, the deployment states of the synced keys.
     """
     if state != State.SYNCED:
         return state
     found = set(deployments)
     if DeploymentState.WAITING in found:
-        found.discard(DeploymentState.RUNNING)  # What is being deployed is not deployed yet either.
+        found.discard(DeploymentState.RUNNING)  # "not deployed yet" also covers a running deployment.
     return " or ".join(label for entry, label in _DEPLOYMENT_LABELS.items() if entry in found) or "not deployed yet"
 
 
@@ -203,7 +217,7 @@ def get_status_css_class(status: str | None) -> str:
         return "ok"
     if status in {"BUILD", "RUNNING"}:
         return "busy"
-    # ACTIVE only says that the last sync succeeded. Green would suggest that nothing is pending or has drifted.
+    # ACTIVE only means that the last sync succeeded. Green would suggest that nothing is pending or has drifted.
     return "none" if status in {None, "", "null", "ACTIVE"} else "bad"
 
 
@@ -225,9 +239,11 @@ def get_jinja_environment() -> Environment:
         "parse_level": lambda path: dict(parse_level_path(path)),
         "names": format_names,
         "by_cause": group_by_cause,
+        "finding_groups": group_findings,
+        "finding_class": lambda kind: _STATES_BY_FINDING_KIND.get(kind, "bad"),
         "count_of": format_count,
         "breakable": allow_breaks_between_words,
-        "wrappable": allow_breaks_in_long_runs,
+        "wrappable": allow_breaks_in_long_words,
         "duration": format_duration,
         "size": format_size,
         "time": _format_time,
@@ -277,10 +293,11 @@ Column = tuple[MatrixColumn, "str | None"]
 class CellRenderer:
     """Renders the cells of matrix rows. Most nodes have the same states, so each combination is rendered only once.
 
-    ``columns`` has the data sources that occur in at least one row, and ``empty_columns`` has the others.
+    ``columns`` lists the data sources that have a file on at least one node. ``empty_columns`` lists the rest.
     """
 
-    # NUL marks where each link needs the node's level. It is escaped everywhere else, so it cannot occur in the text.
+    # NUL is the placeholder for the node's level in each link. All other NUL characters are escaped, so the placeholder
+    # is unambiguous.
     _LEVEL_PLACEHOLDER = Markup("\0")
 
     def __init__(

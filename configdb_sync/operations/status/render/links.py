@@ -63,7 +63,10 @@ class Links:
 
 @dataclass(frozen=True)
 class Navigation:
-    """The menus at the top of a page, as URLs by label. ``title`` and ``search_url`` belong to ``environment``."""
+    """The menus at the top of a page. Each menu maps labels to URLs.
+
+    ``title`` and ``search_url`` are used in the environment menu.
+    """
 
     site: Mapping[str, str] = field(default_factory=dict)
     environment: Mapping[str, str] = field(default_factory=dict)
@@ -72,12 +75,12 @@ class Navigation:
 
 
 def format_environment_title(environment_id: int, name: str | None) -> str:
-    """Return how a page names an environment, given its name in the Fuel UI. Commands need the ID, so it stays."""
+    """Return an environment's display title: its name in the Fuel UI, plus the ID that users need for commands."""
     return f"{name} (environment {environment_id})" if name else f"Environment {environment_id}"
 
 
 def build_navigation(environment_id: int | None, name: str | None = None) -> Navigation:
-    """Return the menus of a page, given the environment in its URL and that environment's name."""
+    """Return the menus for a page. The environment menu is included only if ``environment_id`` is given."""
     site = {"Environments": ROOT_URL, "Tenants": f"{ROOT_URL}/tenants", "Audit trail": f"{ROOT_URL}/audit"}
     if environment_id is None:
         return Navigation(site)
@@ -103,5 +106,5 @@ def quote_level(level: Mapping[str, str] | None) -> str | None:
         return None
     text = format_level(level)
     name, _, value = text.partition("=")
-    # A shortcut for the usual case, which a large matrix has thousands of times.
+    # Use a fast path for simple levels, because a large matrix calls this function thousands of times.
     return f"{name}%3D{value}" if (name + value).isalnum() and text.isascii() else percent_encode(text)

@@ -27,13 +27,16 @@ from configdb_sync.tenants.parameters import NumberedPageQuery
 
 MAX_DOCUMENTS = 100
 MAX_LEAVES = 5000
-"""The limits per environment. Overridden documents are included first, and the omitted ones are counted."""
+"""The size limits for each environment in the file. Documents with overrides are included first."""
 _MAX_RUNS = 50
 
 
 @dataclass(frozen=True)
 class FileLinks(Links):
-    """Links to anchors within the file. ``complete_environments`` are those whose documents are all included."""
+    """Builds links to anchors within the standalone file.
+
+    ``complete_environments`` contains the IDs of the environments for which no documents were omitted.
+    """
 
     level_separator: str = "-"
     complete_environments: set[int] = field(default_factory=set)
@@ -62,7 +65,7 @@ class FileLinks(Links):
         return ""
 
     def data_source(self, environment_id: int, name: str) -> str | None:
-        """Return the anchor prefix of a data source's documents, unless some of them may be missing."""
+        """Return the anchor prefix for a data source's documents, or None if documents may have been omitted."""
         return f"#d-{environment_id}-{percent_encode(name)}" if environment_id in self.complete_environments else None
 
 
@@ -152,7 +155,7 @@ def _read_document(reader: StatusReader, owner: SourceOwner, level: str) -> _Fil
 
 
 def _select_documents(reader: StatusReader, matrix: MatrixView) -> Iterator[tuple[SourceOwner, str]]:
-    """Yield the owner and level of each owned document: first those with overrides, then those of the nodes."""
+    """Yield the owner and level of each document that belongs to a tenant. Documents with overrides come first."""
     owners = {
         name: owner for name, owner in reader.read_owners(matrix.environment).items() if owner.resource.definition
     }

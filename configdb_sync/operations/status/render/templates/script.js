@@ -64,7 +64,7 @@
     cell?.querySelector("a")?.focus();
   });
 })();
-// Reload a page that shows a changing state, unless nobody sees it or that would undo what the user is doing.
+// Reload live pages periodically. Postpone the reload while the tab is hidden or the user is interacting with it.
 (() => {
   const seconds = document.body.dataset.refreshSeconds;
   if (!seconds) return;

@@ -1,0 +1,77 @@
+"""Routine information is summarized, so that it does not hide a problem (U14, U29)."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import pytest
+
+from configdb_sync.api import Workspace
+from configdb_sync.core.overrides import rules
+from configdb_sync.operations.status.render.html import suggest_commands
+from tests.operations.watch.conftest import edit_node_file
+from tests.support.command_line import CommandLine
+from tests.support.trees import create_node_trees
+from tests.tenants.support import Api, run_tenant_service
+
+
+def read_rows(admin: Api, path: str) -> list[str]:
+    """Return the HTML of each table row on a status page, without the heading rows."""
+    page = admin.get(f"/status{path}").body.decode()
+    return [row for row in re.findall(r"<tr\b.*?</tr>", page, re.DOTALL) if 'scope="row"' in row]
+
+
+@pytest.mark.slow
+def test_one_unsynced_rule_does_not_hide_drift(cli: CommandLine, tmp_path: Path) -> None:
+    nodes_dir = create_node_trees(tmp_path / "trees", *"1234567")
+    cli("sync", "--from", nodes_dir)
+    cli("override", "set", "debug=true", "--all")
+    edit_node_file(nodes_dir, "7")
+    cli("watch")
+    with run_tenant_service(cli.state) as (admin, _):
+        drifted, pending = read_rows(admin, "/environments/5/findings?limit=2")
+        assert 'class="tag drifted"' in drifted
+        assert 'class="tag pending"' in pending
+        assert "1,2,3,4,5,6,7" in pending
+        assert len(admin.get("/environments/5/findings?limit=2").json["findings"]) == 2
+        (environment,) = read_rows(admin, "")
+        assert re.findall(r"\d of 7 \w+", environment) == ["7 of 7 pending", "1 of 7 drifted"]
+        cli("sync")
+        assert sum(">pending<" in row for row in read_rows(admin, "/environments/5/findings")) == 1
+
+
+def test_command_for_a_large_group_of_drifted_nodes_does_not_affect_other_nodes() -> None:
+    node_ids = [str(number) for number in range(30)]
+    assert all(command.endswith(",".join(node_ids)) for command in suggest_commands("drifted", 1, node_ids))
+    assert list(suggest_commands("pending", 1, node_ids)) == ["configdb-sync sync --env 1"]
+
+
+@pytest.mark.slow
+def test_each_raw_override_shows_its_author(cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """U27: all three keys are in one document, and the first change has dropped out of the history."""
+    monkeypatch.setattr(rules, "MAX_HISTORY", 2)
+    cli("sync", "--from", create_node_trees(tmp_path / "trees", "1"))
+    for author, key in (("ann", "a"), ("bob", "b"), ("eve", "c")):
+        with Workspace(cli.state, author=author) as workspace:
+            workspace.environment(5).config.override({key: 1}, data_source="globals", node=1, new_key=True)
+    with run_tenant_service(cli.state) as (admin, _):
+        for page in ("overrides", "nodes/1"):
+            cells = re.findall(r'"Set by">(.*?)</bdi>', "".join(read_rows(admin, f"/environments/5/{page}")))
+            assert [re.sub("<.*?>", "", cell) for cell in cells] == ["document last written by eve", "bob", "eve"]
+    assert "  by bob, " in cli("override", "list", "--details").out
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("output_format", ["text", "markdown"])
+def test_unused_data_sources_are_counted_instead_of_listed(
+    cli: CommandLine, tmp_path: Path, output_format: str
+) -> None:
+    nodes_dir = create_node_trees(tmp_path / "trees", "1")
+    outputs = [cli(command, "--from", nodes_dir, "--format", output_format).out for command in ("plan", "sync")]
+    outputs.append(cli("tenant", "show", "admin", "--env", 5).out)
+    for output in outputs:
+        assert "globals" in output
+        assert "old_admin_user" not in output
+        assert re.search(r"\d+ (more that are not in use|unused data sources)", output)
+    assert "old_admin_user" in cli("tenant", "show", "admin", "--env", 5, "--format", "json").out
